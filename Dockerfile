@@ -4,21 +4,27 @@
 # ./scripts/docker-base-images.sh makes them from Debian's packages and the installed Rust toolchain.
 ARG BUILD_IMAGE=rust:1.95-slim-bookworm
 ARG RUN_IMAGE=debian:bookworm-slim
+# `dist` is for images that are published: it optimises the whole program at once, on one core. `release` is built much
+# sooner, and docker-compose.yml asks for it.
+ARG PROFILE=dist
 
 # The dependencies are a stage of their own, so that a change of the source builds only the source.
 FROM ${BUILD_IMAGE} AS dependencies
+ARG PROFILE
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 RUN sed -i '/^\[\[bench\]\]/,/^$/d' Cargo.toml \
     && mkdir src && echo 'fn main() {}' > src/main.rs && touch src/lib.rs \
-    && cargo build --profile dist --locked --bin ottla && rm -rf src target/dist/ottla
+    && cargo build --profile "$PROFILE" --locked --bin ottla && rm -rf src "target/$PROFILE/ottla"
 
 FROM dependencies AS build
+ARG PROFILE
 COPY src src
-RUN touch src/lib.rs src/main.rs && cargo build --profile dist --locked --bin ottla
+RUN touch src/lib.rs src/main.rs \
+    && cargo build --profile "$PROFILE" --locked --bin ottla && mv "target/$PROFILE/ottla" /ottla
 
 FROM ${RUN_IMAGE}
-COPY --from=build /src/target/dist/ottla /usr/local/bin/ottla
+COPY --from=build /ottla /usr/local/bin/ottla
 COPY cluster-configs/compose.properties /etc/ottla/server.properties
 # A new volume takes the owner of what it covers.
 RUN mkdir -p /var/lib/ottla && chown 65532:65532 /var/lib/ottla

@@ -15,6 +15,7 @@ x-broker: &broker
     args:
       BUILD_IMAGE: ${OTTLA_BUILD_IMAGE:-rust:1.95-slim-bookworm}
       RUN_IMAGE: ${OTTLA_RUN_IMAGE:-debian:bookworm-slim}
+      PROFILE: release # soon there; without this the image is built as for publishing
   restart: "no"
   stop_grace_period: 30s
   healthcheck:

@@ -22,9 +22,16 @@ if ! have $registry_images && { have ottla-base-build:local ottla-base-run:local
 fi
 
 export COMPOSE_PROJECT_NAME=ottla-test
+built=
 finish() {
   status=$?
-  [ "$status" -eq 0 ] || "${compose[@]}" logs --tail=40 || true
+  if [ "$status" -ne 0 ]; then
+    if [ -n "$built" ]; then
+      status=98 # for scripts/steady.py
+      echo "compose: FAILED"
+    fi
+    "${compose[@]}" logs --tail=40 || true
+  fi
   "${compose[@]}" down -v --timeout 20 >/dev/null 2>&1 || true
   exit "$status"
 }
@@ -41,6 +48,7 @@ healthy() { [ "$(docker ps -q --filter label=com.docker.compose.project=ottla-te
 
 # One build for the three that share the image.
 "${compose[@]}" build ottla-1
+built=yes
 "${compose[@]}" up --no-build -d
 await "three healthy containers" healthy 3
 tool ottla-1 topics --create --topic orders --partitions 3 --replication-factor 3

@@ -1,0 +1,50 @@
+#!/usr/bin/env python3
+"""Where no Docker engine is: runs the commands of the Dockerfile's build stages in a folder, for each profile. Instead of
+building, cargo only reads the manifest, and leaves a file where the binary would be."""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent.parent
+CARGO = """#!/bin/sh
+    [ "$1 $2" = "build --profile" ] || exit 2
+    "$CARGO" metadata --locked --no-deps --format-version 1 >/dev/null || exit
+    mkdir -p "target/$3" && cat src/main.rs > "target/$3/ottla"
+"""
+
+
+def build(profile: str, folder: Path) -> None:
+    (folder / "src").mkdir()
+    (folder / "bin").mkdir()
+    (folder / "bin" / "cargo").write_text(CARGO)
+    (folder / "bin" / "cargo").chmod(0o755)
+    cargo = subprocess.check_output(["sh", "-c", "command -v cargo"], text=True).strip()
+    env = {**os.environ, "CARGO": cargo, "PATH": f"{folder}/bin:{os.environ['PATH']}"}
+    instructions = (ROOT / "Dockerfile").read_text().replace("\\\n", "").splitlines()
+    is_build_stage = takes_profile = False
+    for name, _, rest in (line.partition(" ") for line in instructions):
+        if name == "FROM":
+            is_build_stage, takes_profile = " AS " in rest, False
+        elif name == "ARG" and rest == "PROFILE":
+            takes_profile = True
+        elif name == "COPY" and is_build_stage:
+            *sources, destination = rest.split()
+            subprocess.check_call(["cp", "-r", *(ROOT / source for source in sources), destination], cwd=folder / "src")
+        elif name == "RUN" and is_build_stage:
+            # The image's root is the folder.
+            command = re.sub(r"(?<= )/(?=\w)", f"{folder}/", rest)
+            stage = {**env, "PROFILE": profile} if takes_profile else env
+            subprocess.check_call(["sh", "-euc", command], cwd=folder / "src", env=stage)
+        elif name == "COPY" and "--from=build" in rest:
+            built = folder / rest.split()[1].lstrip("/")
+            assert built.read_text() == (ROOT / "src" / "main.rs").read_text(), f"{built} is not built from the source"
+
+
+for profile in "dist", "release":
+    with tempfile.TemporaryDirectory() as folder:
+        build(profile, Path(folder))
+sys.stdout.write("the Dockerfile's build stages run\n")
