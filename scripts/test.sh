@@ -5,14 +5,17 @@
 # clients, a browser, a JDK, a Docker engine) is set up where that can be done without asking; a part whose needs
 # cannot be met says so in one line and counts as skipped.
 #
+# A test that fails runs twice more, by itself (scripts/steady.py). If it passes both times the run goes on, and shows
+# the test in the end as unsteady: mend such a test before anything else.
+#
 #   ./scripts/test.sh            everything
-#   ./scripts/test.sh NAME...    only these parts: format lint unit cluster console kafka clients java schemas deny compose
+#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit cluster console kafka clients java schemas deny compose
 set -uo pipefail
 cd "$(dirname "$0")/.."
 
 export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
-# After format and lint, those that take longest come first.
-known=(format lint unit cluster console kafka clients java schemas deny compose)
+# After the quick ones, those that take longest come first.
+known=(format lint scripts unit cluster console kafka clients java schemas deny compose)
 parts=("$@")
 [ ${#parts[@]} -gt 0 ] || parts=("${known[@]}")
 
@@ -22,6 +25,17 @@ skip() { printf 'skipped: %s\n' "$*"; return 99; }
 format() { cargo fmt --check; }
 
 lint() { cargo clippy --locked --all-targets --quiet -- -D warnings; }
+
+# What the scripts do when a test fails.
+scripts() {
+  command -v python3 >/dev/null || { skip 'scripts: no python3 on this machine'; return; }
+  ./tests/steady_test.py
+}
+
+# Runs tests; those that fail, twice more.
+steady() {
+  if command -v python3 >/dev/null; then ./scripts/steady.py "$@"; else "$@"; fi
+}
 
 # Everything that `cargo test` knows but the tests that start real processes. The simulation would run four
 # times as fast with a little optimisation, and cost more than that to build.
@@ -33,7 +47,7 @@ unit() {
     [ "$test" = cluster ] || targets+=(--test "$test")
   done
   # Many tests wait more than they work.
-  cargo test --locked "${targets[@]}" --quiet -- --test-threads=8
+  steady cargo test --locked "${targets[@]}" --quiet -- --test-threads=8
 }
 
 # Real broker processes, with the checks of a debug build. Clusters under load run one at a time; those that wait more
@@ -41,28 +55,28 @@ unit() {
 cluster() {
   local failed=0 quiet=(bit_rot:: compaction:: configs:: console_groups:: console_tools:: data_path:: first_start::
     old_data:: open_files:: schemas:: start_errors:: topics:: unsafe_recovery::)
-  cargo test --locked --test cluster -- --test-threads=3 "${quiet[@]}" || failed=1
-  cargo test --locked --test cluster -- --test-threads=1 "${quiet[@]/#/--skip=}" || failed=1
+  steady cargo test --locked --test cluster -- --test-threads=3 "${quiet[@]}" || failed=1
+  steady cargo test --locked --test cluster -- --test-threads=1 "${quiet[@]/#/--skip=}" || failed=1
   return $failed
 }
 
 clients() {
   command -v python3 >/dev/null || { skip 'clients: no python3 on this machine'; return; }
-  ./tests/clients/run.sh
+  steady ./tests/clients/run.sh
 }
 
 # The schema registry's clients for JavaScript and Go; the others are among the parts beside this one.
-schemas() { ./tests/schemas/run.sh; }
+schemas() { steady ./tests/schemas/run.sh; }
 
 console() {
   command -v python3 >/dev/null || { skip 'console: no python3 on this machine'; return; }
-  ./tests/console/run.sh
+  steady ./tests/console/run.sh
 }
 
 # A few of Kafka's own tests for each room; scripts/kafka-suite.sh runs all.
 kafka() { ./scripts/kafka-suite.sh --quick; }
 
-java() { ./tests/java/run.sh; }
+java() { steady ./tests/java/run.sh; }
 
 # Finds a program, or fetches it from conda-forge where micromamba can.
 fetch() {
@@ -76,14 +90,15 @@ fetch() {
 
 compose() {
   if ! docker info >/dev/null 2>&1; then
+    ./tests/compose/build_stages.py || return
     if fetch docker-compose; then
-      docker-compose config --quiet || return
+      [[ $(docker-compose config) == *'PROFILE: release'* ]] || { echo 'docker-compose.yml cannot be read, or builds slowly'; return 1; }
       echo "docker-compose.yml can be read"
     fi
     skip 'compose: no Docker engine answers on this machine'
     return
   fi
-  ./tests/compose/run.sh
+  steady ./tests/compose/run.sh
 }
 
 deny() {
@@ -132,7 +147,7 @@ first=() rest=()
 for part in "${known[@]}"; do
   [[ " ${parts[*]} " == *" $part "* ]] || continue
   case $part in
-    format | lint) first+=("$part") ;;
+    format | lint | scripts) first+=("$part") ;;
     *) rest+=("$part") ;;
   esac
 done
@@ -169,11 +184,19 @@ for part in "${parts[@]}"; do
     *) failures+=("$part") ;;
   esac
 done
+# Each unsteady test has a line, and below it, indented, what it said when it failed.
+unsteady=$(cat "$results"/*.log | awk '/^UNSTEADY / { shown = 1; print; next } !/^    / { shown = 0 } shown')
+if [ -n "$unsteady" ]; then
+  say "unsteady: these failed, and passed when they ran again; mend them first"
+  echo "$unsteady"
+fi
 # Who sees only the end of all this sees what failed.
 for part in "${failures[@]}"; do
   say "the end of $part, which failed"
   tail -n 50 "$results/$part.log"
 done
-say "parts in $SECONDS s${failures[*]:+; failed: ${failures[*]}}"
+summary="parts in $SECONDS s"
+[ -z "$unsteady" ] || summary+="; $(grep -c '^UNSTEADY ' <<<"$unsteady") unsteady"
+say "$summary${failures[*]:+; failed: ${failures[*]}}"
 echo "$passed passed, ${#failures[@]} failed, $skipped skipped"
 [ ${#failures[@]} -eq 0 ]
