@@ -8,6 +8,8 @@
 #   attempt NAME COMMAND...                      runs a program; what the failed ones said is shown once more in the end
 #   run_programs SECONDS PATTERN WANTED...       attempts the programs that match, or only those wanted; sets $failed
 #
+# Scripts end with $failed: 98 tells scripts/steady.py that all programs ran, and that the failed ones are named.
+#
 # OTTLA names a binary to test instead of building one.
 target=${CARGO_TARGET_DIR:-target}
 mkdir -p "$target"
@@ -86,6 +88,6 @@ run_programs() {
   for program in $pattern; do
     name=$(basename "$program" .py)
     if [ $# -gt 0 ] && [[ " $* " != *" $name "* ]]; then continue; fi
-    attempt "$name" timeout "$seconds" "$venv/bin/python" "$program" || failed=1
+    attempt "$name" timeout "$seconds" "$venv/bin/python" "$program" || failed=98
   done
 }

@@ -6,6 +6,8 @@
 mod checks;
 #[path = "tidy/circles.rs"]
 mod circles;
+#[path = "tidy/released.rs"]
+mod released;
 #[path = "tidy/source.rs"]
 mod source;
 
@@ -105,6 +107,11 @@ fn every_rule_of_replication_has_its_tests() {
 #[test]
 fn every_function_that_the_architecture_names_exists() {
     hold_against_the_source("ARCHITECTURE.md", checks::named_functions);
+}
+
+#[test]
+fn what_releases_store_and_send_stays_as_it_was() {
+    hold_against_the_source("tests/tidy/released.txt", released::changes);
 }
 
 fn hold_against_the_source(page: &str, check: fn(&str, &[Source]) -> Vec<String>) {

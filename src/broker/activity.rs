@@ -13,6 +13,7 @@ use crate::meters::Averages;
 use crate::meters::traffic::{Counted, Flow, Totals};
 use crate::protocol::own::describe_activity::{ActivitySample, LagSample};
 use crate::replication::Replicas;
+use crate::storage::{Offload, offload};
 use crate::types::{Bandwidth, Clock, Monotonic, TimestampMs, TopicName, TopicPartition};
 
 /// The time between two samples. They are taken when the wall clock shows a multiple of it, so that
@@ -170,6 +171,7 @@ pub(crate) struct Sampler {
     pub replicas: Arc<Replicas>,
     pub groups: Arc<Groups>,
     pub clock: Arc<dyn Clock>,
+    pub offload: Arc<dyn Offload>,
 }
 
 impl Sampler {
@@ -180,7 +182,12 @@ impl Sampler {
             self.activity.note_traffic(&counted, self.clock.monotonic(), self.clock.wall());
             if taken % MINUTE == 1 {
                 self.activity.note_partitions(&counted, self.clock.monotonic());
-                self.activity.note_lags(&self.groups.overview().committed, self.clock.wall());
+                let (activity, groups) = (Arc::clone(&self.activity), Arc::clone(&self.groups));
+                let wall = self.clock.wall();
+                let note = move || activity.note_lags(&groups.overview().committed, wall);
+                if let Err(error) = offload(&*self.offload, note).await {
+                    tracing::debug!(%error, "the groups' lags have no sample of this minute");
+                }
             }
             tokio::time::sleep(until_next(self.clock.wall())).await;
         }

@@ -33,6 +33,9 @@ pub(crate) struct AutoCreate {
     /// Partitions and replicas of a new topic. These are this broker's defaults, not the
     /// controller's.
     defaults: (i32, i16),
+    /// The number of voters if they are brokers too, as this node is. While a cluster starts, more brokers will come than
+    /// are registered.
+    combined_nodes: usize,
     deletions: Arc<ToldDeletions>,
     /// The topics being created, so that a crowd of clients asks the controller only once.
     under_way: Arc<Mutex<BTreeSet<TopicName>>>,
@@ -49,6 +52,7 @@ impl AutoCreate {
             groups: Arc::new(config.groups.clone()),
             transactions: Arc::new(config.transactions.clone()),
             defaults: (config.num_partitions, config.default_replication_factor),
+            combined_nodes: if config.is_controller { config.voters.len() } else { 0 },
             deletions: Arc::default(),
             under_way: Arc::default(),
             refused: Arc::default(),
@@ -153,9 +157,8 @@ impl AutoCreate {
                 (partitions, groups.topic_replication_factor)
             }
             topic_name::SCHEMAS => {
-                // As other registries do it. With a single broker nobody sets this key for schemas.
-                let brokers = i16::try_from(self.link.live_brokers()).unwrap_or(i16::MAX);
-                (1, groups.topic_replication_factor.min(brokers.max(1)))
+                let brokers = self.combined_nodes.max(self.link.registered_brokers());
+                (1, schema_replicas(groups.topic_replication_factor, brokers))
             }
             _ => {
                 configs.clear();
@@ -173,6 +176,12 @@ impl AutoCreate {
     }
 }
 
+/// A cluster of few brokers can have schemas without a setting, as with other registries. What is created with fewer
+/// replicas keeps them, so schemas wait for the brokers that are still to come.
+fn schema_replicas(configured: i16, brokers: usize) -> i16 {
+    configured.min(i16::try_from(brokers).unwrap_or(i16::MAX)).max(1)
+}
+
 /// The partitions of the topic with the history of groups. It gets few writes.
 const HISTORY_PARTITIONS: i32 = 8;
 
@@ -188,5 +197,19 @@ impl Drop for Claim<'_> {
         self.topics.iter().for_each(|topic| {
             under_way.remove(topic);
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn schemas_have_as_many_replicas_as_configured_or_as_there_are_brokers() {
+        for (configured, brokers, expected) in
+            [(3, 1, 1), (3, 2, 2), (3, 5, 3), (1, 3, 1), (3, 0, 1)]
+        {
+            assert_eq!(schema_replicas(configured, brokers), expected, "{brokers} brokers");
+        }
     }
 }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::broker::handlers::leaders::endpoint;
 use crate::metadata::MetadataSource;
-use crate::net::client::{ClientOptions, Connection};
+use crate::net::client::{BrokerClient, ClientOptions};
 use crate::net::{HostPort, Network};
 use crate::protocol::Request;
 use crate::types::NodeId;
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// The reason why a request failed, for the log.
 pub(crate) type Reason = String;
 
-type Slot = Arc<tokio::sync::Mutex<Option<Arc<Connection>>>>;
+type Slot = Arc<tokio::sync::Mutex<Option<Arc<BrokerClient>>>>;
 
 /// Connections to other brokers.
 pub(crate) struct BrokerConnections {
@@ -55,13 +55,14 @@ impl BrokerConnections {
     ///
     /// # Errors
     /// The broker is away.
-    pub async fn connection(&self, node: NodeId) -> Result<Arc<Connection>, Reason> {
+    pub async fn connection(&self, node: NodeId) -> Result<Arc<BrokerClient>, Reason> {
+        let slot = Arc::clone(self.slots.lock().entry(node).or_default());
+        let mut slot = slot.lock().await;
+        // Looked up now, because others may have waited for this broker in vain: by now it may be fenced.
         let image = self.metadata.image();
         let endpoint = endpoint(&image, node, &self.listener);
         let endpoint = endpoint.ok_or_else(|| format!("broker {node} is away"))?;
         let address = HostPort::new(&endpoint.host, endpoint.port);
-        let slot = Arc::clone(self.slots.lock().entry(node).or_default());
-        let mut slot = slot.lock().await;
         if let Some(connection) = &*slot
             && !connection.is_closed()
             && *connection.address() == address
@@ -74,9 +75,63 @@ impl BrokerConnections {
             request_timeout: PATIENCE * 2,
             ..ClientOptions::default()
         };
-        let connected = Connection::connect(&*self.network, &address, options).await;
+        let connected = BrokerClient::connect(Arc::clone(&self.network), &address, options).await;
         let connection = Arc::new(connected.map_err(|error| error.to_string())?);
         *slot = Some(Arc::clone(&connection));
         Ok(connection)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use std::io;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use futures::future::BoxFuture;
+    use futures::poll;
+
+    use super::*;
+    use crate::broker::tests::world;
+    use crate::metadata::Image;
+    use crate::net::transport::{BoxStream, Listener};
+    use crate::replication::tests::seen::Seen;
+
+    /// Its machines are gone without a word.
+    #[derive(Debug, Default)]
+    struct Silent {
+        dialled: AtomicUsize,
+    }
+
+    impl Network for Silent {
+        fn connect<'a>(&'a self, _: &'a HostPort) -> BoxFuture<'a, io::Result<BoxStream>> {
+            self.dialled.fetch_add(1, Ordering::SeqCst);
+            Box::pin(std::future::pending())
+        }
+
+        fn bind<'a>(&'a self, _: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+            panic!("nothing listens here")
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn nobody_waits_for_a_broker_once_it_is_fenced() {
+        let metadata = Arc::new(Seen::default());
+        metadata.image.store(world::image(&[]));
+        let network = Arc::new(Silent::default());
+        let (source, dialling) = (Arc::clone(&metadata), Arc::clone(&network));
+        let (listener, client_id) = ("PLAINTEXT".to_owned(), "test".to_owned());
+        let connections = BrokerConnections::new(source, dialling, listener, client_id);
+        let mut waiting = [1, 2, 3].map(|_| Box::pin(connections.connection(NodeId(2))));
+        for waiting in &mut waiting {
+            assert!(poll!(waiting).is_pending());
+        }
+        let mut image = Image::clone(&metadata.image());
+        image.apply(&world::broker(2, true)).unwrap();
+        metadata.image.store(Arc::new(image));
+        for waiting in waiting {
+            assert!(waiting.await.is_err());
+        }
+        assert_eq!(network.dialled.load(Ordering::SeqCst), 1);
     }
 }

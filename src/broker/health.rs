@@ -110,16 +110,18 @@ impl HealthProbe {
     /// Returns the node's present health.
     pub fn health(&self) -> Health {
         let roles = roles(self.broker.is_some(), self.is_controller);
+        let lost = self.controller.lost_contact().map(|lost| lost.to_string());
         let (state, reason) = match &self.broker {
             Some(broker) => broker_state(
                 *broker.lifecycle.state().borrow(),
                 broker.lifecycle.is_live(),
+                lost,
                 broker.shortage(),
                 *broker.caught_up.borrow(),
             ),
             None => {
                 let has_applied = self.controller.metadata().image().offset() >= Offset(0);
-                controller_state(self.controller.active_controller(), has_applied)
+                controller_state(self.controller.active_controller(), lost, has_applied)
             }
         };
         Health { node_id: self.node_id, roles, state, reason }
@@ -129,6 +131,7 @@ impl HealthProbe {
 fn broker_state(
     state: BrokerState,
     is_live: bool,
+    lost: Option<String>,
     shortage: Option<String>,
     caught_up: bool,
 ) -> (HealthState, String) {
@@ -151,10 +154,18 @@ fn broker_state(
         BrokerState::Stopping(_) => (HealthState::Stopping, "its leaders move away"),
         BrokerState::Stopped => (HealthState::Stopping, "about to exit"),
     };
-    (state, reason.to_owned())
+    let is_out = matches!(state, HealthState::Unregistered | HealthState::Fenced);
+    (state, lost.filter(|_| is_out).unwrap_or_else(|| reason.to_owned()))
 }
 
-fn controller_state(active: Option<NodeId>, has_applied: bool) -> (HealthState, String) {
+fn controller_state(
+    active: Option<NodeId>,
+    lost: Option<String>,
+    has_applied: bool,
+) -> (HealthState, String) {
+    if let Some(lost) = lost {
+        return (HealthState::Joining, lost);
+    }
     match active {
         None => (HealthState::Joining, "no active controller is known".to_owned()),
         Some(_) if !has_applied => (HealthState::Joining, "no metadata applied yet".to_owned()),
@@ -225,18 +236,25 @@ mod tests {
             (BrokerState::Stopping(epoch), true, full(), true, HealthState::Stopping),
             (BrokerState::Stopped, true, None, true, HealthState::Stopping),
         ] {
-            assert_eq!(broker_state(state, is_live, shortage, caught_up).0, expected, "{state:?}");
+            let found = broker_state(state, is_live, None, shortage.clone(), caught_up);
+            assert_eq!(found.0, expected, "{state:?}");
+            // Without a controller a broker goes on until its session ends.
+            let lost = || Some("no controller".to_owned());
+            let found = broker_state(state, is_live, lost(), shortage, caught_up);
+            let is_out = matches!(expected, HealthState::Unregistered | HealthState::Fenced);
+            assert_eq!((found.0, found.1 == "no controller"), (expected, is_out), "{state:?}");
         }
     }
 
     #[test]
     fn a_controller_is_ready_with_an_active_controller_and_metadata() {
-        for (active, has_applied, expected) in [
-            (None, true, HealthState::Joining),
-            (Some(NodeId(1)), false, HealthState::Joining),
-            (Some(NodeId(1)), true, HealthState::Ready),
+        for (active, lost, has_applied, expected) in [
+            (None, None, true, HealthState::Joining),
+            (Some(NodeId(1)), None, false, HealthState::Joining),
+            (Some(NodeId(1)), Some("it is gone".to_owned()), true, HealthState::Joining),
+            (Some(NodeId(1)), None, true, HealthState::Ready),
         ] {
-            assert_eq!(controller_state(active, has_applied).0, expected);
+            assert_eq!(controller_state(active, lost, has_applied).0, expected);
         }
     }
 }

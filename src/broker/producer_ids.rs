@@ -46,6 +46,12 @@ impl ProducerIds {
     /// # Errors
     /// The reason why the controller gave out no block.
     pub async fn next(&self, context: &RequestContext) -> Result<ProducerId, ErrorCode> {
+        // Without a controller, each would otherwise begin to wait after the one before has given up.
+        let taken = tokio::time::timeout(BLOCK_TIMEOUT, self.take(context)).await;
+        taken.unwrap_or(Err(ErrorCode::RequestTimedOut))
+    }
+
+    async fn take(&self, context: &RequestContext) -> Result<ProducerId, ErrorCode> {
         let mut block = self.block.lock().await;
         let image = self.metadata.image();
         let is_over = block.ids.is_empty() || image.has_new_topics(&block.image);
@@ -66,5 +72,32 @@ impl ProducerIds {
             }
         }
         block.ids.next().map(ProducerId).ok_or(ErrorCode::UnknownServerError)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use super::*;
+    use crate::broker::tests::world;
+    use crate::types::NodeId;
+
+    #[tokio::test]
+    async fn nobody_waits_until_others_have_given_up() {
+        let node = world::Node::start().await;
+        let (controller, clock) =
+            (Arc::clone(node.server().controller()), Arc::clone(&node.seams.clock));
+        let metadata = controller.metadata();
+        let link = Arc::new(ControllerLink::new(NodeId(1), controller, clock));
+        let ids = ProducerIds::new(link, metadata);
+        let held = ids.block.lock().await;
+        tokio::time::pause();
+        let context = world::context();
+        let asked = tokio::time::timeout(BLOCK_TIMEOUT * 2, ids.next(&context)).await;
+        assert_eq!(asked, Ok(Err(ErrorCode::RequestTimedOut)));
+        tokio::time::resume();
+        drop(held);
+        ids.next(&context).await.unwrap();
+        node.stop().await;
     }
 }

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::client::options::Endpoints;
 use crate::client::{ClientFailure, Cluster, ClusterOptions};
 use crate::net::transport::HostPort;
@@ -28,7 +28,7 @@ pub(super) async fn run(args: BrokerApiVersionsArgs) -> anyhow::Result<ExitCode>
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-api-versions", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let text = of_all(&cluster, Endpoints::Brokers).await?;
     std::io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
@@ -53,8 +53,8 @@ type Range = (i16, i16, i16);
 
 async fn ask(cluster: &Cluster, address: &HostPort) -> Result<Vec<Range>, ClientFailure> {
     let connection = cluster.dial(address).await?;
-    let served = connection.versions().iter();
-    Ok(served.map(|(&key, versions)| (key, *versions.start(), *versions.end())).collect())
+    let served = connection.versions().into_iter();
+    Ok(served.map(|(key, versions)| (key, *versions.start(), *versions.end())).collect())
 }
 
 fn name(broker: &DescribeClusterBroker) -> String {

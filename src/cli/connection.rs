@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::client::options::{Endpoints, unknown_keys};
 use crate::client::properties::Properties;
-use crate::client::{Cluster, ClusterOptions};
+use crate::client::{ClientFailure, Cluster, ClusterOptions};
 use crate::net::secure::ClientSecurity;
 use crate::security::tls::TlsSettings;
 
@@ -130,9 +130,22 @@ impl NodesArgs {
             None => (self.connection.servers(&properties)?, Endpoints::Brokers),
         };
         let options = ClusterOptions::from_properties(&servers, client_id, &properties)?;
-        let cluster = Cluster::connect(ClusterOptions { endpoints, ..options }).await?;
+        let cluster = connect(ClusterOptions { endpoints, ..options }).await?;
         Ok((cluster, endpoints))
     }
+}
+
+/// Connects to a cluster. Warns if the broker that answers may be out of date.
+pub async fn connect(options: ClusterOptions) -> Result<Arc<Cluster>, ClientFailure> {
+    let cluster = Cluster::connect(options).await?;
+    if let Some((node, age)) = cluster.old_metadata().await? {
+        eprintln!(
+            "WARN {node} has heard no active controller for {:.1} s: what it says about the cluster may be out \
+             of date, and it serves no records. See ottla metadata-quorum describe --status",
+            age.as_secs_f64()
+        );
+    }
+    Ok(cluster)
 }
 
 /// Warns of settings that have no effect, as Kafka's clients do.

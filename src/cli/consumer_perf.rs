@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::console_consumer::source::{Source, Wanted};
 use crate::cli::date_format::DateFormat;
 use crate::cli::perf::{
     Consumed, consumer_header, consumer_line, consumer_progress_line, metrics_table,
 };
+use crate::client::ClusterOptions;
 use crate::client::consumer::Start;
 use crate::client::consumer::group::GroupOptions;
 use crate::client::options::ConsumerOptions;
 use crate::client::properties::Properties;
-use crate::client::{Cluster, ClusterOptions};
 use crate::types::Clock;
 
 /// Measure how fast records can be read
@@ -91,7 +91,7 @@ pub(super) async fn run(args: ConsumerPerfArgs) -> anyhow::Result<ExitCode> {
         println!("{}", consumer_header(args.show_detailed_stats));
     }
     let wanted = args.wanted(options.api_timeout);
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let clock = cluster.clock().clone();
 
     let (started, start) = (clock.monotonic(), clock.wall());

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::date_format::DateFormat;
 use crate::client::tokens::KnownToken;
 use crate::client::{ClientFailure, Cluster, ClusterOptions};
@@ -92,7 +92,7 @@ pub(super) async fn run(args: DelegationTokensArgs) -> anyhow::Result<ExitCode> 
     let servers = args.connection.servers(&properties)?;
     let options =
         ClusterOptions::from_properties(&servers, "ottla-delegation-tokens", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let text = hinted(act(&args, &cluster).await)?;
     std::io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)

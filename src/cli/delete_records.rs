@@ -11,9 +11,9 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::error::Category;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::client::ClusterOptions;
 use crate::client::deletions::Deleted;
-use crate::client::{Cluster, ClusterOptions};
 use crate::types::{Offset, TopicPartition};
 
 /// Delete the records of partitions below given offsets
@@ -39,7 +39,7 @@ pub(super) async fn run(args: DeleteRecordsArgs) -> anyhow::Result<ExitCode> {
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-delete-records", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     println!("Executing records delete operation");
     let deleted = cluster.delete_records(&offsets).await?;
     let mut out = BufWriter::new(std::io::stdout());

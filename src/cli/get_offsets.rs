@@ -8,10 +8,10 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::topics::TopicFilter;
 use crate::client::log_offsets::LogPoint;
-use crate::client::{Cluster, ClusterOptions, Metadata};
+use crate::client::{ClusterOptions, Metadata};
 use crate::metadata::topic_name::is_internal;
 use crate::types::{PartitionId, TimestampMs, TopicPartition};
 
@@ -47,7 +47,7 @@ pub(super) async fn run(args: GetOffsetsArgs) -> anyhow::Result<ExitCode> {
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-get-offsets", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let metadata = cluster.retry("the topics", || cluster.refresh(None, false)).await?;
     let wanted = matching(&metadata, &rules, args.exclude_internal_topics);
     if wanted.is_empty() {

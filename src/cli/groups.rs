@@ -6,9 +6,9 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::client::ClusterOptions;
 use crate::client::groups::listing::AnyGroup;
-use crate::client::{Cluster, ClusterOptions};
 use crate::protocol::consumer_protocol::CONSUMER;
 
 /// List the groups of every kind
@@ -44,7 +44,7 @@ pub(super) async fn run(args: GroupsArgs) -> anyhow::Result<ExitCode> {
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-groups", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let mut groups = cluster.list_all_groups().await?;
     groups.retain(|group| args.matches(group));
     std::io::stdout().write_all(table(&groups).as_bytes())?;

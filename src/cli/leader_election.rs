@@ -10,10 +10,10 @@ use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::kafka_name;
+use crate::client::ClusterOptions;
 use crate::client::admin::{Elected, Election};
-use crate::client::{Cluster, ClusterOptions};
 use crate::types::{ErrorCode, TopicPartition};
 
 /// Give partitions back to their preferred leaders, or elect one that may have lost records
@@ -64,7 +64,7 @@ pub(super) async fn run(args: LeaderElectionArgs) -> anyhow::Result<ExitCode> {
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-leader-election", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let elected = cluster.elect_leaders(election, partitions.as_ref()).await?;
     let (text, failed) = report(election, &elected);
     std::io::stdout().write_all(text.as_bytes())?;

@@ -10,13 +10,13 @@ use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use parking_lot::Mutex;
 
-use crate::cli::connection::{ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::missing_topic;
 use crate::cli::perf::{ProducerStats, metrics_table};
+use crate::client::ClusterOptions;
 use crate::client::options::ProducerOptions;
 use crate::client::producer::{Delivery, Producer, ProducerRecord};
 use crate::client::properties::Properties;
-use crate::client::{Cluster, ClusterOptions};
 use crate::storage::read_text;
 use crate::types::random::{mix, next_mixed};
 use crate::types::{Monotonic, TopicName};
@@ -127,7 +127,7 @@ pub(super) async fn run(args: ProducerPerfArgs) -> anyhow::Result<ExitCode> {
     let options = ClusterOptions::from_properties(&servers, "perf-producer-client", &properties)?;
     let client_id = options.client_id.clone();
     let producer_options = ProducerOptions::from_properties(&properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let clock = cluster.clock().clone();
     let topic = TopicName::new(&args.topic);
     missing_topic::find(&cluster, &topic, true, producer_options.max_block).await?;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::client::timeline::{Follower, TimelinePart, ToldEvents, ToldTopic};
 use crate::client::{ClientFailure, Cluster, ClusterOptions};
 use crate::protocol::own::describe_timeline::DescribedEvent;
@@ -44,7 +44,7 @@ pub(super) async fn run(args: TimelineArgs) -> anyhow::Result<ExitCode> {
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-timeline", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let topic = args.topic.as_deref();
     let told = newest(&cluster, args.limit, topic)
         .await

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use crate::client::error::ClientFailure;
 use crate::client::metadata::{Metadata, PartitionMetadata, TopicMetadata};
 use crate::client::options::ClusterOptions;
-use crate::net::client::{ClientError, ClientOptions, Connection};
+use crate::net::client::{BrokerClient, ClientError, ClientOptions, introduction};
 use crate::net::secure::SecureNetwork;
 use crate::net::transport::{HostPort, Network, TcpNetwork};
 use crate::protocol::Request;
@@ -36,8 +36,8 @@ pub struct Cluster {
 #[derive(Debug, Default)]
 struct State {
     /// A connection to one of the addresses that the user named. Its node id may be unknown.
-    bootstrap: Option<Arc<Connection>>,
-    brokers: BTreeMap<NodeId, Arc<Connection>>,
+    bootstrap: Option<Arc<BrokerClient>>,
+    brokers: BTreeMap<NodeId, Arc<BrokerClient>>,
     metadata: Arc<Metadata>,
     refreshed: Option<Monotonic>,
 }
@@ -72,7 +72,7 @@ impl Cluster {
 
     /// Returns a connection to any broker: an open one, or else one to the first named or known
     /// address that can be reached.
-    pub async fn any(&self) -> Result<Arc<Connection>, ClientFailure> {
+    pub async fn any(&self) -> Result<Arc<BrokerClient>, ClientFailure> {
         let (open, known) = {
             let state = self.state.lock();
             let open = state
@@ -113,7 +113,7 @@ impl Cluster {
         ))
     }
 
-    pub async fn broker(&self, node: NodeId) -> Result<Arc<Connection>, ClientFailure> {
+    pub async fn broker(&self, node: NodeId) -> Result<Arc<BrokerClient>, ClientFailure> {
         let address = {
             let state = self.state.lock();
             if let Some(connection) = state.brokers.get(&node).filter(|open| !open.is_closed()) {
@@ -128,7 +128,7 @@ impl Cluster {
     }
 
     /// Opens a new connection.
-    pub async fn dial(&self, address: &HostPort) -> Result<Arc<Connection>, ClientFailure> {
+    pub async fn dial(&self, address: &HostPort) -> Result<Arc<BrokerClient>, ClientFailure> {
         self.dial_for(address, self.options.request_timeout).await
     }
 
@@ -137,7 +137,7 @@ impl Cluster {
         &self,
         address: &HostPort,
         request_timeout: Duration,
-    ) -> Result<Arc<Connection>, ClientFailure> {
+    ) -> Result<Arc<BrokerClient>, ClientFailure> {
         let options = ClientOptions {
             client_id: self.options.client_id.clone(),
             connect_timeout: self.options.connect_timeout,
@@ -145,7 +145,7 @@ impl Cluster {
             max_response_bytes: MAX_RESPONSE_BYTES,
             ..ClientOptions::default()
         };
-        Ok(Arc::new(Connection::connect(&*self.network, address, options).await?))
+        Ok(Arc::new(BrokerClient::connect(Arc::clone(&self.network), address, options).await?))
     }
 
     /// Sends a request to any broker, and retries while the error may be temporary. `check` turns
@@ -272,6 +272,16 @@ impl Cluster {
             .lock()
             .refreshed
             .is_none_or(|refreshed| now.since(refreshed) >= self.options.metadata_max_age)
+    }
+
+    /// Asks a broker of Ottla whether what it knows of the cluster may be out of date: it has heard no
+    /// active controller for longer than a session. Returns its address and how old that is.
+    pub async fn old_metadata(&self) -> Result<Option<(HostPort, Duration)>, ClientFailure> {
+        let broker = self.any().await?;
+        // Others do not say so, and old ones do not take the question.
+        let Ok(told) = broker.call(&introduction()).await else { return Ok(None) };
+        let age = u64::try_from(told.metadata_age_ms).ok().map(Duration::from_millis);
+        Ok(age.map(|age| (broker.address().clone(), age)))
     }
 
     /// The registered brokers that are not fenced, as seen by the broker that answers.

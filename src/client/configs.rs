@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::client::cluster::Cluster;
 use crate::client::error::ClientFailure;
 use crate::client::options::Endpoints;
-use crate::net::client::Connection;
+use crate::net::client::BrokerClient;
 use crate::protocol::Request;
 use crate::protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource,
@@ -216,7 +216,7 @@ impl Cluster {
         .await?
     }
 
-    async fn owner(&self, resource: &Resource) -> Result<Arc<Connection>, ClientFailure> {
+    async fn owner(&self, resource: &Resource) -> Result<Arc<BrokerClient>, ClientFailure> {
         let node = match resource.resource_type {
             ResourceType::Broker | ResourceType::BrokerLogger => {
                 resource.name.parse().ok().map(NodeId)

@@ -92,6 +92,7 @@ impl ClientFailure {
                 ClientError::Refused { .. }
                 | ClientError::Unreachable { .. }
                 | ClientError::Closed { .. }
+                | ClientError::SignedOut { .. }
                 | ClientError::Timeout { .. }
                 | ClientError::TooManyInFlight(_) => true,
                 ClientError::NotAdmitted { .. }

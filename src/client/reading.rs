@@ -11,7 +11,7 @@ use crate::client::consumer::decode;
 use crate::client::consumer::fetcher::Fetched;
 use crate::client::error::ClientFailure;
 use crate::client::options::ConsumerOptions;
-use crate::net::client::Connection;
+use crate::net::client::BrokerClient;
 use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use crate::protocol::own::search_records::{SearchRecordsRequest, SearchRecordsResponse};
 use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicPartition};
@@ -89,7 +89,7 @@ impl Cluster {
             Ok(Fetched {
                 topic_partition: place.clone(),
                 from,
-                records: data.records.unwrap_or_default(),
+                records: data.records.unwrap_or_default().held,
                 aborted: aborted.collect(),
             })
         })
@@ -115,7 +115,7 @@ impl Cluster {
     async fn ask_leader<T, F: Future<Output = Result<T, ClientFailure>>>(
         &self,
         place: &TopicPartition,
-        ask: impl Fn(Arc<Connection>, LeaderEpoch) -> F,
+        ask: impl Fn(Arc<BrokerClient>, LeaderEpoch) -> F,
     ) -> Result<T, ClientFailure> {
         let attempt = || async {
             let asked = async {

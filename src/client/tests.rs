@@ -16,7 +16,9 @@ use crate::client::partitioner::partition_of_key;
 use crate::client::producer::{Delivery, Producer, ProducerRecord};
 use crate::client::properties::Properties;
 use crate::client::{Cluster, ClusterOptions};
-use crate::net::server::{Answer, Class, Handled, RequestContext, Server, ServerLimits, Service};
+use crate::net::server::{
+    Answer, Begins, Class, Handled, RequestContext, Server, ServerLimits, Service,
+};
 use crate::net::{HostPort, Network, TcpNetwork};
 use crate::protocol::header::{RequestHeader, encode_response_header};
 use crate::protocol::messages::api_versions::{
@@ -169,7 +171,7 @@ impl State {
                 partitions: vec![PartitionData {
                     error_code: code.code(),
                     high_watermark: self.end,
-                    records: Some(records.freeze()),
+                    records: Some(records.freeze().into()),
                     ..Default::default()
                 }],
                 ..Default::default()
@@ -277,7 +279,7 @@ impl Service for Node {
                         tokio::time::sleep(wait).await;
                         answer
                     };
-                    return Box::pin(async { Handled::Later(Box::pin(later)) });
+                    return Box::pin(async { Handled::Later(Box::pin(later), Begins::InTurn) });
                 }
                 answer
             }

@@ -24,6 +24,7 @@ use crate::controller::raft::contacts::Contacts;
 use crate::controller::raft::lease::Lease;
 use crate::controller::raft::network::PeerNetwork;
 use crate::controller::raft::types::{MemberNode, Metrics, Raft, address};
+use crate::controller::reach::Standing;
 use crate::controller::seeds::Seeds;
 use crate::controller::suspects::Suspects;
 use crate::controller::tally::Tally;
@@ -93,6 +94,8 @@ pub struct Controller {
     /// Time at which this node may vouch again for the last process that it has disowned.
     pub(super) disowned_until_ms: AtomicU64,
     pub(super) suspects: Mutex<Suspects>,
+    /// Whether this node may lead: not while the other voters cannot connect to it.
+    pub(super) standing: Mutex<Standing>,
     /// The cluster of the leader that last contacted this node.
     pub(super) told_cluster_id: Mutex<Option<String>>,
     /// False until it is certain that no other process uses this node's directory.
@@ -256,7 +259,9 @@ impl Controller {
         }
     }
 
-    /// Sends a broker's heartbeat to the active controller, without a retry.
+    /// Sends a broker's heartbeat to the active controller, without a retry. A broker that controllers
+    /// cannot connect to gets no metadata, so it would not learn who leads in its place: it sends none, and
+    /// is fenced.
     pub async fn heartbeat(
         &self,
         request: HeartbeatRequest,
@@ -264,6 +269,9 @@ impl Controller {
     ) -> Result<HeartbeatAnswer, ErrorCode> {
         match self.route(0).ok_or(ErrorCode::NotController)? {
             Route::Here => self.office.heartbeat(&request),
+            Route::There(_) if self.contacts.leaderless() > self.office.session() => {
+                Err(ErrorCode::NotController)
+            }
             Route::There(client) => {
                 match client.call(&PeerRequest::Heartbeat(request), patience).await {
                     Ok(PeerResponse::Heartbeat(result)) => result,

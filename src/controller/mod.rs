@@ -10,6 +10,9 @@
 //! - [`pulse`]: this node's requests to its witnesses (`witnesses`); [`vouching`]: its answers as a
 //!   witness of others
 //! - `suspicion`, `suspects`: the detection of dead or lost brokers and leaders of the quorum
+//! - [`contact`]: what is missing while no active controller is heard
+//! - `reach`: whether the other voters can connect to this one; `resigning`: a controller that they
+//!   cannot reach gives way
 //! - [`admission`], [`formation`]: a node becomes a member, and a cluster is formed; `seeds`: the
 //!   controllers that the configuration names
 //! - [`membership`]: the members that the leader accepts, and changes of the voters
@@ -22,6 +25,7 @@
 pub mod admission;
 #[cfg(test)]
 mod cluster_tests;
+pub mod contact;
 pub mod decision;
 pub mod formation;
 pub mod handle;
@@ -34,6 +38,8 @@ pub mod peer;
 pub mod pulse;
 pub mod quorum_info;
 pub mod raft;
+mod reach;
+mod resigning;
 mod seeds;
 mod service;
 mod start;

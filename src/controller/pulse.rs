@@ -100,6 +100,11 @@ impl Pulse {
         self.clients.lock().get(&node).map(|witness| Arc::clone(&witness.client))
     }
 
+    /// Returns the time of that voter's last answer, whatever it was.
+    pub fn answered(&self, node: NodeId) -> Option<Monotonic> {
+        self.state.lock().answered.get(&node).copied()
+    }
+
     /// Takes over the quorum's voters. Looks for a witness that does not answer at both of its addresses
     /// in turn: it may have moved since this node was configured, or the quorum may not know yet that
     /// it has.

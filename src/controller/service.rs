@@ -162,11 +162,12 @@ impl Controller {
         match request {
             PeerRequest::Ping => PeerResponse::Pong,
             PeerRequest::AppendEntries(rpc) => {
-                self.contacts.note_led();
+                let _led = self.contacts.led();
                 PeerResponse::AppendEntries(raft.append_entries(rpc).await)
             }
             PeerRequest::Vote(rpc) => PeerResponse::Vote(raft.vote(rpc).await),
             PeerRequest::InstallSnapshot(rpc) => {
+                let _led = self.contacts.led();
                 PeerResponse::InstallSnapshot(raft.install_snapshot(rpc).await)
             }
             PeerRequest::Form(query) => PeerResponse::Form(self.form(&query).await),

@@ -253,6 +253,7 @@ impl Controller {
             vouching: Mutex::new(Vouching::begin(clock.monotonic())),
             disowned_until_ms: AtomicU64::new(0),
             suspects: Mutex::default(),
+            standing: Mutex::default(),
             place_is_ours: watch::Sender::new(false),
             told_cluster_id: Mutex::default(),
             random: Arc::clone(&environment.random),
@@ -475,10 +476,12 @@ impl Controller {
         let mut ticks = tokio::time::interval(tick);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let (mut since_command, mut known_level) = (Duration::ZERO, i16::MIN);
+        let mut lost = None;
         loop {
             ticks.tick().await;
             let Some(controller) = this.upgrade() else { return };
             controller.office.tick();
+            controller.watch_contact(&mut lost);
             let level = controller.metadata.image().metadata_level();
             if level < std::mem::replace(&mut known_level, level) {
                 // A node of an earlier release may be started on this directory next, and the last
@@ -538,6 +541,10 @@ impl Controller {
             controller.look_for_the_silent();
             if look.is_multiple_of(pulse::LOOKS_PER_BEAT) {
                 while questions.try_join_next().is_some() {}
+                if controller.is_active() {
+                    controller.contacts.note_led();
+                }
+                controller.resign_if_unreached();
                 controller.pulse.beat(&mut questions);
                 controller.keep_followers(&mut questions);
             }

@@ -152,7 +152,8 @@ impl Controller {
         let turn = survivors().position(|voter| voter == metrics.id);
         let all_turns = between * u32::try_from(survivors().count()).unwrap_or(u32::MAX);
         let (Some(turn), Some(node)) = (turn, membership.get_node(&directory_id)) else { return };
-        let may_elect = *self.place_is_ours.borrow() && !*self.stopping.borrow();
+        let may_elect =
+            *self.place_is_ours.borrow() && !*self.stopping.borrow() && !self.lease.is_waived();
         if metrics.current_leader != Some(directory_id) || !may_elect {
             return;
         }

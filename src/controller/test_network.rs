@@ -29,6 +29,8 @@ struct State {
     listeners: BTreeMap<HostPort, mpsc::UnboundedSender<Plug>>,
     /// Links (from, to) on which nothing gets through.
     cut: BTreeSet<(String, String)>,
+    /// Nodes that connect to others, but to which nobody can connect.
+    walled: BTreeSet<String>,
     stalled: Vec<Waker>,
     /// Latency of the connections that are made from now on.
     latency: Duration,
@@ -40,6 +42,11 @@ impl Switch {
         self.state.lock().cut.insert((from.to_string(), to.to_string()));
     }
 
+    /// Lets nobody connect to the node, until [`Switch::heal`]. Its own connections to others work.
+    pub fn wall(&self, node: i32) {
+        self.state.lock().walled.insert(node.to_string());
+    }
+
     /// Sets the latency of new connections between nodes.
     pub fn set_latency(&self, latency: Duration) {
         self.state.lock().latency = latency;
@@ -49,12 +56,14 @@ impl Switch {
     pub fn heal(&self) {
         let mut state = self.state.lock();
         state.cut.clear();
+        state.walled.clear();
         state.stalled.drain(..).for_each(Waker::wake);
     }
 
-    fn stalls(&self, from: &str, to: &str, context: &Context<'_>) -> bool {
+    fn stalls(&self, from: &str, to: &str, plug: &Plug, context: &Context<'_>) -> bool {
         let mut state = self.state.lock();
-        let cut = state.cut.contains(&(from.to_owned(), to.to_owned()));
+        let is_walled = plug.here != plug.there && state.walled.contains(&plug.listener);
+        let cut = is_walled || state.cut.contains(&(from.to_owned(), to.to_owned()));
         if cut {
             state.stalled.push(context.waker().clone());
         }
@@ -77,7 +86,9 @@ impl Network for NodeNetwork {
                 let link = ((*from).clone(), (*to).clone());
                 self.switch.state.lock().cut.contains(&link)
             });
-            if cut {
+            let is_walled = self.host != address.host
+                && self.switch.state.lock().walled.contains(&address.host);
+            if cut || is_walled {
                 return std::future::pending().await;
             }
             let latency = self.switch.state.lock().latency;
@@ -93,6 +104,7 @@ impl Network for NodeNetwork {
                 switch: Arc::clone(&self.switch),
                 here: here.clone(),
                 there: there.clone(),
+                listener: address.host.clone(),
             };
             let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
             let listener = self.switch.state.lock().listeners.get(address).cloned();
@@ -174,6 +186,8 @@ struct Plug {
     switch: Arc<Switch>,
     here: String,
     there: String,
+    /// The node that accepted the connection.
+    listener: String,
 }
 
 impl AsyncRead for Plug {
@@ -182,7 +196,7 @@ impl AsyncRead for Plug {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.switch.stalls(&self.there, &self.here, context) {
+        if self.switch.stalls(&self.there, &self.here, &self, context) {
             return Poll::Pending;
         }
         Pin::new(&mut self.stream).poll_read(context, buffer)
@@ -195,7 +209,7 @@ impl AsyncWrite for Plug {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if self.switch.stalls(&self.here, &self.there, context) {
+        if self.switch.stalls(&self.here, &self.there, &self, context) {
             return Poll::Pending;
         }
         Pin::new(&mut self.stream).poll_write(context, bytes)

@@ -216,3 +216,39 @@ async fn a_change_of_voters_that_is_cut_off_halfway_ends_by_itself() {
     drop(leader);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_controller_to_which_nobody_can_connect_resigns_until_somebody_can() {
+    let mut cluster = Cluster::new(3);
+    let old = cluster.start_all().await;
+    let others: Vec<i32> = (1..=3).filter(|id| *id != old).collect();
+    cluster.bring_up(others[0]).await;
+    let walled = cluster.controller(old);
+    let term = |id: i32| cluster.controller(id).raft.metrics().borrow().current_term;
+    let before = term(old);
+    cluster.switch.wall(old);
+    eventually("another controller", || {
+        others.iter().any(|id| cluster.controller(*id).is_active())
+    })
+    .await;
+    assert!(!walled.is_active());
+    for other in &others {
+        cluster.bring_up(*other).await;
+    }
+    let reason = format!("controller {old} resigns: nodes {}, {}", others[0], others[1]);
+    let image = cluster.controller(others[0]).metadata().image();
+    let told: Vec<String> = image.timeline.newest_first().map(ToString::to_string).collect();
+    assert!(told.iter().any(|event| event.starts_with(&reason)), "{told:?}");
+    assert_eq!(term(old), before, "it has not stood again");
+
+    cluster.switch.heal();
+    eventually("the old one to follow", || {
+        walled.active_controller().is_some_and(|active| active != NodeId(old))
+    })
+    .await;
+    drop(walled);
+    // Now its vote is needed, or it is elected itself.
+    cluster.kill(others[0]).await;
+    cluster.bring_up(others[1]).await;
+    cluster.stop().await;
+}

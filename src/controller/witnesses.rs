@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::types::{Monotonic, NodeId};
 
 /// Longer than any session of a broker with the controller.
-const SETTLED: Duration = Duration::from_secs(10);
+pub(super) const SETTLED: Duration = Duration::from_secs(10);
 
 /// The nodes that are or were witnesses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -38,6 +38,9 @@ use crate::types::{
     ErrorCode, Offset, PartitionId, ProducerIdAndEpoch, Random, TopicName, TopicPartition,
 };
 
+/// The most committed offsets that are copied while commits wait. It takes well below a millisecond.
+const PORTION: usize = 1_000;
+
 /// The sender of a request, and the request's version.
 #[derive(Debug, Clone)]
 pub struct Asker {
@@ -142,12 +145,10 @@ impl Groups {
             for state in machine.states() {
                 *overview.states.entry(state).or_default() += 1;
             }
-            let committed = machine.committed_offsets();
-            let committed = committed.map(|(group, partition, offset)| CommittedOffset {
-                group: group.clone(),
-                partition: partition.clone(),
-                offset,
-                lag: None,
+        });
+        self.each_portion(|portion| {
+            let committed = portion.into_iter().map(|((group, partition), offset)| {
+                CommittedOffset { group, partition, offset, lag: None }
             });
             overview.committed.extend(committed);
         });
@@ -160,6 +161,25 @@ impl Groups {
         overview
     }
 
+    /// Passes on all committed offsets, a portion at a time: commits wait while a machine is looked at.
+    /// There may be millions, so this does not belong on an async worker.
+    fn each_portion(&self, mut take: impl FnMut(Vec<((GroupId, TopicPartition), Offset)>)) {
+        for shard in self.coordinator.all_shards() {
+            let mut last = None;
+            loop {
+                let portion = shard.look(|machine| {
+                    let rest = machine.committed_offsets(last.as_ref()).take(PORTION);
+                    let rest = rest.map(|(group, place, at)| ((group.clone(), place.clone()), at));
+                    Vec::from_iter(rest)
+                });
+                let portion = portion.unwrap_or_default();
+                let Some((end, _)) = portion.last() else { break };
+                last = Some(end.clone());
+                take(portion);
+            }
+        }
+    }
+
     fn near_end(&self, partition: &TopicPartition) -> Option<Offset> {
         let replica = self.coordinator.replicas().partition(partition).ok()?;
         Some(replica.log().high_watermark())
@@ -168,9 +188,8 @@ impl Groups {
     /// The partitions with committed offsets whose ends this broker does not know itself.
     pub fn read_elsewhere(&self) -> BTreeSet<TopicPartition> {
         let mut partitions = BTreeSet::new();
-        self.coordinator.look_at_all(|machine| {
-            partitions
-                .extend(machine.committed_offsets().map(|(_, partition, _)| partition.clone()));
+        self.each_portion(|portion| {
+            partitions.extend(portion.into_iter().map(|((_, partition), _)| partition));
         });
         partitions.retain(|partition| self.near_end(partition).is_none());
         partitions

@@ -137,10 +137,12 @@ impl<M: ShardMachine> Coordinator<M> {
 
     /// Calls `look` with every machine on this broker, one after the other.
     pub fn look_at_all(&self, mut look: impl FnMut(&M)) {
-        let running = self.shards.read();
-        let shards: Vec<_> = running.values().map(|running| Arc::clone(&running.shard)).collect();
-        drop(running);
-        shards.iter().for_each(|shard| shard.look(&mut look).unwrap_or_default());
+        self.all_shards().iter().for_each(|shard| shard.look(&mut look).unwrap_or_default());
+    }
+
+    /// The shards on this broker.
+    pub(super) fn all_shards(&self) -> Vec<Arc<Shard<M>>> {
+        self.shards.read().values().map(|running| Arc::clone(&running.shard)).collect()
     }
 
     pub(super) fn shard(&self, partition: PartitionId) -> Result<Arc<Shard<M>>, ErrorCode> {

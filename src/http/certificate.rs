@@ -1,22 +1,27 @@
 //! The certificate of listeners with TLS. It follows the key store while the node runs.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 
+use crate::broker::security::certificates::Told;
 use crate::net::secure::{LOOK, ServerTls, TlsError};
 use crate::security::tls::TlsSettings;
+use crate::types::Clock;
+use crate::types::clock::SystemClock;
 
 #[derive(Debug)]
 pub(super) struct Certificate {
     settings: TlsSettings,
     current: ArcSwap<ServerTls>,
+    clock: SystemClock,
 }
 
 impl Certificate {
     pub fn load(settings: TlsSettings) -> Result<Certificate, TlsError> {
         let current = ArcSwap::from_pointee(ServerTls::load(&settings)?);
-        Ok(Certificate { settings, current })
+        Ok(Certificate { settings, current, clock: SystemClock::new() })
     }
 
     pub fn current(&self) -> Arc<ServerTls> {
@@ -25,18 +30,26 @@ impl Certificate {
 
     /// Looks at the key store again and again.
     pub async fn keep(&self) {
+        let mut told = Told::default();
         loop {
-            tokio::time::sleep(LOOK).await;
-            if let Err(error) = self.renew() {
+            let now_s = self.clock.wall().0.div_euclid(1_000);
+            if let Err(error) = self.renew(now_s) {
                 tracing::error!("HTTP keeps its certificate: {error}");
             }
+            let times = BTreeMap::from([("http".to_owned(), self.current.load().times())]);
+            for warning in told.new_warnings(&times, now_s) {
+                tracing::warn!("{warning}");
+            }
+            tokio::time::sleep(LOOK).await;
         }
     }
 
-    fn renew(&self) -> Result<(), TlsError> {
-        if !self.current.load().is_current(&self.settings)? {
-            self.current.store(Arc::new(ServerTls::load(&self.settings)?));
-            tracing::info!("new connections over HTTP use the new certificate");
+    fn renew(&self, now_s: i64) -> Result<(), TlsError> {
+        let present = self.current.load_full();
+        if !present.is_current(&self.settings, now_s)? {
+            let next = ServerTls::load_after(Some(&present), &self.settings, now_s)?;
+            self.current.store(Arc::new(next));
+            tracing::info!("new connections over HTTP use what is in the key store now");
         }
         Ok(())
     }

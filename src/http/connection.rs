@@ -24,9 +24,11 @@ pub(super) struct Peer {
     pub address: SocketAddr,
     /// The user of its certificate. It is known once the client has sent a request, if it shows one.
     pub user: Arc<OnceLock<String>>,
+    /// False if it may send only one request, because all places are taken.
+    pub has_place: bool,
 }
 
-/// A connection that counts towards the limit, and times out if its peer is silent.
+/// A connection that times out if its peer is silent.
 pub(super) struct Guarded {
     stream: BoxStream,
     silence: Pin<Box<Sleep>>,
@@ -34,17 +36,18 @@ pub(super) struct Guarded {
     is_answered: bool,
     /// The user of the client's certificate.
     pub(super) user: Arc<OnceLock<String>>,
-    _permit: OwnedSemaphorePermit,
+    /// Its place among the connections; none if it asks only for the node's health.
+    pub(super) place: Option<OwnedSemaphorePermit>,
 }
 
 impl Guarded {
     pub(super) fn new(
         stream: BoxStream,
         user: Arc<OnceLock<String>>,
-        permit: OwnedSemaphorePermit,
+        place: Option<OwnedSemaphorePermit>,
     ) -> Guarded {
         let silence = Box::pin(tokio::time::sleep(SILENCE));
-        Guarded { stream, silence, is_answered: true, user, _permit: permit }
+        Guarded { stream, silence, is_answered: true, user, place }
     }
 
     fn begin_again(&mut self) {
@@ -107,15 +110,13 @@ mod tests {
     use std::sync::Arc;
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::sync::Semaphore;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn a_peer_that_sends_a_byte_now_and_then_is_not_waited_for() {
         let (mut peer, ours) = tokio::io::duplex(16);
-        let permit = Arc::new(Semaphore::new(1)).acquire_owned().await.unwrap();
-        let mut guarded = Guarded::new(Box::new(ours), Arc::default(), permit);
+        let mut guarded = Guarded::new(Box::new(ours), Arc::default(), None);
         let drip = async {
             while peer.write_all(b"x").await.is_ok() {
                 tokio::time::sleep(Duration::from_secs(25)).await;

@@ -1,6 +1,6 @@
 //! The HTTP side of a node: its console, the API behind it, health and metrics.
 //!
-//! - [`server`]: [`HttpServer`], the listeners from start to stop; `connection`, their timeouts
+//! - [`server`]: [`HttpServer`], the listeners from start to stop; `accepts`, who gets a place; `connection`, their timeouts
 //! - [`node`]: [`Node`], the routes' access to the node that serves them, and its client
 //! - `recent`: caches brokers' answers for a moment
 //! - `routes`: all paths together; `guard`: protection against other sites; `users`: who may do what; `session`: people sign
@@ -17,6 +17,7 @@
 //! change, goes to the brokers over the Kafka protocol, to this node first. So all of Kafka's
 //! checks apply here too, with the same errors.
 
+mod accepts;
 mod api;
 mod assets;
 mod certificate;

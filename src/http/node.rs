@@ -139,13 +139,13 @@ impl Node {
 
     /// The sizes of all logs, at most a few seconds old.
     pub(super) async fn log_sizes(&self) -> Arc<LogSizes> {
-        let ask = async {
-            let Ok(cluster) = self.cluster() else { return LogSizes::default() };
-            let image = self.image();
+        let (cluster, image) = (self.cluster(), self.image());
+        let ask = async move {
+            let Ok(cluster) = cluster else { return LogSizes::default() };
             let live = image.brokers.values().filter(|broker| !broker.fenced);
             LogSizes::ask(&cluster, live.map(|broker| broker.node_id), SIZES_PATIENCE).await
         };
-        self.sizes.get(&*self.clock, ask).await
+        self.sizes.get(&self.clock, ask).await
     }
 
     /// Looks for the consoles of brokers that have registered lately. Returns true if any was found.

@@ -49,6 +49,7 @@ pub(super) fn router(node: Arc<Node>, names: Names) -> Router {
         .merge(registry::router(schemas))
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
+        .layer(from_fn_with_state(Arc::clone(&node), api::age::tell))
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(CompressionLayer::new())
         .layer(from_fn_with_state(visitors, users::admit))

@@ -6,35 +6,29 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::connect_info::Connected;
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::HeaderValue;
+use axum::http::header::CONNECTION;
 use axum::response::{IntoResponse, Response};
-use axum::serve::IncomingStream;
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tower::ServiceExt;
 
 use crate::broker::config::HttpConfig;
 use crate::broker::health::Health;
+use crate::http::accepts::{Accepts, places};
 use crate::http::certificate::Certificate;
-use crate::http::connection::{Guarded, Peer};
-use crate::http::encrypted::Encrypted;
+use crate::http::connection::Peer;
 use crate::http::guard::Names;
 use crate::http::health::while_starting;
 use crate::http::node::Node;
 use crate::http::routes::router;
 use crate::net::HostPort;
 use crate::net::secure::TlsError;
-use crate::net::server::accept_error;
 use crate::net::transport::{Listener, Network};
 use crate::types::watch;
 
-/// The most connections at one time, on all listeners together. Further ones wait to be accepted.
-const MAX_CONNECTIONS: usize = 256;
 /// The time that running responses get to finish when the node stops.
 const DRAIN: Duration = Duration::from_secs(1);
-/// The pause after a failed accept (e.g. no file descriptor left), to avoid a busy loop.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The reason why an HTTP listener cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -110,13 +104,12 @@ impl BoundHttp {
     /// `health` as its state.
     pub fn serve(self, health: Health) -> HttpServer {
         let stopping = Arc::new(watch::Sender::new(false));
-        let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+        let places = places();
         let (mut doors, mut tasks) = (Vec::new(), JoinSet::new());
         for Bound { listener, host, address } in self.listeners {
             let door =
                 Arc::new(Door { host, address, health: health.clone(), routes: OnceLock::new() });
-            let accepts =
-                Accepts { listener, connections: Arc::clone(&connections), tls: self.tls.clone() };
+            let accepts = Accepts::new(listener, Arc::clone(&places), self.tls.clone());
             let mut stopped = stopping.subscribe();
             let open = Router::new().fallback(enter).with_state(Arc::clone(&door));
             let open = open.into_make_service_with_connect_info::<Peer>();
@@ -153,11 +146,19 @@ struct Door {
     routes: OnceLock<Router>,
 }
 
-async fn enter(State(door): State<Arc<Door>>, request: Request) -> Response {
-    match door.routes.get().cloned() {
+async fn enter(
+    State(door): State<Arc<Door>>,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    request: Request,
+) -> Response {
+    let mut response = match door.routes.get().cloned() {
         Some(routes) => routes.oneshot(request).await.into_response(),
         None => while_starting(request.uri().path(), &door.health),
+    };
+    if !peer.has_place {
+        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
+    response
 }
 
 /// The running HTTP listeners of a node.
@@ -203,52 +204,6 @@ impl HttpServer {
         if tokio::time::timeout(DRAIN, ending).await.is_err() {
             self.tasks.shutdown().await;
         }
-    }
-}
-
-struct Accepts {
-    listener: Box<dyn Listener>,
-    connections: Arc<Semaphore>,
-    tls: Option<Arc<Certificate>>,
-}
-
-impl Connected<IncomingStream<'_, Accepts>> for Peer {
-    fn connect_info(stream: IncomingStream<'_, Accepts>) -> Peer {
-        Peer { address: *stream.remote_addr(), user: Arc::clone(&stream.io().user) }
-    }
-}
-
-impl axum::serve::Listener for Accepts {
-    type Io = Guarded;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (Guarded, SocketAddr) {
-        loop {
-            let Ok(permit) = Arc::clone(&self.connections).acquire_owned().await else {
-                // Never happens: the semaphore is never closed.
-                return std::future::pending().await;
-            };
-            match self.listener.accept().await {
-                Ok((stream, peer)) => {
-                    let user = Arc::default();
-                    let stream = match &self.tls {
-                        Some(tls) => {
-                            Box::new(Encrypted::begin(tls.current(), stream, Arc::clone(&user)))
-                        }
-                        None => stream,
-                    };
-                    return (Guarded::new(stream, user, permit), peer);
-                }
-                Err(error) => {
-                    tracing::warn!("an HTTP connection was not accepted: {}", accept_error(&error));
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
     }
 }
 

@@ -306,6 +306,16 @@ pub enum CreateError {
         /// The topic that wants it.
         expected: TopicId,
     },
+    /// The file system would put the log into another one's place: by default, those of macOS take
+    /// `Orders` and `orders` for the same name.
+    #[error(
+        "{log} cannot lie beside {found}: the file system takes upper and lower case for the same"
+    )]
+    DiffersInCase {
+        log: TopicPartition,
+        /// The directory in its place.
+        found: String,
+    },
     /// A future log was to be created in the directory that holds the log itself.
     #[error("{0} lies in this directory already")]
     LiesHere(TopicPartition),
@@ -343,6 +353,7 @@ impl CreateError {
     pub fn error_code(&self) -> ErrorCode {
         match self {
             CreateError::OtherTopic { .. } => ErrorCode::InconsistentTopicId,
+            CreateError::DiffersInCase { .. } => ErrorCode::InvalidTopicException,
             CreateError::LiesHere(_) => ErrorCode::InvalidRequest,
             CreateError::NameTooLong(_) => ErrorCode::InvalidTopicException,
             CreateError::Storage(storage) => storage.error_code(),

@@ -47,15 +47,15 @@ pub use append::leading::{COPIED_BYTES, Prepared};
 pub use batches::validate::AppendOrigin;
 pub use compact::{CleanError, Cleanable, Cleaned, Cleaning, PassLimits, Step};
 pub use directory::free_space::kept_bytes;
+pub use directory::kafkas::trace_of_kafka;
 pub use directory::marker::{PreviousRun, kernel_boot_id};
 pub use directory::meta_properties::META_PROPERTIES;
 pub use directory::new_cluster::{NewCluster, NewClusterError, found_new_cluster};
 pub use directory::new_log::NewLog;
 pub use directory::opening::{CATALOG, LOCK};
 pub use directory::room::Shortage;
-pub use directory::{
-    CatalogOpener, LogDirectory, LogDirectoryOptions, LogEnvironment, STRAY_KEPT, StrayLog,
-};
+pub use directory::strays::{STRAY_KEPT, StrayLog};
+pub use directory::{CatalogOpener, LogDirectory, LogDirectoryOptions, LogEnvironment};
 pub use error::{
     AppendError, CopyError, CreateError, InvalidBatch, MendError, OpenError, ReadError,
     RecordError, ReplaceError, StorageError, TruncateError,
@@ -69,6 +69,7 @@ pub use known::config::LogConfig;
 pub use known::epochs::{EpochEnd, EpochStart};
 pub use known::incidents::{Incident, IncidentKind, KEPT_INCIDENTS};
 pub use known::names::{METADATA_TOPIC, is_too_long_for_a_future};
+pub use known::owner::LogOwner;
 pub use known::producers::ProducerState;
 pub use known::recovery_summary::RecoverySummary;
 pub use known::transactions::AbortedTransaction;
@@ -77,6 +78,7 @@ pub use moving::promote::{CheckpointTurn, PromoteError, settle_moves};
 pub use partition_log::Log;
 pub use read::Slice;
 pub use read::lookup::FoundByTime;
+pub use read::stretch::Stretch;
 pub use replace::{Replaced, ReplacementFile};
 pub use segment::Segment;
 pub use together::rounds::{Round, Rounds, Unserved};

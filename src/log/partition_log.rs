@@ -21,6 +21,7 @@ use crate::log::integrity::finding::Rot;
 use crate::log::known::config::LogConfig;
 use crate::log::known::epochs::{EpochEnd, EpochHistory, EpochStart};
 use crate::log::known::incidents::{Incident, IncidentKind, Incidents};
+use crate::log::known::owner::LogOwner;
 use crate::log::known::producers::{ProducerState, Producers};
 use crate::log::known::recovery_summary::RecoverySummary;
 use crate::log::known::transactions::{AbortedTransaction, Transactions};
@@ -99,6 +100,7 @@ pub struct Log {
     pub(crate) is_closed: AtomicBool,
     /// The data directory to which the log is about to move, or was when the last run ended.
     pub(crate) moving_to: Mutex<Option<DirectoryId>>,
+    pub(crate) owner: Mutex<Option<LogOwner>>,
     pub(crate) flushes: Flushes,
     pub(crate) names: NameSyncs,
     /// True while a file that will replace segments is being written: one at a time.
@@ -127,6 +129,7 @@ pub(crate) struct LogParts {
     pub(crate) transactions: Transactions,
     pub(crate) producers: Producers,
     pub(crate) moving_to: Option<DirectoryId>,
+    pub(crate) owner: Option<LogOwner>,
     pub(crate) summary: RecoverySummary,
     pub(crate) incidents: Incidents,
 }
@@ -154,6 +157,7 @@ impl LogParts {
             transactions: Transactions::default(),
             producers: Producers::default(),
             moving_to: None,
+            owner: None,
             summary: RecoverySummary::default(),
             incidents: Incidents::default(),
         }
@@ -231,6 +235,7 @@ impl Log {
             is_closing: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
             moving_to: Mutex::new(parts.moving_to),
+            owner: Mutex::new(parts.owner),
             flushes: Flushes::default(),
             names: NameSyncs::default(),
             is_replacing: AtomicBool::new(false),
@@ -251,6 +256,11 @@ impl Log {
 
     pub fn directory_id(&self) -> DirectoryId {
         self.shared.id
+    }
+
+    /// The cluster that the log belongs to; none if an earlier release left it.
+    pub fn owner(&self) -> Option<LogOwner> {
+        self.owner.lock().clone()
     }
 
     /// The directory that holds its segments.

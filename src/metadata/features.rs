@@ -189,6 +189,26 @@ mod tests {
         assert_eq!(numbers, (OLDEST_METADATA_LEVEL..=NEWEST_METADATA_LEVEL).collect::<Vec<_>>());
     }
 
+    /// A cluster may be at any level of an earlier release when its first node is upgraded.
+    #[test]
+    fn what_releases_support_stays_supported_and_means_the_same() {
+        let second_release = vec![
+            feature(ELIGIBLE_LEADER_REPLICAS, 0, 1),
+            feature(GROUP_VERSION, 0, 1),
+            feature(TRANSACTION_VERSION, 0, 2),
+            feature(METADATA_VERSION, 30, 33),
+        ];
+        for released in [of_first_release(), second_release].concat() {
+            let (min, max) = range(&supported(), &released.name);
+            assert!(min <= released.min && released.max <= max, "{released:?}");
+        }
+        let levels = [(30, "4.3-IV0"), (31, "4.4-IV0"), (32, "4.4-IV1"), (33, "4.4-IV2")];
+        assert_eq!(METADATA_LEVELS[..4], levels);
+        let told = [FEATURES_ARE_TOLD, FULL_DISKS_ARE_TOLD, MOVES_ARE_TOLD];
+        assert_eq!(told, [31, 33, 33]);
+        assert_eq!([ACCESS_IS_STORED, CORDONS_ARE_STORED, BALANCE_IS_STORED], [33, 33, 33]);
+    }
+
     #[test]
     fn a_new_cluster_begins_with_what_all_know() {
         let (new, old) = (supported(), of_first_release());

@@ -393,6 +393,32 @@ fn every_cause_comes_back_from_its_number() {
     assert_eq!(codes, (0..21).collect::<Vec<_>>());
 }
 
+/// Release 0.1.0 ended at level 30, release 0.2.0 at 33. Their nodes stop at what they do not know, so
+/// whatever is new waits for a higher level.
+#[test]
+fn records_and_causes_wait_for_the_level_that_they_were_released_with() {
+    let golden = golden();
+    let waits = |(record, _): &&(MetadataRecord, _)| record.since_level() != 30;
+    let later: Vec<String> = golden
+        .iter()
+        .filter(waits)
+        .map(|(record, _)| format!("{}: {}", record.type_id(), record.since_level()))
+        .collect();
+    let released = [
+        "3: 33", "6: 33", "11: 33", "12: 33", "12: 33", "13: 33", "14: 33", "14: 33", "15: 33",
+        "16: 33",
+    ];
+    assert_eq!(later, released);
+    let causes = (0..i16::MAX).map_while(|code| Cause::from_parts(code, NodeId(3)));
+    for (code, cause) in (0..).zip(causes) {
+        match code {
+            0..17 => assert_eq!(cause.since_level(), 30, "{cause:?}"),
+            17..21 => assert_eq!(cause.since_level(), 33, "{cause:?}"),
+            _ => assert!(cause.since_level() > 33, "{cause:?}"),
+        }
+    }
+}
+
 #[test]
 fn what_is_not_known_is_an_error_that_says_so() {
     for (stored, message) in [

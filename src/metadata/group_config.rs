@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::metadata::topic_config::Kind::{self, Boolean, Int, Text};
+use crate::metadata::topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Text};
 
 /// One key of a group's configuration.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -30,13 +30,21 @@ macro_rules! keys {
 keys! {
     "consumer.assignment.interval.ms" Int(0, MAX_INT), "1000",
         "For so long after an assignment changes are gathered for the next one; not while partitions are nobody's.";
+    "consumer.assignor.offload.enable" Boolean, "true",
+        "Whether assignments are made by a thread of their own. Without effect here.";
     "consumer.heartbeat.interval.ms" Int(1, MAX_INT), "5000",
         "How often members of a consumer group are to send heartbeats.";
     "consumer.session.timeout.ms" Int(1, MAX_INT), "45000",
         "How long a silent member of a consumer group is taken to be alive.";
+    "errors.deadletterqueue.copy.record.enable" Boolean, "false",
+        "Whether the dead-letter queue gets whole records. Kept; there are no share groups yet.";
+    "errors.deadletterqueue.topic.name" List(&[]), "",
+        "The topic for records that a share group cannot deliver. Kept; there are no share groups yet.";
     "share.assignment.interval.ms" Int(0, MAX_INT), "1000",
         "How long assignments of a share group lie apart at least. Kept; there are no share groups yet.";
-    "share.auto.offset.reset" Text(&["earliest", "latest"]), "latest",
+    "share.assignor.offload.enable" Boolean, "true",
+        "Whether assignments are made by a thread of their own. Kept; there are no share groups yet.";
+    "share.auto.offset.reset" Beginning, "latest",
         "Where a share group begins to read. Kept; there are no share groups yet.";
     "share.delivery.count.limit" Int(2, MAX_INT), "5",
         "How often a record is delivered to a share group. Kept; there are no share groups yet.";
@@ -52,39 +60,56 @@ keys! {
         "Whether members of a share group may hold records longer. Kept; there are no share groups yet.";
     "share.session.timeout.ms" Int(1, MAX_INT), "45000",
         "How long a silent member of a share group is taken to be alive. Kept; there are no share groups yet.";
+    "streams.acceptable.recovery.lag" Long(0, i64::MAX), "10000",
+        "How far behind a member may be that takes over a task. Kept; there are no streams groups yet.";
     "streams.assignment.interval.ms" Int(0, MAX_INT), "1000",
         "How long assignments of a streams group lie apart at least. Kept; there are no streams groups yet.";
+    "streams.assignor.name" Text(&["", "sticky"]), "",
+        "Who assigns tasks. Kept; there are no streams groups yet.";
+    "streams.assignor.offload.enable" Boolean, "true",
+        "Whether assignments are made by a thread of their own. Kept; there are no streams groups yet.";
     "streams.heartbeat.interval.ms" Int(1, MAX_INT), "5000",
         "How often members of a streams group are to send heartbeats. Kept; there are no streams groups yet.";
     "streams.initial.rebalance.delay.ms" Int(0, MAX_INT), "3000",
         "How long a new streams group waits for members. Kept; there are no streams groups yet.";
     "streams.num.standby.replicas" Int(0, MAX_INT), "0",
         "How many standby copies each task has. Kept; there are no streams groups yet.";
+    "streams.num.warmup.replicas" Int(0, MAX_INT), "2",
+        "How many copies of tasks are prepared at a time. Kept; there are no streams groups yet.";
+    "streams.rack.aware.assignment.tags" List(&[]), "",
+        "The tags of clients over which standby copies are spread. Kept; there are no streams groups yet.";
     "streams.session.timeout.ms" Int(1, MAX_INT), "45000",
         "How long a silent member of a streams group is taken to be alive. Kept; there are no streams groups yet.";
+    "streams.task.offset.interval.ms" Int(1, MAX_INT), "60000",
+        "How often members tell how far copies of tasks are. Kept; there are no streams groups yet.";
 }
 
 /// The protocols that have both a session and heartbeats.
 const PROTOCOLS: [&str; 3] = ["consumer", "share", "streams"];
 
-/// The broker keys that bound a key of every group, the lower bound first, with Kafka's defaults.
-const BOUNDS: [(&str, &str, i64, &str, i64); 3] = [
-    (
-        "assignment.interval.ms",
-        "min.assignment.interval.ms",
-        0,
-        "max.assignment.interval.ms",
-        15_000,
-    ),
-    (
-        "heartbeat.interval.ms",
-        "min.heartbeat.interval.ms",
-        5_000,
-        "max.heartbeat.interval.ms",
-        15_000,
-    ),
-    ("session.timeout.ms", "min.session.timeout.ms", 45_000, "max.session.timeout.ms", 60_000),
+/// Keys, without their protocol, that the broker keys `min.` and `max.` of the same name bound, with
+/// Kafka's defaults.
+const BOUNDS: [(&str, i64, i64); 6] = [
+    ("assignment.interval.ms", 0, 15_000),
+    ("delivery.count.limit", 2, 10),
+    ("heartbeat.interval.ms", 5_000, 15_000),
+    ("partition.max.record.locks", 100, 4_000),
+    ("record.lock.duration.ms", 15_000, 60_000),
+    ("session.timeout.ms", 45_000, 60_000),
 ];
+
+/// Keys for tuning, which descriptions leave out unless a group has set them.
+const INTERNAL: [&str; 3] = [
+    "streams.acceptable.recovery.lag",
+    "streams.num.warmup.replicas",
+    "streams.task.offset.interval.ms",
+];
+
+impl GroupConfigKey {
+    pub fn is_internal(&self) -> bool {
+        INTERNAL.contains(&self.name)
+    }
+}
 
 pub fn key(name: &str) -> Option<&'static GroupConfigKey> {
     KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| &KEYS[index])
@@ -108,15 +133,34 @@ pub fn validate(
         let key = key(name).ok_or_else(|| format!("Unknown group config name: {name}"))?;
         key.kind.judge(key.name, value)?;
     }
+    if configs.get("errors.deadletterqueue.topic.name").is_some_and(|it| it.starts_with("__")) {
+        return Err(
+            "errors.deadletterqueue.topic.name: DLQ topic name must not start with '__'".to_owned()
+        );
+    }
+    for (name, most_key, default) in [
+        ("streams.num.standby.replicas", "max.standby.replicas", 2),
+        ("streams.num.warmup.replicas", "max.warmup.replicas", 20),
+    ] {
+        let most = bound(broker, "streams", most_key, default);
+        if configs.contains_key(name) && value(configs, broker, name) > most {
+            return Err(format!("{name} must be less than or equal to {most}"));
+        }
+    }
+    let interval = "streams.task.offset.interval.ms";
+    let least = bound(broker, "streams", "min.task.offset.interval.ms", 15_000);
+    if configs.contains_key(interval) && value(configs, broker, interval) < least {
+        return Err(format!("{interval} must be greater than or equal to {least}"));
+    }
     for protocol in PROTOCOLS {
         let number = |key: &str| value(configs, broker, &format!("{protocol}.{key}"));
         let bound = |key: &str, default| bound(broker, protocol, key, default);
-        for (key, min_key, min, max_key, max) in BOUNDS {
+        for (key, min, max) in BOUNDS {
             let name = format!("{protocol}.{key}");
             if !configs.contains_key(&name) {
                 continue;
             }
-            let (min, max) = (bound(min_key, min), bound(max_key, max));
+            let (min, max) = (bound(&format!("min.{key}"), min), bound(&format!("max.{key}"), max));
             let number = number(key);
             if !(min..=max).contains(&number) {
                 return Err(format!("{name} must be in the range {min} to {max} inclusive."));
@@ -158,6 +202,30 @@ mod tests {
         assert!(KEYS.windows(2).all(|pair| pair[0].name < pair[1].name));
         let defaults: Vec<_> = KEYS.iter().map(|key| (key.name, key.default)).collect();
         assert_eq!(validate(&map(&defaults), &map(&[])), Ok(()));
+    }
+
+    #[test]
+    fn a_share_group_may_begin_some_time_back() {
+        for (value, fits) in [
+            ("earliest", true),
+            ("by_duration:PT1H", true),
+            ("by_duration:p1dt2h30m1.5s", true),
+            ("by_duration:P1D", true),
+            ("by_duration:PT0S", true),
+            ("by_duration:", false),
+            ("by_duration:P", false),
+            ("by_duration:PT", false),
+            ("by_duration:1h", false),
+            ("by_duration:PT1", false),
+            ("by_duration:PT1.5H", false),
+            ("by_duration:PT1M1H", false),
+            ("by_duration:PT-1H", false),
+            ("EARLIEST", false),
+            ("none", false),
+        ] {
+            let judged = validate(&map(&[("share.auto.offset.reset", value)]), &map(&[]));
+            assert_eq!(judged.is_ok(), fits, "{value}: {judged:?}");
+        }
     }
 
     #[test]

@@ -1,20 +1,31 @@
 //! The answers of one connection. They become ready in any order and are sent in the order of the
 //! requests.
+//!
+//! The future of an answer may hold a lock, or be the next that gets one. So once it has begun it is
+//! polled until it is done, whatever the client does. Memory is bounded by what begins: nothing does
+//! while much is unsent, and large answers begin one after the other.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 
-use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::net::service::Answer;
+use crate::net::service::{Answer, Begins};
+use crate::protocol::codec::Part;
+
+/// An answer that is not ready.
+struct Waiting {
+    future: BoxFuture<'static, Answer>,
+    begins: Begins,
+    has_begun: bool,
+}
 
 /// The state of a request's answer.
 enum Slot {
     Ready(Answer),
-    Waiting(BoxFuture<'static, Answer>),
+    Waiting(Waiting),
 }
 
 /// The answers not sent yet.
@@ -33,10 +44,10 @@ impl Answers {
         self.slots.push_back(Slot::Ready(answer));
     }
 
-    /// Adds the answer to the next request, which is ready once `answer` completes.
-    pub fn push_later(&mut self, answer: BoxFuture<'static, Answer>) {
+    /// Adds the answer to the next request, which is ready once `future` completes.
+    pub fn push_later(&mut self, future: BoxFuture<'static, Answer>, begins: Begins) {
         self.waiting += 1;
-        self.slots.push_back(Slot::Waiting(answer));
+        self.slots.push_back(Slot::Waiting(Waiting { future, begins, has_begun: false }));
     }
 
     /// Takes the next answer in order, if it is ready.
@@ -53,25 +64,37 @@ impl Answers {
         }
     }
 
-    /// Waits until at least one more answer is ready; for ever if none is outstanding. Once the
-    /// ready answers take up `enough_bytes`, it polls only the first in line: the others could not
-    /// be sent before it. Can be cancelled and called again.
-    pub async fn wait(&mut self, enough_bytes: usize) {
-        poll_fn(|context| self.poll(context, enough_bytes)).await;
+    /// Waits until at least one more answer is ready; for ever if none is outstanding. Another one
+    /// begins only if less than `room_bytes` would be sent before it. Can be cancelled and called
+    /// again, but must not be left out: answers that have begun depend on it.
+    pub async fn wait(&mut self, room_bytes: usize) {
+        poll_fn(|context| self.poll(context, room_bytes)).await;
     }
 
-    fn poll(&mut self, context: &mut Context<'_>, enough_bytes: usize) -> Poll<()> {
+    fn poll(&mut self, context: &mut Context<'_>, room_bytes: usize) -> Poll<()> {
         let mut came = Poll::Pending;
-        for (at, slot) in self.slots.iter_mut().enumerate() {
-            if at > 0 && self.ready_bytes >= enough_bytes {
-                break;
+        let mut before_bytes = 0;
+        let mut is_first = true;
+        for slot in &mut self.slots {
+            if let Slot::Waiting(waiting) = slot {
+                let has_room = match is_first {
+                    true => before_bytes < room_bytes,
+                    // What is ready behind an answer that is not has to be kept.
+                    false => waiting.begins == Begins::Soon && self.ready_bytes < room_bytes,
+                };
+                waiting.has_begun |= has_room;
+                if waiting.has_begun
+                    && let Poll::Ready(answer) = waiting.future.poll_unpin(context)
+                {
+                    self.ready_bytes += size_bytes(&answer);
+                    self.waiting -= 1;
+                    *slot = Slot::Ready(answer);
+                    came = Poll::Ready(());
+                }
             }
-            let Slot::Waiting(future) = slot else { continue };
-            if let Poll::Ready(answer) = future.poll_unpin(context) {
-                self.ready_bytes += size_bytes(&answer);
-                self.waiting -= 1;
-                *slot = Slot::Ready(answer);
-                came = Poll::Ready(());
+            match slot {
+                Slot::Ready(answer) => before_bytes += size_bytes(answer),
+                Slot::Waiting(_) => is_first = false,
             }
         }
         came
@@ -99,7 +122,7 @@ impl Answers {
 
 fn size_bytes(answer: &Answer) -> usize {
     match answer {
-        Answer::Response(parts) => parts.iter().map(Bytes::len).sum(),
+        Answer::Response(parts) => parts.iter().map(Part::len).sum(),
         Answer::Throttled(answer, _) => size_bytes(answer),
         Answer::None | Answer::Close(_) => 0,
     }
@@ -108,19 +131,23 @@ fn size_bytes(answer: &Answer) -> usize {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use bytes::Bytes;
     use tokio::sync::oneshot;
 
     use super::*;
 
     fn response(text: &'static str) -> Answer {
-        Answer::Response(vec![Bytes::from_static(text.as_bytes())])
+        Answer::Response(vec![Bytes::from_static(text.as_bytes()).into()])
     }
 
     fn popped(answers: &mut Answers) -> Vec<String> {
         let mut texts = Vec::new();
         while let Some(answer) = answers.pop() {
             texts.push(match answer {
-                Answer::Response(parts) => String::from_utf8(parts.concat()).unwrap(),
+                Answer::Response(parts) => String::from_utf8(Part::join(&parts).into()).unwrap(),
                 Answer::Throttled(..) | Answer::None => "-".to_owned(),
                 Answer::Close(reason) => reason,
             });
@@ -133,9 +160,9 @@ mod tests {
         let mut answers = Answers::default();
         let (first, wait_first) = oneshot::channel();
         let (third, wait_third) = oneshot::channel();
-        answers.push_later(Box::pin(async { wait_first.await.unwrap() }));
+        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon);
         answers.push(response("second"));
-        answers.push_later(Box::pin(async { wait_third.await.unwrap() }));
+        answers.push_later(Box::pin(async { wait_third.await.unwrap() }), Begins::Soon);
         answers.push(Answer::None);
         assert_eq!((popped(&mut answers), answers.ready_bytes()), (vec![], 6));
         third.send(response("third")).unwrap();
@@ -149,12 +176,31 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn large_answers_begin_one_after_the_other_and_none_without_room() {
+        let mut answers = Answers::default();
+        let begun = Arc::new(AtomicUsize::new(0));
+        for begins in [Begins::InTurn, Begins::InTurn, Begins::Soon, Begins::Soon] {
+            let begun = Arc::clone(&begun);
+            let answer = async move {
+                begun.fetch_add(1, Ordering::SeqCst);
+                tokio::task::yield_now().await;
+                response("four")
+            };
+            answers.push_later(Box::pin(answer), begins);
+        }
+        for (room_bytes, expected) in [(0, 0), (100, 3), (0, 3), (4, 3), (5, 4)] {
+            let _ = answers.wait(room_bytes).now_or_never();
+            assert_eq!(begun.load(Ordering::SeqCst), expected, "with room for {room_bytes} bytes");
+        }
+    }
+
+    #[tokio::test]
     async fn a_slow_first_answer_keeps_the_others_from_piling_up_but_not_itself() {
         let mut answers = Answers::default();
         let (first, wait_first) = oneshot::channel();
-        answers.push_later(Box::pin(async { wait_first.await.unwrap() }));
+        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon);
         for _ in 0..10 {
-            answers.push_later(Box::pin(std::future::ready(response("four"))));
+            answers.push_later(Box::pin(std::future::ready(response("four"))), Begins::Soon);
         }
         answers.wait(10).await;
         assert_eq!(answers.ready_bytes(), 12);

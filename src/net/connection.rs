@@ -14,6 +14,7 @@ use tokio::time::{Interval, MissedTickBehavior};
 use crate::meters::Requests;
 use crate::net::admission::{Admission, Place};
 use crate::net::answers::Answers;
+use crate::net::client;
 use crate::net::frames::{FrameBuffer, FrameError, Progress};
 use crate::net::output::Output;
 use crate::net::secure::sessions::{Reply, Session};
@@ -39,8 +40,8 @@ pub enum Stage {
 /// No more is read from a client with this many unanswered requests.
 const MAX_UNANSWERED: usize = 256;
 
-/// No more is read from a client that has this much unsent data, and at most the first of its
-/// pending answers is polled.
+/// No more is read from a client that has this much unsent data, and no more of its pending answers
+/// begin.
 const MAX_UNSENT_BYTES: usize = 1 << 20;
 
 /// A large request must advance by this much per tick, as it holds a share of the memory that
@@ -180,6 +181,8 @@ impl Connection {
         let ended = match self.serve().await {
             Ok(ended) | Err(ended) => ended,
         };
+        // They are not polled any more, and may hold what the first phase waits for.
+        self.answers = Answers::default();
         if let Some(phase_one) = self.phase_one.take() {
             phase_one.await;
         }
@@ -195,6 +198,7 @@ impl Connection {
             if let Some(ended) = self.finished()? {
                 return Ok(ended);
             }
+            let room_bytes = MAX_UNSENT_BYTES.saturating_sub(self.output.len());
             // This order handles all requests that have arrived before any answer is written, so
             // that the answers leave together.
             tokio::select! {
@@ -203,7 +207,7 @@ impl Connection {
                     self.phase_one = None;
                     self.end_phase_one(handled)?;
                 }
-                () = self.answers.wait(MAX_UNSENT_BYTES), if self.output.len() < MAX_UNSENT_BYTES => {}
+                () = self.answers.wait(room_bytes) => {}
                 share = when(&mut self.share_wait) => {
                     self.share_wait = None;
                     self.share = share;
@@ -244,7 +248,8 @@ impl Connection {
                     self.answer_sign_in(reply)?;
                     continue;
                 }
-                if session.is_over() {
+                let software = self.context.client_software.get();
+                if session.is_over(software.is_some_and(|it| it.name == client::SOFTWARE_NAME)) {
                     return Err(Ended::SessionOver);
                 }
             }
@@ -305,14 +310,14 @@ impl Connection {
 
     fn end_phase_one(&mut self, handled: Handled) -> Result<(), Ended> {
         self.share = None;
-        self.stopwatch.handled(matches!(handled, Handled::Later(_)));
+        self.stopwatch.handled(matches!(handled, Handled::Later(..)));
         match handled {
             Handled::Now(Answer::Close(reason)) => {
                 self.release_answers()?;
                 return Err(Ended::Closed(reason));
             }
             Handled::Now(answer) => self.answers.push(answer),
-            Handled::Later(answer) => self.answers.push_later(answer),
+            Handled::Later(answer, begins) => self.answers.push_later(answer, begins),
         }
         self.release_answers()
     }

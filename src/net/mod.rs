@@ -23,7 +23,7 @@ pub mod fetch;
 pub mod frames;
 mod output;
 mod pace;
-mod rewound;
+pub(crate) mod rewound;
 pub mod secure;
 pub mod server;
 mod service;

@@ -4,7 +4,10 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 
 use bytes::{Buf, Bytes, BytesMut};
+use futures::future::BoxFuture;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
+
+use crate::protocol::codec::Part;
 
 /// Parts shorter than this are copied together: cheaper than another slice in the write.
 const COPY_BELOW_BYTES: usize = 1 << 10;
@@ -12,24 +15,31 @@ const COPY_BELOW_BYTES: usize = 1 << 10;
 /// The maximum number of slices in one write. The kernel takes up to 1,024.
 const MAX_SLICES: usize = 64;
 
+/// The most that is read at once of what lies on a disk. It fits into a processor's cache, so more would be slower.
+const READ_BYTES: usize = 256 << 10;
+
 /// A frame whose length does not fit into the protocol's 32 bits.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("a frame of {0} bytes is longer than the protocol can say")]
 pub struct FrameTooLong(usize);
 
 /// Frames to be written.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Output {
-    parts: VecDeque<Bytes>,
+    parts: VecDeque<Part>,
     /// Small parts after the last of `parts`, copied together.
     tail: BytesMut,
     length: usize,
+    /// The number of `parts` that are not read.
+    unread: usize,
+    /// Reads the beginning of the first of them.
+    reading: Option<BoxFuture<'static, io::Result<Bytes>>>,
 }
 
 impl Output {
     /// Adds a frame of `parts`, preceded by its length.
-    pub fn push_frame(&mut self, parts: Vec<Bytes>) -> Result<(), FrameTooLong> {
-        let length: usize = parts.iter().map(Bytes::len).sum();
+    pub fn push_frame(&mut self, parts: Vec<Part>) -> Result<(), FrameTooLong> {
+        let length: usize = parts.iter().map(Part::len).sum();
         let prefix = i32::try_from(length).map_err(|_| FrameTooLong(length))?;
         self.tail.extend_from_slice(&prefix.to_be_bytes());
         self.length += prefix.to_be_bytes().len();
@@ -38,15 +48,19 @@ impl Output {
     }
 
     /// Adds bytes that already have their length in front.
-    pub fn push_raw(&mut self, parts: Vec<Bytes>) {
-        for part in parts {
+    pub fn push_raw(&mut self, parts: Vec<Part>) {
+        for part in parts.into_iter().filter(|part| !part.is_empty()) {
             self.length += part.len();
-            if part.len() < COPY_BELOW_BYTES {
-                self.tail.extend_from_slice(&part);
-            } else {
-                self.seal();
-                self.parts.push_back(part);
+            match part {
+                Part::Held(bytes) if bytes.len() < COPY_BELOW_BYTES => {
+                    self.tail.extend_from_slice(&bytes);
+                    continue;
+                }
+                Part::Held(_) => {}
+                Part::Unread(_) => self.unread += 1,
             }
+            self.seal();
+            self.parts.push_back(part);
         }
     }
 
@@ -63,10 +77,15 @@ impl Output {
     /// called again.
     pub async fn write_to<W: AsyncWrite + Unpin>(&mut self, stream: &mut W) -> io::Result<usize> {
         self.seal();
+        if self.unread > 0 {
+            self.read_ahead().await?;
+        }
         let mut slices = [IoSlice::new(&[]); MAX_SLICES];
-        let used = self.parts.len().min(MAX_SLICES);
-        for (slice, part) in slices.iter_mut().zip(&self.parts) {
+        let held = self.parts.iter().map_while(Part::held);
+        let mut used = 0;
+        for (slice, part) in slices.iter_mut().zip(held) {
             *slice = IoSlice::new(part);
+            used += 1;
         }
         let written = stream.write_vectored(&slices[..used]).await?;
         if written == 0 {
@@ -76,15 +95,41 @@ impl Output {
         Ok(written)
     }
 
+    /// Reads on, unless enough is held that comes before. So a client that does not read its answer makes this hold
+    /// little more than [`READ_BYTES`].
+    async fn read_ahead(&mut self) -> io::Result<()> {
+        let mut held_bytes = 0;
+        let Some(at) = self.parts.iter().take(MAX_SLICES).position(|part| {
+            held_bytes += part.held().map_or(0, Bytes::len);
+            part.held().is_none()
+        }) else {
+            return Ok(());
+        };
+        let Some(Part::Unread(unread)) = self.parts.get_mut(at) else { return Ok(()) };
+        if self.reading.is_none() && held_bytes >= READ_BYTES / 4 {
+            return Ok(());
+        }
+        let bytes = self.reading.get_or_insert_with(|| unread.take(READ_BYTES)).await;
+        self.reading = None;
+        let bytes = Part::Held(bytes?);
+        if unread.is_empty() {
+            self.unread -= 1;
+            self.parts[at] = bytes;
+        } else {
+            self.parts.insert(at, bytes);
+        }
+        Ok(())
+    }
+
     fn seal(&mut self) {
         if !self.tail.is_empty() {
-            self.parts.push_back(self.tail.split().freeze());
+            self.parts.push_back(self.tail.split().freeze().into());
         }
     }
 
     fn advance(&mut self, mut written: usize) {
         self.length -= written;
-        while let Some(first) = self.parts.front_mut() {
+        while let Some(Part::Held(first)) = self.parts.front_mut() {
             if written < first.len() {
                 first.advance(written);
                 return;
@@ -99,11 +144,15 @@ impl Output {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use std::pin::Pin;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
     use std::task::{Context, Poll};
 
+    use futures::FutureExt;
     use proptest::prelude::*;
 
     use super::*;
+    use crate::types::{Source, Unread};
 
     /// Takes at most `step` bytes with each write and counts the writes.
     struct Narrow {
@@ -152,6 +201,38 @@ mod tests {
         }
     }
 
+    /// Bytes that are counted as they are read.
+    #[derive(Debug)]
+    struct Counted {
+        bytes: Bytes,
+        read_bytes: AtomicUsize,
+    }
+
+    impl Source for Counted {
+        fn read(
+            self: Arc<Self>,
+            at: usize,
+            length: usize,
+        ) -> BoxFuture<'static, io::Result<Bytes>> {
+            let reading = async move {
+                tokio::task::yield_now().await;
+                self.read_bytes.fetch_add(length, Ordering::Relaxed);
+                let end = (at + length).min(self.bytes.len());
+                match end - at == length {
+                    true => Ok(self.bytes.slice(at..end)),
+                    false => Err(io::ErrorKind::UnexpectedEof.into()),
+                }
+            };
+            reading.boxed()
+        }
+    }
+
+    fn unread(bytes: Vec<u8>) -> (Part, Arc<Counted>) {
+        let (length, bytes) = (bytes.len(), bytes.into());
+        let source = Arc::new(Counted { bytes, read_bytes: AtomicUsize::new(0) });
+        (Part::Unread(Unread::new(Arc::clone(&source) as _, length)), source)
+    }
+
     fn drain(output: &mut Output, step: usize) -> Narrow {
         let mut narrow = Narrow { step, taken: Vec::new(), writes: 0 };
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
@@ -168,7 +249,9 @@ mod tests {
         let mut output = Output::default();
         for _ in 0..1_000 {
             output
-                .push_frame(vec![Bytes::from_static(b"header"), Bytes::from_static(b"body")])
+                .push_frame(
+                    [&b"header"[..], b"body"].map(|it| Bytes::from_static(it).into()).into(),
+                )
                 .unwrap();
         }
         assert_eq!(output.len(), 14_000);
@@ -180,21 +263,47 @@ mod tests {
 
         #[test]
         fn bytes_leave_in_order_however_they_are_taken(
-            frames in prop::collection::vec(prop::collection::vec(0_usize..5_000, 0..4), 1..40),
+            frames in prop::collection::vec(prop::collection::vec((0_usize..5_000, 0..4), 0..4), 1..40),
             step in 1_usize..20_000,
         ) {
             let mut output = Output::default();
             let mut expected = Vec::new();
             for (at, frame) in frames.iter().enumerate() {
                 let fill = u8::try_from(at).unwrap();
-                let parts: Vec<Bytes> = frame.iter().map(|size| vec![fill; *size].into()).collect();
-                let length = i32::try_from(frame.iter().sum::<usize>()).unwrap();
-                expected.extend_from_slice(&length.to_be_bytes());
-                expected.extend(parts.iter().flatten());
+                let parts: Vec<Part> = frame.iter().map(|(size, kind)| match kind {
+                    0 => unread(vec![fill; size * 60]).0,
+                    1 => unread(vec![fill; *size]).0,
+                    _ => Bytes::from(vec![fill; *size]).into(),
+                }).collect();
+                let length = parts.iter().map(Part::len).sum::<usize>();
+                expected.extend_from_slice(&i32::try_from(length).unwrap().to_be_bytes());
+                expected.resize(expected.len() + length, fill);
                 output.push_frame(parts).unwrap();
             }
             prop_assert_eq!(output.len(), expected.len());
-            prop_assert_eq!(drain(&mut output, step).taken, expected);
+            prop_assert!(drain(&mut output, step.max(expected.len() / 500)).taken == expected);
         }
+    }
+
+    #[test]
+    fn little_is_read_for_a_client_that_takes_nothing() {
+        let mut output = Output::default();
+        let (first, source) = unread(vec![1; 10 * READ_BYTES]);
+        let (second, _) = unread(vec![2; READ_BYTES]);
+        output.push_frame(vec![Bytes::from(vec![0; 5_000]).into(), first, second]).unwrap();
+        let (mut stream, _client) = tokio::io::duplex(1);
+        for _ in 0..100 {
+            let _ = output.write_to(&mut stream).now_or_never();
+        }
+        assert_eq!(source.read_bytes.load(Ordering::Relaxed), READ_BYTES);
+    }
+
+    #[tokio::test]
+    async fn bytes_that_cannot_be_read_end_the_connection() {
+        let mut output = Output::default();
+        let source = Arc::new(Counted { bytes: Bytes::new(), read_bytes: AtomicUsize::new(0) });
+        output.push_frame(vec![Part::Unread(Unread::new(source, 5))]).unwrap();
+        let error = output.write_to(&mut tokio::io::sink()).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
     }
 }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 pub use crate::net::admission::{Class, Refusal, ServerLimits};
-pub use crate::net::service::{Answer, ClientSoftware, Handled, RequestContext, Service};
+pub use crate::net::service::{Answer, Begins, ClientSoftware, Handled, RequestContext, Service};
 
 use crate::meters::Requests;
 use crate::net::admission::{Admission, Place};

@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 
 use crate::meters::Requests;
 use crate::net::transport::BoxStream;
+use crate::protocol::codec::Part;
 use crate::protocol::header::RequestHeader;
 
 /// The origin of a request. All requests of a connection share one context until the client changes
@@ -80,14 +81,24 @@ pub enum Handled {
     Now(Answer),
     /// A future of the answer. The futures of one connection run concurrently; their answers leave
     /// in the order of the requests. All are dropped with the connection.
-    Later(BoxFuture<'static, Answer>),
+    Later(BoxFuture<'static, Answer>, Begins),
+}
+
+/// The time at which the future of an answer is polled first. From then on it is polled until it is
+/// done. Before that it must not hold anything that others wait for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Begins {
+    /// While the client reads its answers, at once.
+    Soon,
+    /// Once all answers before it are ready: for answers that may be much larger than their requests.
+    InTurn,
 }
 
 /// The answer to a request.
 #[derive(Debug)]
 pub enum Answer {
     /// A response with its header, without the frame's length.
-    Response(Vec<Bytes>),
+    Response(Vec<Part>),
     /// No response: for a produce request with acks=0.
     None,
     /// That answer, and then nothing is read from the client for a while: it is over its quota.

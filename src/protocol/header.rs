@@ -5,7 +5,7 @@
 use bytes::Bytes;
 
 use crate::protocol::codec::{
-    DecodeError, EncodeError, Field, Form, Message, Reader, Request, Str, Writer,
+    DecodeError, EncodeError, Field, Form, Message, Part, Reader, Request, Str, Writer,
     read_tagged_fields,
 };
 use crate::protocol::{ApiKey, messages};
@@ -51,7 +51,7 @@ pub fn encode_request<R: Request>(
     correlation_id: i32,
     client_id: Option<&str>,
     request: &R,
-) -> Result<Vec<Bytes>, EncodeError> {
+) -> Result<Vec<Part>, EncodeError> {
     let mut writer = Writer::new();
     R::API.code().write(&mut writer, PLAIN)?;
     version.write(&mut writer, PLAIN)?;
@@ -62,7 +62,7 @@ pub fn encode_request<R: Request>(
     }
     request.encode(&mut writer, version)?;
     let length = i32::try_from(writer.len()).map_err(|_| EncodeError::TooLong(writer.len()))?;
-    let mut parts = vec![Bytes::copy_from_slice(&length.to_be_bytes())];
+    let mut parts = vec![Bytes::copy_from_slice(&length.to_be_bytes()).into()];
     parts.extend(writer.into_parts());
     Ok(parts)
 }
@@ -100,7 +100,7 @@ fn is_response_header_flexible(api: ApiKey, version: i16) -> bool {
 pub fn encode_unsupported_api_versions(
     correlation_id: i32,
     mut response: messages::api_versions::ApiVersionsResponse,
-) -> Result<Vec<Bytes>, EncodeError> {
+) -> Result<Vec<Part>, EncodeError> {
     response.error_code = UNSUPPORTED_VERSION;
     let mut writer = Writer::new();
     encode_response_header(ApiKey::ApiVersions, 0, correlation_id, &mut writer);

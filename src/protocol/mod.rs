@@ -15,4 +15,4 @@ pub mod messages;
 pub mod own;
 
 pub use api_key::ApiKey;
-pub use codec::{DecodeError, EncodeError, Message, Reader, Request, Str, Writer};
+pub use codec::{DecodeError, EncodeError, Message, Part, Reader, Records, Request, Str, Writer};

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::idle::IdleWatch;
 use super::partition::{
     FetchPartition, FetchedPartition, Isolation, Partition, Produced, ReadLimits, Reader,
 };
@@ -23,6 +24,8 @@ pub struct FetchSpec {
     pub min_bytes: usize,
     /// The largest size of the whole response. Its first batch is sent even if it is larger.
     pub max_bytes: usize,
+    /// About the most that is held in memory of the answer. The rest is read when it is sent.
+    pub held_bytes: usize,
     /// The consumer's isolation level.
     pub isolation: Isolation,
     /// The consumer's rack. `None` if its version of the protocol has no racks: then only leaders
@@ -37,7 +40,7 @@ pub struct FetchSpec {
 }
 
 impl FetchSpec {
-    /// The reader, whose fetch came at `since`.
+    /// The reader, whose fetch came at `since`. A fetch that has waited shows no newer progress than that.
     fn reader(&self, since: Monotonic) -> Reader {
         match self.replica {
             Some((node, broker_epoch)) => Reader::Follower { node, broker_epoch, since },
@@ -61,36 +64,46 @@ struct Gathered<'a> {
     found: Vec<Result<Arc<Partition>, ErrorCode>>,
     answers: Vec<FetchedPartition>,
     size_bytes: usize,
+    held_bytes: usize,
 }
 
 impl<'a> Gathered<'a> {
-    fn read(replicas: &Replicas, spec: &'a FetchSpec) -> Self {
+    fn read(replicas: &Replicas, spec: &'a FetchSpec, since: Monotonic) -> Self {
         let found =
             spec.partitions.iter().map(|wanted| replicas.partition(&wanted.topic_partition));
         let mut gathered = Gathered {
             spec,
-            reader: spec.reader(replicas.context.clock.monotonic()),
+            reader: spec.reader(since),
             found: found.collect(),
             answers: Vec::new(),
             size_bytes: 0,
+            held_bytes: 0,
         };
         for index in 0..spec.partitions.len() {
-            let answer = gathered.read_one(index, 0);
-            gathered.size_bytes += answer.records.len();
+            let answer = gathered.read_one(index);
+            gathered.count(&answer);
             gathered.answers.push(answer);
         }
         gathered
     }
 
-    /// Reads one partition. Its former answer, which this one replaces, has `held_bytes`.
-    fn read_one(&self, index: usize, held_bytes: usize) -> FetchedPartition {
+    fn count(&mut self, answer: &FetchedPartition) {
+        self.size_bytes += answer.size_bytes();
+        self.held_bytes += answer.records.len();
+    }
+
+    /// Reads one partition. Its former answer must not be counted any more.
+    fn read_one(&self, index: usize) -> FetchedPartition {
         let wanted = &self.spec.partitions[index];
-        let others_bytes = self.size_bytes - held_bytes;
-        let room = self.spec.max_bytes.saturating_sub(others_bytes);
+        let room = self.spec.max_bytes.saturating_sub(self.size_bytes);
         match &self.found[index] {
             Ok(partition) => {
                 let max_bytes = wanted.max_bytes.min(room);
-                let limits = ReadLimits { max_bytes, at_least_one: others_bytes == 0 };
+                let limits = ReadLimits {
+                    max_bytes,
+                    at_least_one: self.size_bytes == 0,
+                    held_bytes: self.spec.held_bytes.saturating_sub(self.held_bytes),
+                };
                 partition.read(wanted, &self.reader, limits)
             }
             Err(error) => FetchedPartition::failed(*error, None),
@@ -100,9 +113,11 @@ impl<'a> Gathered<'a> {
     /// Reads those partitions again that have moved.
     fn refresh(&mut self, moved: &[usize]) {
         for &index in moved {
-            let held_bytes = self.answers[index].records.len();
-            let answer = self.read_one(index, held_bytes);
-            self.size_bytes = self.size_bytes - held_bytes + answer.records.len();
+            let former = &self.answers[index];
+            self.size_bytes -= former.size_bytes();
+            self.held_bytes -= former.records.len();
+            let answer = self.read_one(index);
+            self.count(&answer);
             self.answers[index] = answer;
         }
     }
@@ -111,10 +126,10 @@ impl<'a> Gathered<'a> {
     fn hand_over(self) -> Vec<FetchedPartition> {
         let flow = if self.spec.replica.is_some() { Flow::Replicated } else { Flow::Consumed };
         for (found, answer) in self.found.iter().zip(&self.answers) {
-            if let (Ok(partition), 1..) = (found, answer.records.len()) {
-                partition.pass(flow, answer.records.len());
+            if let (Ok(partition), size_bytes @ 1..) = (found, answer.size_bytes()) {
+                partition.pass(flow, size_bytes);
                 if let Some((node, _)) = self.spec.replica {
-                    partition.pace_sending(node, answer.records.len());
+                    partition.pace_sending(node, size_bytes);
                 }
             }
         }
@@ -168,7 +183,47 @@ impl Replicas {
     /// partition has something urgent to report, or `max_wait` is over. The future may be dropped
     /// at any time.
     pub async fn fetch(&self, spec: FetchSpec) -> Vec<FetchedPartition> {
-        let mut gathered = Gathered::read(self, &spec);
+        self.fetch_since(&spec, self.context.clock.monotonic()).await
+    }
+
+    /// Does the same for a follower's session, without looking at its idle partitions. When some of them move, `join`
+    /// returns those that the fetch does not have yet, and it goes on with them. They come last in the answer.
+    pub async fn fetch_beside_idle(
+        &self,
+        mut spec: FetchSpec,
+        idle: &IdleWatch,
+        mut join: impl FnMut(&[usize]) -> Vec<FetchPartition>,
+    ) -> Vec<FetchedPartition> {
+        let since = self.context.clock.monotonic();
+        let over = since.plus(spec.max_wait);
+        loop {
+            let joining = {
+                let fetching = async {
+                    if spec.partitions.is_empty() {
+                        tokio::time::sleep(spec.max_wait).await;
+                    }
+                    self.fetch_since(&spec, since).await
+                };
+                tokio::pin!(fetching);
+                loop {
+                    let moved = tokio::select! {
+                        biased;
+                        fetched = &mut fetching => return fetched,
+                        moved = idle.moved() => moved,
+                    };
+                    let joining = join(&moved);
+                    if !joining.is_empty() {
+                        break joining;
+                    }
+                }
+            };
+            spec.partitions.extend(joining);
+            spec.max_wait = over.since(self.context.clock.monotonic());
+        }
+    }
+
+    async fn fetch_since(&self, spec: &FetchSpec, since: Monotonic) -> Vec<FetchedPartition> {
+        let mut gathered = Gathered::read(self, spec, since);
         if spec.max_wait.is_zero() || spec.partitions.is_empty() || gathered.is_enough() {
             return gathered.hand_over();
         }

@@ -11,12 +11,18 @@ use super::directories::is_cordoned;
 use super::partition::Partition;
 use super::replicas::{Hosted, Replicas};
 use crate::controller::METADATA_TOPIC_ID;
-use crate::log::{CreateError, Log, LogConfig, LogDirectory, NewLog, StorageError};
+use crate::log::{CreateError, Log, LogConfig, LogDirectory, LogOwner, NewLog, StorageError};
 use crate::metadata::{Image, LocalReplica, RemovedReplica, Topic};
 use crate::types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
 
 /// The number of logs that are deleted with the same syncs, while a checkpoint waits.
 const DELETIONS_AT_A_TIME: usize = 256;
+
+/// The cluster that this node's logs belong to, by its metadata.
+fn owner(image: &Image) -> Option<LogOwner> {
+    let cluster_id = Arc::clone(image.cluster_id.as_ref()?);
+    Some(LogOwner { cluster_id, metadata_offset: image.offset() })
+}
 
 /// The reason why a replica is not served.
 #[derive(Debug, thiserror::Error)]
@@ -94,7 +100,7 @@ impl Replicas {
         replica: &LocalReplica,
     ) -> Result<(Arc<LogDirectory>, Arc<Partition>), HostError> {
         let settings = self.context.host.settings(image, topic);
-        let (directory, log) = match self.existing_log(replica).await? {
+        let (directory, log) = match self.existing_log(image, replica).await? {
             Some((directory, log)) => {
                 log.set_config(settings.log.clone());
                 (directory, log)
@@ -106,8 +112,12 @@ impl Replicas {
 
     /// Finds the replica's log. A log of that name with another topic id belongs to a topic that is
     /// gone. A second log is an older one that came back with its directory. Both are set aside.
-    async fn existing_log(&self, replica: &LocalReplica) -> Result<Option<Place>, HostError> {
-        let name = &replica.topic_partition;
+    async fn existing_log(
+        &self,
+        image: &Image,
+        replica: &LocalReplica,
+    ) -> Result<Option<Place>, HostError> {
+        let (name, owner) = (&replica.topic_partition, owner(image));
         let mut found: Vec<Place> = Vec::new();
         for directory in self.online_directories() {
             let Some(log) = directory.log(name) else { continue };
@@ -117,7 +127,7 @@ impl Replicas {
                 }
                 found.push((Arc::clone(directory), log));
             } else {
-                directory.mark_stray(name).await?;
+                directory.mark_stray(name, owner.clone()).await?;
             }
         }
         let wanted = replica.partition.directory_of(self.context.node);
@@ -134,7 +144,10 @@ impl Replicas {
         let chosen = found.swap_remove(chosen);
         for (directory, _) in found {
             tracing::warn!(partition = %name, directory = %directory.path().display(), "a second log is set aside");
-            directory.mark_stray(name).await?;
+            directory.mark_stray(name, owner.clone()).await?;
+        }
+        if let Some(owner) = owner {
+            chosen.1.set_owner(owner)?;
         }
         Ok(Some(chosen))
     }
@@ -170,7 +183,8 @@ impl Replicas {
             && image.had_another(&topic_partition.topic);
         let newest_producer = ProducerId(image.next_producer_id.0 - 1);
         let older_producers = (may_know_older && newest_producer.0 >= 0).then_some(newest_producer);
-        let new = NewLog { topic_partition, topic_id: replica.topic_id, config, older_producers };
+        let (topic_id, owner) = (replica.topic_id, owner(image));
+        let new = NewLog { topic_partition, topic_id, config, older_producers, owner };
         let log = directory.create_together(new).await?;
         self.chosen.forget(&replica.topic_partition);
         Ok((directory, log))
@@ -254,8 +268,7 @@ impl Replicas {
             for log in logs.filter(|log| log.topic_id() != METADATA_TOPIC_ID) {
                 let name = log.topic_partition();
                 if !is_known(&log) {
-                    tracing::warn!(log = %name, topic_id = %log.topic_id(), "set aside a log whose topic is gone");
-                    directory.mark_stray(name).await?;
+                    directory.mark_stray(name, owner(&image)).await?;
                 }
             }
         }

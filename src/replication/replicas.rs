@@ -119,7 +119,12 @@ impl Replicas {
             throttle: Throttle::default(),
             proposals,
         });
-        let way = Way::new(Arc::clone(&context), parts.network, Arc::clone(&parts.metadata));
+        let way = Way::new(
+            Arc::clone(&context),
+            parts.network,
+            Arc::clone(&parts.metadata),
+            parts.directories.clone(),
+        );
         Arc::new(Self {
             context,
             repairer: Repairer::new(Arc::clone(&way)),

@@ -26,17 +26,22 @@ pub(super) struct Waiter {
 }
 
 impl Waiter {
-    fn wake(&self, index: usize) {
+    pub(super) fn wake(&self, index: usize) {
         self.moved.lock().insert(index);
         self.woken.notify_one();
     }
 
-    /// Waits until partitions have moved, and returns their numbers. The future may be dropped.
+    /// Takes the numbers of the partitions that have moved.
+    pub(super) fn take_moved(&self) -> Vec<usize> {
+        std::mem::take(&mut *self.moved.lock()).into_iter().collect()
+    }
+
+    /// Waits until partitions have moved, and takes their numbers. The future may be dropped.
     pub(super) async fn moved(&self) -> Vec<usize> {
         loop {
-            let moved = std::mem::take(&mut *self.moved.lock());
+            let moved = self.take_moved();
             if !moved.is_empty() {
-                return moved.into_iter().collect();
+                return moved;
             }
             self.woken.notified().await;
         }

@@ -30,5 +30,5 @@ pub mod subject_strategy;
 pub use difference::{Difference, Roles};
 pub use language::SchemaType;
 pub use parsed::Parsed;
-pub use source::{Invalid, Referenced};
+pub use source::{Invalid, Referenced, Rules};
 pub use subject_strategy::SubjectStrategy;

@@ -1,6 +1,6 @@
 //! A schema of any language, parsed.
 
-use super::{Difference, Invalid, Referenced, Roles, SchemaType, avro, json, protobuf};
+use super::{Difference, Invalid, Referenced, Roles, Rules, SchemaType, avro, json, protobuf};
 
 /// A parsed schema.
 #[derive(Debug, Clone)]
@@ -31,10 +31,11 @@ impl Parsed {
         schema_type: SchemaType,
         text: &str,
         references: &[Referenced],
+        rules: Rules,
     ) -> Result<Self, Invalid> {
         match schema_type {
-            SchemaType::Avro => avro::Schema::parse(text, references).map(Self::Avro),
-            SchemaType::Json => json::Schema::parse(text, references).map(Self::Json),
+            SchemaType::Avro => avro::Schema::parse_by(rules, text, references).map(Self::Avro),
+            SchemaType::Json => json::Schema::parse_by(rules, text, references).map(Self::Json),
             SchemaType::Protobuf => protobuf::Schema::parse(text, references).map(Self::Protobuf),
         }
     }

@@ -1,4 +1,5 @@
-//! The texts of schemas that others refer to, and the error for one that cannot be understood.
+//! The texts of schemas that others refer to, the rules for new ones, and the error for one that cannot
+//! be understood.
 
 use std::sync::Arc;
 
@@ -10,6 +11,16 @@ pub struct Referenced {
     pub name: Arc<str>,
     /// Its text.
     pub text: Arc<str>,
+}
+
+/// The rules by which the text of a schema is read. Registries add rules over time, and these hold
+/// only for schemas that come later.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rules {
+    /// All rules of today.
+    New,
+    /// Those that have always been there: another registry may have accepted the schema long ago.
+    Registered,
 }
 
 /// A schema, or a record, that cannot be understood. The sentence says what is wrong, and where.

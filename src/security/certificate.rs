@@ -27,6 +27,32 @@ pub struct CertificateFacts {
     pub not_after: i64,
 }
 
+/// The time in which all certificates of a chain are valid, in seconds since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Validity {
+    pub begins_s: i64,
+    pub ends_s: i64,
+}
+
+impl Validity {
+    /// That of certificates in DER. None if none of them can be read.
+    #[must_use]
+    pub fn of_chain(chain: &[Vec<u8>]) -> Option<Self> {
+        let all = chain.iter().filter_map(|certificate| facts(certificate));
+        all.map(|facts| Self { begins_s: facts.not_before, ends_s: facts.not_after }).reduce(
+            |one, other| Self {
+                begins_s: one.begins_s.max(other.begins_s),
+                ends_s: one.ends_s.min(other.ends_s),
+            },
+        )
+    }
+
+    #[must_use]
+    pub fn contains(self, now_s: i64) -> bool {
+        (self.begins_s..=self.ends_s).contains(&now_s)
+    }
+}
+
 /// The fields of a certificate, each as it is encoded.
 pub(super) struct Fields<'a> {
     pub issuer: &'a [u8],

@@ -7,10 +7,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use rustix::fs::{Advice, FallocateFlags, FlockOperation, fadvise, flock, statvfs};
+#[cfg(target_os = "linux")]
+use rustix::fs::{Advice, FallocateFlags, fadvise};
+use rustix::fs::{FlockOperation, flock, statvfs};
 use rustix::io::Errno;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, parent};
+#[cfg(target_os = "linux")]
 use super::mountings::mounting;
 
 /// The maximum number of parts in one system call (Linux's IOV_MAX).
@@ -19,6 +22,12 @@ const MAX_PARTS: usize = 1024;
 /// The file system of the machine.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct FileDisk;
+
+/// Only Linux tells one mount of a file system from the next.
+#[cfg(not(target_os = "linux"))]
+fn mounting(_device: u64) -> Option<u64> {
+    None
+}
 
 #[derive(Debug)]
 struct OpenFile(File);
@@ -167,6 +176,8 @@ impl DiskFile for OpenFile {
         self.0.set_len(size_bytes)
     }
 
+    // Other systems would change the file's length.
+    #[cfg(target_os = "linux")]
     fn allocate(&self, size_bytes: u64) -> io::Result<()> {
         match rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, 0, size_bytes) {
             Ok(()) | Err(Errno::OPNOTSUPP) => Ok(()),
@@ -174,10 +185,13 @@ impl DiskFile for OpenFile {
         }
     }
 
+    /// The standard library asks for F_FULLFSYNC on macOS, where a plain fsync leaves the data in the
+    /// device's cache.
     fn sync_data(&self) -> io::Result<()> {
         self.0.sync_data()
     }
 
+    #[cfg(target_os = "linux")]
     fn forget_cached(&self) {
         // Some file systems do not accept the advice.
         let _ = fadvise(&self.0, 0, None, Advice::DontNeed);

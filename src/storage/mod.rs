@@ -28,6 +28,7 @@ mod large_batch;
 mod memory_catalog;
 mod memory_disk;
 mod mounted_disks;
+#[cfg(target_os = "linux")]
 mod mountings;
 mod offload;
 mod share;

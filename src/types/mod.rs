@@ -1,6 +1,6 @@
 //! The lowest layer: identifiers, offsets, epochs, error codes, the sources of time and randomness,
-//! dates as text ([`datetime`]), [`text`] in any encoding, Java's [`properties`] files, and [`watch`],
-//! a value that changes. Imports nothing of Ottla; every other module may import it.
+//! dates as text ([`datetime`]), [`text`] in any encoding, Java's [`properties`] files, [`watch`],
+//! a value that changes, and [`unread`] bytes. Imports nothing of Ottla; every other module may import it.
 
 pub mod bandwidth;
 pub mod clock;
@@ -11,6 +11,7 @@ pub mod machine;
 pub mod properties;
 pub mod random;
 pub mod text;
+pub mod unread;
 pub mod watch;
 
 pub use bandwidth::Bandwidth;
@@ -22,3 +23,4 @@ pub use ids::{
     TopicName, TopicPartition,
 };
 pub use random::Random;
+pub use unread::{Source, Unread};

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Short programs with the clients that people use, against three brokers of `ottla dev`. Those about security
 # start nodes of their own.
+# `releases` names those in the folder of that name, which run with the oldest and the newest release of each client.
+#
 # Sets up a Python environment under target/, and kcat from the system's packages if it is missing
 # and we may install it; a client that cannot be had is named and skipped. OTTLA names a binary to
 # test instead of building one; arguments name the programs to run, without their endings.
@@ -20,10 +22,13 @@ start_brokers 'ready: '
 export BOOTSTRAP="127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))"
 export DATA="$work/data"
 run_programs 120 'tests/clients/with_*.py' "$@"
+# shellcheck source=tests/clients/releases/run.sh
+. tests/clients/releases/run.sh
+run_releases "$@"
 if [ $# -gt 0 ] && [[ " $* " != *" with_kcat "* ]]; then
   exit "$failed"
 elif command -v kcat >/dev/null; then
-  if timeout 120 tests/clients/with_kcat.sh; then echo "with_kcat: ok"; else echo "with_kcat: FAILED"; failed=1; fi
+  attempt with_kcat timeout 120 tests/clients/with_kcat.sh || failed=98
 else
   echo "skipped: kcat is not on this machine"
 fi

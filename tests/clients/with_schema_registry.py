@@ -76,7 +76,7 @@ def avro() -> None:
         "id": "a", "note": ""}
     number = first.register_schema(subject, new)
     assert second.get_version(subject, 2).schema_id == number
-    refused(409, "`price`", third.register_schema, subject, record("id", "price"))
+    refused(40901, "`price`", third.register_schema, subject, record("id", "price"))
     assert first.get_latest_version(subject).version == 2
 
 
@@ -89,7 +89,7 @@ def json_schema() -> None:
     schema["properties"]["id"]["type"] = "number"
     second.register_schema(subject, Schema(json.dumps(schema), "JSON"))
     schema["properties"]["id"]["type"] = "string"
-    refused(409, "id", third.register_schema, subject, Schema(json.dumps(schema), "JSON"))
+    refused(40901, "id", third.register_schema, subject, Schema(json.dumps(schema), "JSON"))
 
 
 def protobuf() -> None:
@@ -114,7 +114,7 @@ def protobuf() -> None:
     registered = third.get_latest_version(f"{topic}-value")
     assert [it.name for it in registered.schema.references] == ["shop/item.proto"], registered
     broken = Schema('syntax = "proto3"; package shop; message Item { int32 name = 1; }', "PROTOBUF")
-    refused(409, "name", first.register_schema, "shop/item.proto", broken)
+    refused(40901, "name", first.register_schema, "shop/item.proto", broken)
 
 
 def references() -> None:

@@ -4,10 +4,10 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use ottla::protocol::Request;
 use ottla::protocol::header::encode_request;
 use ottla::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ottla::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla::protocol::{Part, Request};
 use ottla::record::{BatchBuilder, Compression};
 use ottla::types::{Offset, TimestampMs};
 
@@ -95,7 +95,7 @@ pub fn bomb(size: usize) -> Vec<u8> {
 
 /// Encodes a whole frame.
 pub fn frame<R: Request>(version: i16, request: &R) -> Vec<u8> {
-    encode_request(version, 1, Some("hostile"), request).expect("a request").concat()
+    Part::join(&encode_request(version, 1, Some("hostile"), request).expect("a request")).into()
 }
 
 /// Reads the next answer, without its length.

@@ -16,7 +16,7 @@ use ottla::record::batches;
 
 use crate::harness::{Cluster, PATIENCE, eventually};
 use crate::history::{Load, stop_all};
-use crate::members::{Event, Member};
+use crate::members::{Event, Member, await_all_taken};
 
 const TOPIC: &str = "shared";
 const GROUP: &str = "group";
@@ -467,10 +467,7 @@ fn chaos(config: &[(&'static str, &'static str)], length: Duration) {
     chaos.settle();
     let history = load.finish();
     let sent: BTreeSet<u64> = history.acknowledged.iter().map(|record| record.number).collect();
-    eventually("every record to be taken", || {
-        let taken: BTreeSet<u64> = numbers(chaos.all().values()).into_iter().collect();
-        taken.is_superset(&sent).then_some(())
-    });
+    await_all_taken(&sent, || numbers(chaos.all().values()).into_iter().collect());
     stop.store(true, Ordering::Relaxed);
     assert_eq!(watcher.join().unwrap(), Vec::<String>::new(), "seen going back, seed {seed}");
     judge(chaos, sent.len(), seed);

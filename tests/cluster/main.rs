@@ -15,6 +15,8 @@
 //!   lost
 //! - `networks`: a network for each node, whose links can be cut, long and narrow
 //! - `vanished`: a machine that is gone without a word; `distance`: nodes that are far apart
+//! - `walled`: a firewall keeps everybody away from the controller
+//! - `lost_majority`: most controllers are dead
 //! - `copies`: a copy of a cluster beside it is refused, and becomes a cluster of its own
 //! - `recorded`: clients' histories under kills, pauses and cut networks, judged by the `checker`
 //!   of the simulation
@@ -59,6 +61,7 @@ mod history;
 mod hostile_peers;
 mod log_dirs;
 mod logs;
+mod lost_majority;
 mod members;
 mod namespaces;
 mod networks;
@@ -71,3 +74,4 @@ mod topics;
 mod unsafe_recovery;
 mod upgrade;
 mod vanished;
+mod walled;

@@ -3,6 +3,7 @@
 //! takes the next one, and reports everything on its standard output. It leaves when its standard
 //! input is closed.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::Arc;
@@ -40,6 +41,18 @@ pub enum Event {
     Refused { partition: i32, offset: i64, why: String },
     /// It failed in some other way.
     Failed(String),
+}
+
+/// Waits until all records in `sent` were taken. Members commit each record by itself, and may be far behind on a busy
+/// machine. So they only have to go on.
+pub fn await_all_taken(sent: &BTreeSet<u64>, taken: impl Fn() -> BTreeSet<u64>) {
+    loop {
+        let before = taken().len();
+        if taken().is_superset(sent) {
+            return;
+        }
+        eventually("the members to take more", || (taken().len() > before).then_some(()));
+    }
 }
 
 impl Event {

@@ -168,6 +168,19 @@ impl Networks {
         self.router.ip_together(&rules.collect::<Vec<_>>());
     }
 
+    /// Drops everything from now on that others send to the listeners of that node: its own connections
+    /// to them go on.
+    pub fn wall(&mut self, node: i32) {
+        let others = (1..=self.nodes.len() as i32).chain([CLIENTS]).filter(|from| *from != node);
+        let first = self.cuts.len();
+        for (order, from) in (10 + first..).zip(others) {
+            let listeners = format!("to 10.0.{node}.0/24 ipproto tcp dport 1024-30000");
+            self.cuts.push(format!("order {order} iif port{from} {listeners} blackhole"));
+        }
+        let rules = self.cuts[first..].iter().map(|rule| format!("rule add {rule}"));
+        self.router.ip_together(&rules.collect::<Vec<_>>());
+    }
+
     /// Makes everything take `one_way_ms` from one node to another. Clients stay near all of them.
     pub fn lengthen(&mut self, one_way_ms: u32) {
         let mut line = Command::new("nsenter");

@@ -3,6 +3,8 @@
 # Needs a JDK (17 or later) and Maven, which fetches the libraries; without them it says so, and ends with 99.
 # OTTLA names a binary to test instead of building one; arguments name the programs to run.
 #
+# `definitions` names a comparison of Ottla's messages with Kafka's.
+#
 # Each folder with a pom.xml has libraries of its own, and programs in src/*Test.java. All share src/ of this folder.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -19,7 +21,8 @@ build() {
   built=$target/java/$(basename "$1")
   if ! cmp -s "$1/pom.xml" "$built/fetched.xml"; then
     rm -rf "$built"
-    mvn --quiet --batch-mode -Dstyle.color=never --file "$1/pom.xml" dependency:copy-dependencies -DoutputDirectory="$built/jars" >/dev/null ||
+    mvn --quiet --batch-mode -Dstyle.color=never --file "$1/pom.xml" dependency:copy-dependencies generate-resources \
+      -DoutputDirectory="$built/jars" >/dev/null ||
       skip "Maven cannot fetch the libraries of $1/pom.xml"
     cp "$1/pom.xml" "$built/fetched.xml"
   fi
@@ -61,5 +64,11 @@ run() {
 }
 export work
 export -f attempt run
-printf '%s\n' "${programs[@]}" | xargs -L 1 -P 3 bash -c 'attempt "$2" run "$1" "$2"' - || failed=1
+if [ $# -eq 0 ] || [[ " $* " == *" definitions "* ]]; then
+  build tests/java
+  attempt definitions python3 tests/java/definitions.py "$built"/jars/kafka-clients-*.jar || failed=98
+fi
+printf '%s\n' "${programs[@]}" | xargs --no-run-if-empty -L 1 -P 3 bash -c 'attempt "$2" run "$1" "$2"' - || status=$?
+# xargs says so if all programs ran and some failed.
+case ${status:-0} in 0) ;; 123) failed=98 ;; *) failed=$status ;; esac
 exit "$failed"

@@ -38,7 +38,7 @@ use ottla::protocol::messages::write_txn_markers::{
     WritableTxnMarkerTopic, WritableTxnMarkerTopicResult, WriteTxnMarkersRequest,
     WriteTxnMarkersResponse,
 };
-use ottla::protocol::{Message, Reader, Writer};
+use ottla::protocol::{Message, Part, Reader, Records, Writer};
 use uuid::Uuid;
 
 fn written<M: Message>(message: &M, version: i16) -> Bytes {
@@ -116,7 +116,7 @@ fn list_offsets_11() {
 #[test]
 fn a_request_frame_begins_with_its_length_and_header() {
     let parts = encode_request(11, 5, Some("me"), &ListOffsetsRequest::default()).unwrap();
-    let frame: Vec<u8> = parts.concat();
+    let frame = Part::join(&parts);
     #[rustfmt::skip]
     let header: &[u8] = &[
         0, 0, 0, 24,    // length
@@ -128,7 +128,7 @@ fn a_request_frame_begins_with_its_length_and_header() {
     ];
     assert_eq!(&frame[..header.len()], header);
     assert_eq!(frame.len(), 4 + 24);
-    let mut reader = Reader::new(Bytes::from(frame).slice(4..));
+    let mut reader = Reader::new(frame.slice(4..));
     let read = decode_request_header(&mut reader).unwrap();
     let expected = RequestHeader {
         api_key: 2,
@@ -154,7 +154,7 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0() {
         0, 0, 0, 1,             // one API
         0, 18, 0, 0, 0, 4,
     ];
-    assert_eq!(parts.concat(), bytes);
+    assert_eq!(Part::join(&parts), bytes);
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn headers_of_what_is_not_known_can_be_read() {
 #[test]
 fn no_fetch_response_says_null_for_records_unless_told_to() {
     let partition = ottla::protocol::messages::fetch::PartitionData::default();
-    assert_eq!(partition.records, Some(Bytes::new()));
+    assert_eq!(partition.records, Some(Records::default()));
 }
 
 /// The bytes 0 to 15.

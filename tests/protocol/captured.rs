@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use ottla::protocol::header::{RequestHeader, decode_request_header, encode_request};
 use ottla::protocol::messages;
-use ottla::protocol::{Reader, Request};
+use ottla::protocol::{Part, Reader, Request};
 
 const CLIENTS: [(&str, &str); 4] = [
     ("aiokafka", include_str!("captured/aiokafka.txt")),
@@ -26,8 +26,8 @@ fn read_and_write_again<R: Request>(header: &RequestHeader, mut body: Reader, wh
     assert_eq!(body.remaining(), 0, "{what}: bytes are left of {request:?}");
     let client_id = header.client_id.as_deref();
     let parts = encode_request(header.api_version, header.correlation_id, client_id, &request);
-    let frame = parts.unwrap_or_else(|error| panic!("{what}: {error}")).concat();
-    Bytes::from(frame).slice(4..)
+    let parts = parts.unwrap_or_else(|error| panic!("{what}: {error}"));
+    Part::join(&parts).slice(4..)
 }
 
 macro_rules! by_key {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use ottla::protocol::messages::{fetch, produce};
-use ottla::protocol::{Message, Writer};
+use ottla::protocol::{Message, Part, Writer};
 
 #[test]
 fn records_stay_slices_of_the_frame() {
@@ -35,7 +35,7 @@ fn records_go_into_a_response_by_reference() {
         let response = fetch::FetchResponse {
             responses: vec![fetch::FetchableTopicResponse {
                 partitions: vec![fetch::PartitionData {
-                    records: Some(records.clone()),
+                    records: Some(records.clone().into()),
                     ..Default::default()
                 }],
                 ..Default::default()
@@ -46,8 +46,11 @@ fn records_go_into_a_response_by_reference() {
         response.encode(&mut writer, version).unwrap();
         let length = writer.len();
         let parts = writer.into_parts();
-        assert_eq!(parts.iter().map(Bytes::len).sum::<usize>(), length);
-        let kept = parts.iter().any(|part| part.as_ptr_range() == records.as_ptr_range());
+        assert_eq!(parts.iter().map(Part::len).sum::<usize>(), length);
+        let kept = parts
+            .iter()
+            .filter_map(Part::held)
+            .any(|it| it.as_ptr_range() == records.as_ptr_range());
         assert!(kept, "version {version} copies {} bytes of records", records.len());
     }
 }

@@ -196,19 +196,26 @@ fn null_is_refused_in_versions_that_want_a_value() {
 #[test]
 fn names_may_be_null_only_since_topics_have_ids() {
     use ours::{delete_topics as delete, metadata};
-    fn since<M: Message>(message: &M, first: i16) {
-        let before = message.encode(&mut Writer::new(), first - 1);
-        assert!(matches!(before, Err(EncodeError::NullInVersion { .. })), "{message:?}");
+    fn read<M: Message>(message: &M, version: i16) -> M {
         let mut writer = Writer::new();
-        message.encode(&mut writer, first).unwrap();
-        assert_eq!(M::decode_all(writer.into_bytes(), first).as_ref(), Ok(message));
+        message.encode(&mut writer, version).unwrap();
+        M::decode_all(writer.into_bytes(), version).unwrap()
     }
     let topics = Some(vec![metadata::MetadataRequestTopic::default()]);
-    since(&metadata::MetadataRequest { topics, ..Default::default() }, 10);
+    let request = metadata::MetadataRequest { topics, ..Default::default() };
+    assert_eq!(read(&request, 10), request);
+    let before = request.encode(&mut Writer::new(), 9);
+    assert!(matches!(before, Err(EncodeError::NullInVersion { .. })), "{before:?}");
+
+    // An answer is never kept back for that: its names are empty before.
     let topics = vec![metadata::MetadataResponseTopic::default()];
-    since(&metadata::MetadataResponse { topics, ..Default::default() }, 12);
+    let response = metadata::MetadataResponse { topics, ..Default::default() };
+    assert_eq!(read(&response, 11).topics[0].name.as_deref(), Some(""));
+    assert_eq!(read(&response, 12), response);
     let responses = vec![delete::DeletableTopicResult::default()];
-    since(&delete::DeleteTopicsResponse { responses, ..Default::default() }, 6);
+    let response = delete::DeleteTopicsResponse { responses, ..Default::default() };
+    assert_eq!(read(&response, 5).responses[0].name.as_deref(), Some(""));
+    assert_eq!(read(&response, 6), response);
 }
 
 #[test]

@@ -34,6 +34,6 @@ done
 
 start_brokers 'ready: '
 for client in "${ready[@]}"; do
-  if "run_$client"; then echo "$client: ok"; else echo "$client: FAILED"; failed=1; fi
+  attempt "$client" "run_$client" || failed=98
 done
 exit "$failed"

@@ -58,6 +58,8 @@ pub struct Options {
     pub scripted: bool,
     /// True if one disk is full for a while, and nothing else fails.
     pub fills: bool,
+    /// True if nobody can connect to the active controller for a while, and nothing else fails.
+    pub walled: bool,
     /// True if copies of all nodes are started beside them, and nothing else fails.
     pub copied: bool,
     /// True if nothing fails for longer than a broker's session allows: then no broker may be
@@ -109,7 +111,7 @@ impl Options {
         let (working, flush) = (Duration::from_secs(8), mix(seed).is_multiple_of(3));
         let rolls = mix(seed ^ 0x5e9).is_multiple_of(2);
         let lot = mix(seed ^ 0xca1f) % 16;
-        let (faults, fills, copied) = (lot > 2, lot == 1, lot == 2);
+        let (faults, fills, copied, walled) = (lot > 3, lot == 1, lot == 2, lot == 3);
         let scripted = faults && mix(seed ^ 0x5ce7).is_multiple_of(4);
         let hasty = scripted || mix(seed ^ 0x4a57).is_multiple_of(2);
         let disk = Duration::from_micros([0, 300, 3_000, 12_000][mix(seed ^ 0xd15c) as usize % 4]);
@@ -119,7 +121,7 @@ impl Options {
         // Nodes of the previous release know no rules.
         plan.rules &= !mixed;
         // Nor can their quorum be changed.
-        plan.votes &= !mixed && !copied;
+        plan.votes &= !mixed && !copied && !walled;
         if scripted {
             plan.follow_scripts();
             plan.reassigns = false;
@@ -133,6 +135,7 @@ impl Options {
             faults,
             scripted,
             fills,
+            walled,
             copied,
             steady: false,
             flush,
@@ -153,6 +156,7 @@ impl Options {
             faults: true,
             scripted: false,
             fills: false,
+            walled: false,
             copied: false,
             steady: true,
             hasty: false,

@@ -6,14 +6,14 @@
 #   released.sh --archive  writes the archive anew
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-release=0.1.0
-commit=ab39522
-archive=$PWD/tests/upgrade/$release.tar.gz
+release=0.2.0
+commit=5394da6
+archive=$PWD/tests/upgrade/$release.tar.xz
 # What the binary needs.
 parts=(Cargo.toml Cargo.lock src ':(exclude,glob)src/**/tests/**' ':(exclude,glob)src/**/*tests.rs')
 
 if [ "${1:-}" = --archive ]; then
-  git archive "$commit" "${parts[@]}" | gzip -9n > "$archive"
+  git archive "$commit" "${parts[@]}" | xz -9e > "$archive"
   exit
 fi
 
@@ -28,28 +28,30 @@ if [ ! -x "$binary" ]; then
   if git cat-file -e "$commit^{commit}" 2>/dev/null; then
     git archive "$commit" "${parts[@]}" | tar -x -C "$source"
   else
-    tar -xzf "$archive" -C "$source"
+    python3 -c 'import sys, tarfile; tarfile.open(sys.argv[1]).extractall(sys.argv[2])' "$archive" "$source"
   fi
   # Under names of its own, as it shares what is built of the dependencies with today's package. For that it gets
   # today's profile, and an empty test, which has them built with the features that today's tests have.
-  python3 - "$source" "$name" <<'PYTHON'
+  python3 - "$source" "$name" "$release" <<'PYTHON'
 import re
 import sys
 from pathlib import Path
 
-source, name = Path(sys.argv[1]), sys.argv[2]
+source, name, release = Path(sys.argv[1]), *sys.argv[2:]
 manifest = (source / "Cargo.toml").read_text()
 manifest = re.sub(r'\[\[bench\]\]\n(?:[a-z].*\n)+', "", manifest)
 profile = re.compile(r'^\[profile\.dev.*\n(?:(?!\[).*\n)*', re.MULTILINE)
 todays = "".join(profile.findall(Path("Cargo.toml").read_text()))
 manifest = profile.sub("", manifest) + "\n" + todays
 manifest = manifest.replace('name = "ottla"', 'name = "ottla-released"', 1)
+manifest = re.sub('^version = .*', f'version = "{release}"', manifest, count=1, flags=re.MULTILINE)
 manifest = manifest.replace('default-run = "ottla"', "autobenches = false")
 manifest = manifest.replace("[lib]", '[lib]\nname = "ottla"')
 manifest = manifest.replace('[[bin]]\nname = "ottla"', f'[[bin]]\nname = "{name}"')
 (source / "Cargo.toml").write_text(manifest + "\n[workspace]\n")
 lock = (source / "Cargo.lock").read_text()
-(source / "Cargo.lock").write_text(lock.replace('name = "ottla"\n', 'name = "ottla-released"\n'))
+lock = re.sub('name = "ottla"\nversion = .*', f'name = "ottla-released"\nversion = "{release}"', lock)
+(source / "Cargo.lock").write_text(lock)
 (source / "tests" / "nothing.rs").write_text("#![allow(missing_docs)]\n")
 PYTHON
   (cd "$source" && CARGO_TARGET_DIR=$target cargo test --quiet --test nothing --no-run) >&2

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use ottla::net::frames::{FrameBuffer, Progress};
 use ottla::protocol::header::{decode_request_header, decode_response_header, encode_request};
-use ottla::protocol::{Message, Reader, Request, Writer, messages};
+use ottla::protocol::{Message, Part, Reader, Request, Writer, messages};
 
 use super::draw;
 
@@ -67,7 +67,7 @@ macro_rules! table {
                 for version in [first, last] {
                     let message = Asked::sample(&mut draw(7), version);
                     let parts = encode_request(version, 1, Some("seed"), &message);
-                    seeds.extend(parts.map(|parts| parts.concat()));
+                    seeds.extend(parts.map(|parts| Part::join(&parts).into()));
                 }
             })*
             seeds

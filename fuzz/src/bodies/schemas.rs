@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ottla::schema::registry::{Record, Registry};
-use ottla::schema::{Parsed, Roles, SchemaType};
+use ottla::schema::{Parsed, Roles, Rules, SchemaType};
 
 use super::{block, blocks};
 
@@ -18,10 +18,14 @@ pub fn schemas(data: &Bytes) {
     let language = TYPES[usize::from(rest.split_to(1)[0]) % TYPES.len()];
     let mut schema = || {
         let text = block(&mut rest)?;
-        Parsed::parse(language, std::str::from_utf8(&text).ok()?, &[]).ok()
+        let text = std::str::from_utf8(&text).ok()?;
+        let registered = Parsed::parse(language, text, &[], Rules::Registered).ok();
+        let is_new = Parsed::parse(language, text, &[], Rules::New).is_ok();
+        assert!(registered.is_some() || !is_new, "only a new schema may be so: {text}");
+        registered
     };
     let Some(first) = schema() else { return };
-    let again = Parsed::parse(language, &first.canonical(), &[]);
+    let again = Parsed::parse(language, &first.canonical(), &[], Rules::Registered);
     assert!(again.is_ok(), "the stored text is no schema: {:?}", again.err());
     let _ = first.normalized();
     if let Some(second) = schema() {

@@ -11,6 +11,7 @@ use crate::client::options::{ClusterOptions, Endpoints};
 use crate::coordinator::groups::Groups;
 use crate::net::secure::ClientSecurity;
 use crate::net::transport::{HostPort, Network};
+use crate::storage::{Offload, offload};
 use crate::types::{Clock, NodeId};
 
 /// The pause between two requests to a leader. Metrics are read less often.
@@ -22,6 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 pub(crate) struct FarEnds {
     groups: Arc<Groups>,
     cluster: Cluster,
+    offload: Arc<dyn Offload>,
 }
 
 impl FarEnds {
@@ -31,6 +33,7 @@ impl FarEnds {
         (node, itself): (NodeId, HostPort),
         network: Arc<dyn Network>,
         clock: Arc<dyn Clock>,
+        offload: Arc<dyn Offload>,
     ) -> FarEnds {
         let options = ClusterOptions {
             bootstrap: vec![itself],
@@ -43,14 +46,22 @@ impl FarEnds {
             retry_backoff: Duration::from_millis(100),
             metadata_max_age: INTERVAL,
         };
-        FarEnds { groups, cluster: Cluster::new(options, network, clock) }
+        FarEnds { groups, cluster: Cluster::new(options, network, clock), offload }
     }
 
     /// Runs until the node stops.
     pub async fn run(self) {
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let places = self.groups.read_elsewhere();
+            let groups = Arc::clone(&self.groups);
+            let read = offload(&*self.offload, move || groups.read_elsewhere()).await;
+            let places = match read {
+                Ok(places) => places,
+                Err(error) => {
+                    tracing::warn!(%error, "nobody knows what groups read on other brokers");
+                    continue;
+                }
+            };
             let ends = match places.is_empty() {
                 true => BTreeMap::new(),
                 false => self.cluster.log_offsets_now(&places, LogPoint::End, PATIENCE).await,

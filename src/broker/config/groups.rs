@@ -6,6 +6,7 @@ use crate::broker::config::review::Review;
 use crate::coordinator::group::{GroupConfig, MigrationPolicy};
 use crate::coordinator::shard::ShardOptions;
 use crate::record::Compression;
+use crate::types::NodeId;
 
 /// The settings of the group coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,6 +80,8 @@ fn group(review: &mut Review<'_>) -> GroupConfig {
         review.wrong(&["group.consumer.assignors"], message);
     }
     GroupConfig {
+        // Known where the coordinators start.
+        node_id: NodeId(-1),
         initial_rebalance_delay: review.millis("group.initial.rebalance.delay.ms"),
         max_size: review.number("group.max.size"),
         min_session_timeout: review.millis("group.min.session.timeout.ms"),
@@ -113,7 +116,8 @@ fn check_order(review: &mut Review<'_>, names: &[&str]) {
 
 /// Reads one of the names that the key's kind allows.
 fn migration_policy(review: &Review<'_>) -> MigrationPolicy {
-    match review.values.get("group.consumer.migration.policy") {
+    let policy = review.values.get("group.consumer.migration.policy").map(str::to_lowercase);
+    match policy.as_deref().map(str::trim) {
         Some("disabled") => MigrationPolicy::Disabled,
         Some("upgrade") => MigrationPolicy::Upgrade,
         Some("downgrade") => MigrationPolicy::Downgrade,
@@ -157,7 +161,7 @@ mod tests {
     fn what_contradicts_itself_is_refused() {
         let config = with(&[
             ("offsets.retention.minutes", "2"),
-            ("group.consumer.migration.policy", "upgrade"),
+            ("group.consumer.migration.policy", "UPGRADE"),
             ("offsets.topic.compression.codec", "4"),
         ]);
         let config = config.unwrap();

@@ -2,6 +2,7 @@
 //! refused, as users rely on them.
 
 use super::security::keys::split;
+use crate::metadata::topic_config::Kind;
 
 const ZOOKEEPER: &str = "there is no ZooKeeper: the controllers keep the metadata";
 const RUNTIME: &str = "Ottla sizes its threads, buffers and retries itself";
@@ -23,6 +24,7 @@ const OLD: &str = "Kafka removed it";
 const JVM: &str = "there is no Java machine to set up or to watch";
 const CONFLUENT: &str = "for Confluent's own parts";
 const CLIENTS: &str = "for clients, not for brokers";
+const OWN_TOKEN: &str = "a node reads its own token from a file, and fetches none";
 const CLUSTER_ID: &str = "a cluster gives itself its id";
 
 /// Keys, by the reason why they have no effect.
@@ -220,8 +222,6 @@ const IGNORED: &[(&str, &[&str])] = &[
         TIERED,
         &[
             "follower.fetch.last.tiered.offset.enable",
-            "log.remote.copy.lag.bytes",
-            "log.remote.copy.lag.ms",
             "remote.fetch.max.wait.ms",
             "remote.list.offsets.request.timeout.ms",
             "remote.log.index.file.cache.total.size.bytes",
@@ -331,6 +331,25 @@ const IGNORED: &[(&str, &[&str])] = &[
     // The images of Confluent and Bitnami write these from their environment.
     (JVM, &["gc.log.opts", "heap.opts", "jvm.performance.opts", "log4j.opts"]),
     (CLIENTS, &["max.partition.fetch.bytes", "max.request.size"]),
+    (
+        OWN_TOKEN,
+        &[
+            "sasl.oauthbearer.assertion.algorithm",
+            "sasl.oauthbearer.assertion.claim.aud",
+            "sasl.oauthbearer.assertion.claim.exp.seconds",
+            "sasl.oauthbearer.assertion.claim.iss",
+            "sasl.oauthbearer.assertion.claim.jti.include",
+            "sasl.oauthbearer.assertion.claim.nbf.seconds",
+            "sasl.oauthbearer.assertion.claim.sub",
+            "sasl.oauthbearer.assertion.file",
+            "sasl.oauthbearer.assertion.private.key.file",
+            "sasl.oauthbearer.assertion.private.key.passphrase",
+            "sasl.oauthbearer.assertion.template.file",
+            "sasl.oauthbearer.client.credentials.client.id",
+            "sasl.oauthbearer.client.credentials.client.secret",
+            "sasl.oauthbearer.scope",
+        ],
+    ),
     (CLUSTER_ID, &["cluster.id"]),
 ];
 
@@ -354,61 +373,72 @@ const REFUSED: &[(&str, &str)] = &[
     ("advertised.host.name", "write advertised.listeners=PLAINTEXT://host:9092 instead"),
 ];
 
-/// The ignored keys that Kafka can change while a broker runs. Here they can be set too, without
-/// effect.
-const DYNAMIC: &[&str] = &[
-    "background.threads",
-    "errors.deadletterqueue.auto.create.topics.enable",
-    "errors.deadletterqueue.topic.name.prefix",
-    "follower.fetch.last.tiered.offset.enable",
-    "group.consumer.assignor.offload.enable",
-    "group.coordinator.cached.buffer.max.bytes",
-    "group.share.assignment.interval.ms",
-    "group.share.assignor.offload.enable",
-    "group.streams.assignor.offload.enable",
-    "log.remote.copy.lag.bytes",
-    "log.remote.copy.lag.ms",
-    "metric.reporters",
-    "num.io.threads",
-    "num.network.threads",
-    "num.replica.fetchers",
-    "remote.fetch.max.wait.ms",
-    "remote.list.offsets.request.timeout.ms",
-    "remote.log.index.file.cache.total.size.bytes",
-    "remote.log.manager.copier.thread.pool.size",
-    "remote.log.manager.copy.max.bytes.per.second",
-    "remote.log.manager.expiration.thread.pool.size",
-    "remote.log.manager.fetch.max.bytes.per.second",
-    "remote.log.manager.follower.thread.pool.size",
-    "remote.log.reader.threads",
-    "share.coordinator.cached.buffer.max.bytes",
-    "transaction.partition.verification.enable",
+const ANY: Kind = Kind::List(&[]);
+const MAX_INT: i64 = i32::MAX as i64;
+const COUNT: Kind = Kind::Int(1, MAX_INT);
+const LONG_COUNT: Kind = Kind::Long(1, i64::MAX);
+const SHORT: Kind = Kind::Int(i16::MIN as i64, i16::MAX as i64);
+const FRACTION: Kind = Kind::Double(f64::MIN, f64::MAX);
+
+/// The ignored keys that Kafka can change while a broker runs, with the values that it takes. Here
+/// they can be set too, without effect.
+const DYNAMIC: &[(&str, Kind)] = &[
+    ("background.threads", COUNT),
+    ("errors.deadletterqueue.auto.create.topics.enable", Kind::Boolean),
+    ("errors.deadletterqueue.topic.name.prefix", ANY),
+    ("follower.fetch.last.tiered.offset.enable", Kind::Boolean),
+    ("group.consumer.assignor.offload.enable", Kind::Boolean),
+    ("group.coordinator.cached.buffer.max.bytes", Kind::Int(524_288, MAX_INT)),
+    ("group.share.assignment.interval.ms", Kind::Int(0, 15_000)),
+    ("group.share.assignor.offload.enable", Kind::Boolean),
+    ("group.streams.assignment.interval.ms", Kind::Int(0, 15_000)),
+    ("group.streams.assignor.offload.enable", Kind::Boolean),
+    ("metric.reporters", ANY),
+    ("num.io.threads", COUNT),
+    ("num.network.threads", COUNT),
+    ("num.replica.fetchers", COUNT),
+    ("remote.fetch.max.wait.ms", COUNT),
+    ("remote.list.offsets.request.timeout.ms", LONG_COUNT),
+    ("remote.log.index.file.cache.total.size.bytes", LONG_COUNT),
+    ("remote.log.manager.copier.thread.pool.size", COUNT),
+    ("remote.log.manager.copy.max.bytes.per.second", LONG_COUNT),
+    ("remote.log.manager.expiration.thread.pool.size", COUNT),
+    ("remote.log.manager.fetch.max.bytes.per.second", LONG_COUNT),
+    ("remote.log.manager.follower.thread.pool.size", COUNT),
+    ("remote.log.reader.threads", COUNT),
+    ("share.coordinator.cached.buffer.max.bytes", Kind::Int(524_288, MAX_INT)),
+    ("transaction.partition.verification.enable", Kind::Boolean),
 ];
 
-/// The security keys that Kafka can change for one broker while it runs. Those of TLS need the
-/// prefix of a listener.
-const DYNAMIC_PER_BROKER: &[&str] = &[
-    "sasl.enabled.mechanisms",
-    "sasl.jaas.config",
-    "sasl.kerberos.kinit.cmd",
-    "sasl.kerberos.min.time.before.relogin",
-    "sasl.kerberos.principal.to.local.rules",
-    "sasl.kerberos.service.name",
-    "sasl.kerberos.ticket.renew.jitter",
-    "sasl.kerberos.ticket.renew.window.factor",
-    "sasl.login.refresh.buffer.seconds",
-    "sasl.login.refresh.min.period.seconds",
-    "sasl.login.refresh.window.factor",
-    "sasl.login.refresh.window.jitter",
-    "sasl.mechanism.inter.broker.protocol",
+/// The security keys that Kafka can change for one broker while it runs, with the values that it takes. Those of TLS need
+/// the prefix of a listener.
+const DYNAMIC_PER_BROKER: &[(&str, Kind)] = &[
+    ("sasl.enabled.mechanisms", ANY),
+    ("sasl.jaas.config", ANY),
+    ("sasl.kerberos.kinit.cmd", ANY),
+    ("sasl.kerberos.min.time.before.relogin", Kind::Long(i64::MIN, i64::MAX)),
+    ("sasl.kerberos.principal.to.local.rules", ANY),
+    ("sasl.kerberos.service.name", ANY),
+    ("sasl.kerberos.ticket.renew.jitter", FRACTION),
+    ("sasl.kerberos.ticket.renew.window.factor", FRACTION),
+    ("sasl.login.refresh.buffer.seconds", SHORT),
+    ("sasl.login.refresh.min.period.seconds", SHORT),
+    ("sasl.login.refresh.window.factor", FRACTION),
+    ("sasl.login.refresh.window.jitter", FRACTION),
+    ("sasl.mechanism.inter.broker.protocol", ANY),
 ];
 
 /// True if Kafka can change the key for one broker while it runs.
 pub fn is_dynamic_per_broker(name: &str) -> bool {
     let (listener, rest) = split(name);
     let is_of_tls = listener.is_some() && rest.starts_with("ssl.");
-    is_of_tls
-        || DYNAMIC_PER_BROKER.iter().any(|key| *key == rest || rest.ends_with(&format!(".{key}")))
+    is_of_tls || kind_per_broker(rest).is_some()
+}
+
+fn kind_per_broker(name: &str) -> Option<Kind> {
+    let mut keys = DYNAMIC_PER_BROKER.iter();
+    let found = keys.find(|(key, _)| *key == name || name.ends_with(&format!(".{key}")));
+    found.map(|(_, kind)| *kind)
 }
 
 /// Returns why a key has no effect when it is set while a node runs, although it has one in its
@@ -421,7 +451,16 @@ pub fn why_too_late(name: &str) -> Option<&'static str> {
 
 /// True if Kafka can change the key while a broker runs.
 pub fn is_dynamic(name: &str) -> bool {
-    DYNAMIC.contains(&name)
+    kind_of_all(name).is_some()
+}
+
+fn kind_of_all(name: &str) -> Option<Kind> {
+    DYNAMIC.iter().find(|(key, _)| *key == name).map(|(_, kind)| *kind)
+}
+
+/// Returns the values that Kafka takes for an ignored key while a broker runs, if it takes any.
+pub fn dynamic_kind(name: &str) -> Option<Kind> {
+    kind_of_all(name).or_else(|| kind_per_broker(split(name).1))
 }
 
 /// Returns why the key has no effect, if it has none.

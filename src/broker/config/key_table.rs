@@ -133,7 +133,8 @@ pub static KEYS: &[Key] = &[
         "1000",
         "For so long after an assignment a consumer group gathers changes for the next one; not while \
          partitions are nobody's.",
-    ),
+    )
+    .cluster_wide(),
     key(
         "group.consumer.assignors",
         Kind::List(&["uniform", "range"]),
@@ -172,7 +173,7 @@ pub static KEYS: &[Key] = &[
     ),
     key(
         "group.consumer.migration.policy",
-        Kind::Text(&["disabled", "upgrade", "downgrade", "bidirectional"]),
+        Kind::Name(&["disabled", "upgrade", "downgrade", "bidirectional"]),
         "bidirectional",
         "Which way a group with members may change over between the classic and the consumer protocol.",
     ),

@@ -132,6 +132,14 @@ impl LiveConfig {
         }
         let (next_cluster, next_broker) =
             if per_broker { (&*cluster, &next) } else { (&next, &*broker) };
+        if !per_broker {
+            // This broker may have values of its own in place of those, but others may not.
+            let alone = |cluster| precedence::effective(started_with, cluster, &BTreeMap::new()).1;
+            let before = alone(&cluster);
+            if let Some(fault) = alone(&next).into_iter().find(|fault| !before.contains(fault)) {
+                return Err(fault);
+            }
+        }
         let (_, before) = precedence::effective(started_with, &cluster, &broker);
         let (after, faults) = precedence::effective(started_with, next_cluster, next_broker);
         // A fault from before is not due to this change.

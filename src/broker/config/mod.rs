@@ -22,6 +22,7 @@
 
 pub mod balance;
 pub mod cleaner;
+mod connections;
 pub mod fault;
 pub mod groups;
 pub mod http;
@@ -35,6 +36,7 @@ pub mod log_dirs;
 pub mod origin;
 mod precedence;
 mod quorum;
+mod retention;
 mod review;
 pub mod scrub;
 pub mod security;
@@ -168,6 +170,8 @@ pub struct BrokerConfig {
     pub security: SecurityConfig,
     /// All values that were set, for the defaults of topics and for DescribeConfigs.
     pub values: Values,
+    /// A line for each value that is not used as it was set.
+    pub remarks: Vec<String>,
 }
 
 /// The settings of this node's followers.
@@ -216,6 +220,7 @@ impl BrokerConfig {
     /// All faults.
     fn from_values(values: Values, faults: Vec<Fault>) -> Result<BrokerConfig, ConfigError> {
         let mut review = Review::new(&values, faults);
+        retention::check(&mut review);
         let roles = quorum::roles(&mut review);
         let node_id = quorum::node_id(&mut review);
         let listeners = listeners::read(&mut review, roles);
@@ -267,16 +272,12 @@ impl BrokerConfig {
             fetch_max_bytes: review.number("fetch.max.bytes"),
             fetch_session_slots: review.number("max.incremental.fetch.session.cache.slots"),
             socket_request_max_bytes: review.number("socket.request.max.bytes"),
-            queued_max_request_bytes: unbounded(review.number("queued.max.request.bytes")),
+            queued_max_request_bytes: connections::queued_bytes(&mut review),
             max_connections: review.number("max.connections"),
             max_connection_creation_rate: review.number("max.connection.creation.rate"),
-            max_connections_per_ip: review.number("max.connections.per.ip"),
-            max_connections_per_ip_overrides: review
-                .items("max.connections.per.ip.overrides", connections_of_address)
-                .into_iter()
-                .collect(),
-            connections_max_idle: unbounded(review.number("connections.max.idle.ms"))
-                .map(Duration::from_millis),
+            max_connections_per_ip: connections::per_ip(&mut review),
+            max_connections_per_ip_overrides: connections::per_ip_overrides(&mut review),
+            connections_max_idle: connections::max_idle(&mut review),
             replica: replica(&mut review),
             leader_replication_rate: review.number("leader.replication.throttled.rate"),
             follower_replication_rate: review.number("follower.replication.throttled.rate"),
@@ -289,9 +290,10 @@ impl BrokerConfig {
             http: http::read(&mut review, security.access.is_some()),
             security,
             values: Values::default(),
+            remarks: Vec::new(),
         };
-        review.finish()?;
-        Ok(BrokerConfig { values, ..config })
+        let remarks = review.finish()?;
+        Ok(BrokerConfig { values, remarks, ..config })
     }
 
     /// Returns the limits that all of this node's listeners share.
@@ -326,11 +328,6 @@ fn topic_defaults(values: &Values) -> BTreeMap<String, String> {
     set.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Reads a bound; a negative number means that there is none.
-fn unbounded<T: TryFrom<i64>>(number: i64) -> Option<T> {
-    T::try_from(number).ok()
-}
-
 /// Reads the heartbeat interval and the session timeout.
 fn liveness(review: &mut Review<'_>) -> (Duration, Duration) {
     let keys = ["broker.session.timeout.ms", "broker.heartbeat.interval.ms"];
@@ -361,26 +358,31 @@ fn replica(review: &mut Review<'_>) -> ReplicaConfig {
              idle followers leave the ISR",
         );
     }
+    let mut socket_timeout = review.millis("replica.socket.timeout.ms");
+    if socket_timeout < fetch_wait_max {
+        let (set, used) = (socket_timeout.as_millis(), fetch_wait_max.as_millis());
+        let keys = ["replica.socket.timeout.ms", "replica.fetch.wait.max.ms"];
+        let message = format!(
+            "replica.socket.timeout.ms={set}: a fetch that waits for records takes longer; \
+             replica.fetch.wait.max.ms ({used}) is used instead"
+        );
+        review.out_of_bounds(&keys, message);
+        socket_timeout = fetch_wait_max;
+    }
     ReplicaConfig {
         lag_time_max,
         fetch_wait_max,
         fetch_min_bytes: review.number("replica.fetch.min.bytes"),
         fetch_max_bytes: review.number("replica.fetch.max.bytes"),
         fetch_response_max_bytes: review.number("replica.fetch.response.max.bytes"),
-        socket_timeout: review.millis("replica.socket.timeout.ms"),
+        socket_timeout,
         rack_aware_reads: selector == Some(RACK_AWARE_SELECTOR),
     }
 }
 
-/// An item of `max.connections.per.ip.overrides`.
-fn connections_of_address(item: &str) -> Result<(IpAddr, usize), String> {
-    let parts = item.rsplit_once(':').and_then(|(address, count)| {
-        Some((address.trim().parse().ok()?, count.trim().parse().ok()?))
-    });
-    parts.ok_or_else(|| format!("'{item}' is not of the form address:count"))
-}
-
 #[cfg(test)]
 mod foreign_files;
+#[cfg(test)]
+mod kafkas_bounds;
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::keys::{self, Known, Update};
-use super::{BrokerConfig, ConfigError, Origin, Values};
+use super::{BrokerConfig, ConfigError, Origin, Values, ignored};
 
 /// Values that were set while brokers run, by key.
 pub(super) type Dynamic = BTreeMap<String, String>;
@@ -72,7 +72,10 @@ pub(super) fn judge(set: &Dynamic, per_broker: bool) -> Result<(), String> {
         match keys::find(name) {
             Some(Known::Broker(key)) => key.kind.judge(name, value)?,
             Some(Known::TopicDefault(key)) => key.kind.judge(name, value)?,
-            Some(Known::Ignored(_)) | None => {}
+            Some(Known::Ignored(_)) => {
+                ignored::dynamic_kind(name).map_or(Ok(()), |kind| kind.judge(name, value))?;
+            }
+            None => {}
         }
     }
     let of_one = with(Update::PerBroker);
@@ -140,6 +143,15 @@ mod tests {
         assert_eq!(faults.len(), 2, "{faults:?}");
         assert!(faults[0].contains("log.retention.ms=soon"), "{faults:?}");
         assert!(faults[1].contains("max.connections.per.ip.overrides: 'x'"), "{faults:?}");
+    }
+
+    #[test]
+    fn a_stored_value_that_is_out_of_bounds_by_now_deletes_nothing() {
+        let config = BrokerConfig::load(FILE, &[], |_| None).unwrap();
+        for (key, value) in [("log.retention.ms", "0"), ("max.connections.per.ip", "0")] {
+            let (config, faults) = effective(&config, &map(&[(key, value)]), &map(&[]));
+            assert_eq!((config.values.given(key), faults.len()), (None, 1), "{faults:?}");
+        }
     }
 
     #[test]

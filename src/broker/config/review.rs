@@ -6,6 +6,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::broker::config::fault::{ConfigError, Fault};
+use crate::broker::config::origin::Origin;
 use crate::broker::config::values::Values;
 
 /// Records each value that does not fit as a fault, and puts a stand-in in its place, so that the rest
@@ -13,6 +14,8 @@ use crate::broker::config::values::Values;
 pub(super) struct Review<'a> {
     pub(super) values: &'a Values,
     faults: Vec<Fault>,
+    /// Lines about values that are not used as they were set.
+    remarks: Vec<String>,
     /// Keys whose intended value is unknown.
     unknown: BTreeSet<String>,
 }
@@ -22,7 +25,7 @@ impl<'a> Review<'a> {
     pub(super) fn new(values: &'a Values, faults: Vec<Fault>) -> Self {
         let unknown = faults.iter().map(|fault| fault.key.clone());
         let unknown = unknown.filter(|key| values.origin(key).is_none()).collect();
-        Self { values, faults, unknown }
+        Self { values, faults, remarks: Vec::new(), unknown }
     }
 
     /// True if the values of all `keys` are known, or known to be missing.
@@ -40,6 +43,19 @@ impl<'a> Review<'a> {
         let set = keys.iter().find_map(|key| Some((*key, self.values.origin(key)?)));
         let (key, origin) = set.map_or(("", None), |(key, origin)| (key, Some(origin)));
         self.faults.push(Fault { message: message.into(), origin, key: key.to_owned() });
+    }
+
+    /// Records that Kafka refuses the values of `keys`, although they do no harm here. A file that an
+    /// earlier release took must still start, so `message` says what is used instead. What was set
+    /// while the node runs is refused.
+    pub(super) fn out_of_bounds(&mut self, keys: &[&str], message: impl Into<String>) {
+        let is_dynamic =
+            |key: &&str| matches!(self.values.origin(key), Some(Origin::Cluster | Origin::Broker));
+        if keys.iter().any(is_dynamic) {
+            self.wrong(keys, message);
+        } else if self.knows(keys) {
+            self.remarks.push(message.into());
+        }
     }
 
     /// Records that the value of `key` is missing or cannot be read.
@@ -99,14 +115,14 @@ impl<'a> Review<'a> {
         let (values, faults) = Values::read(text, &[], |_| None);
         let mut review = Review::new(&values, faults);
         let found = read(&mut review);
-        review.finish().map(|()| found)
+        review.finish().map(|_| found)
     }
 
-    /// Ends the checks.
+    /// Ends the checks. Returns the lines about values that are not used as they were set.
     ///
     /// # Errors
     /// The recorded faults, if there are any.
-    pub(super) fn finish(self) -> Result<(), ConfigError> {
-        if self.faults.is_empty() { Ok(()) } else { Err(ConfigError::new(self.faults)) }
+    pub(super) fn finish(self) -> Result<Vec<String>, ConfigError> {
+        if self.faults.is_empty() { Ok(self.remarks) } else { Err(ConfigError::new(self.faults)) }
     }
 }

@@ -39,6 +39,9 @@ fn what_is_wrong_is_said_in_a_line() {
         ("num.partitions=0", "Value must be at least 1"),
         ("num.partitions=many", "Not a number of type INT"),
         ("log.retention.ms=soon", "Not a number of type LONG"),
+        ("log.retention.ms=0", "log.retention.ms=0: it would delete every record at once"),
+        ("log.retention.hours=0", "it must be at least 1, or -1 to keep records for ever"),
+        ("max.connections.per.ip=0", "max.connections.per.ip=0: nobody could connect"),
         ("num.partitions=\"3\"", "a properties file needs no quotes"),
         ("node.id=-1", "Value must be at least 0"),
         ("node.id=9", "does not list this controller; add 9@host:port"),
@@ -372,4 +375,22 @@ fn a_misspelt_variable_is_told_and_another_programs_is_not() {
         told(&["OTTLA_LOG", "OTTLA_BOOTSTRAP_SERVER", "OTTLA_LOG_DIRS", "KAFKA_LOG_DIR"]),
         []
     );
+}
+
+#[test]
+fn files_with_harmless_values_out_of_bounds_still_start_and_say_what_is_used() {
+    for (lines, said) in [
+        ("log.retention.hours=0\nlog.retention.ms=5", None),
+        ("max.connections.per.ip=0\nmax.connections.per.ip.overrides=10.0.0.1:5", None),
+        ("socket.request.max.bytes=300000000", None),
+        ("queued.max.request.bytes=1000", Some("a request that is larger waits until it is the")),
+        ("log.cleaner.dedupe.buffer.size=9\nlog.cleaner.threads=2", Some("2097152 is used")),
+        ("log.cleaner.threads=0", Some("log.cleaner.threads=0: nothing is compacted")),
+        ("connections.max.idle.ms=9", Some("101 is used instead")),
+        ("replica.socket.timeout.ms=9", Some("replica.fetch.wait.max.ms (500) is used instead")),
+    ] {
+        let remarks = load(&format!("{GOOD}{lines}\n")).expect(lines).remarks;
+        assert_eq!(remarks.len(), usize::from(said.is_some()), "{lines}: {remarks:?}");
+        assert!(said.is_none_or(|said| remarks[0].contains(said)), "{lines}: {remarks:?}");
+    }
 }

@@ -14,10 +14,11 @@ use crate::broker::handlers::guards::{Complete, Guarded, Verdict};
 use crate::broker::security::Rights;
 use crate::broker::security::limits::Charge;
 use crate::meters::Requests;
-use crate::net::server::{Answer, Handled, RequestContext};
-use crate::protocol::codec::{Message, Reader, Writer};
+use crate::net::server::{Answer, Begins, Handled, RequestContext};
+use crate::protocol::codec::{EncodeError, Message, Reader, Writer};
 use crate::protocol::header::{RequestHeader, encode_response_header};
 use crate::protocol::{ApiKey, Request};
+use crate::types::ErrorCode;
 
 /// One decoded request, with its origin.
 pub(crate) struct Call<R> {
@@ -35,7 +36,7 @@ pub(crate) enum Outcome<R> {
     /// The answer.
     Now(R),
     /// The answer, once this future has it. It is dropped with the connection.
-    Later(BoxFuture<'static, R>),
+    Later(BoxFuture<'static, R>, Begins),
     /// No answer: acks=0.
     Silence,
     /// The connection is closed, for this reason.
@@ -45,7 +46,13 @@ pub(crate) enum Outcome<R> {
 impl<R: Send + 'static> Outcome<R> {
     /// Answers once `response` is ready.
     pub fn later(response: impl Future<Output = R> + Send + 'static) -> Outcome<R> {
-        Outcome::Later(response.boxed())
+        Outcome::Later(response.boxed(), Begins::Soon)
+    }
+
+    /// The same for a response that may be much larger than its request. It begins once all answers
+    /// before it on the connection are ready, so that a client cannot have many in memory.
+    pub fn in_turn(response: impl Future<Output = R> + Send + 'static) -> Outcome<R> {
+        Outcome::Later(response.boxed(), Begins::InTurn)
     }
 }
 
@@ -155,8 +162,8 @@ async fn run<H: Handler>(
     ending.worked = ending.charge.as_ref().map_or(Duration::ZERO, Charge::worked);
     match outcome {
         Outcome::Now(response) => Handled::Now(ending.answer(response)),
-        Outcome::Later(response) => {
-            Handled::Later(async move { ending.answer(response.await) }.boxed())
+        Outcome::Later(response, begins) => {
+            Handled::Later(async move { ending.answer(response.await) }.boxed(), begins)
         }
         Outcome::Silence => Handled::Now(ending.silence()),
         Outcome::Close(reason) => Handled::Now(Answer::Close(reason)),
@@ -180,7 +187,13 @@ impl<R: Request> Ending<R> {
         std::mem::take(&mut this.complete).into_iter().for_each(|complete| complete(&mut response));
         let writer = match this.encode(&response, Duration::ZERO) {
             Ok(writer) => writer,
-            Err(answer) => return answer,
+            Err(error) => match this.fail(&error) {
+                Ok((failure, writer)) => {
+                    response = failure;
+                    writer
+                }
+                Err(reason) => return Answer::Close(reason),
+            },
         };
         for (code, times) in writer.errors() {
             this.requests.note_error(R::API, *code, *times);
@@ -191,8 +204,22 @@ impl<R: Request> Ending<R> {
         }
         match this.encode(&response, rest) {
             Ok(told) => Answer::Throttled(Box::new(Answer::Response(told.into_parts())), rest),
-            Err(answer) => answer,
+            Err(error) => Answer::Close(error.to_string()),
         }
+    }
+
+    /// Answers with an error instead of a response that cannot be encoded. A client whose connection is closed
+    /// sends its request again, and so would repeat a change that was made.
+    fn fail(&self, error: &EncodeError) -> Result<(R::Response, Writer), String> {
+        let (api, version) = (R::API, self.version);
+        tracing::error!(?api, version, %error, "a response could not be encoded");
+        R::Response::failure(ErrorCode::UnknownServerError.code())
+            .and_then(|failure| {
+                let writer = self.encode(&failure, Duration::ZERO).ok()?;
+                // Without its error, which some versions leave out, it would say that all is well.
+                (!writer.errors().is_empty()).then_some((failure, writer))
+            })
+            .ok_or_else(|| format!("the {api:?} response of version {version} cannot be encoded"))
     }
 
     fn silence(&self) -> Answer {
@@ -208,17 +235,10 @@ impl<R: Request> Ending<R> {
     }
 
     /// Encodes a response that tells the client to rest.
-    fn encode(&self, response: &R::Response, rest: Duration) -> Result<Writer, Answer> {
-        let (api, version) = (R::API, self.version);
+    fn encode(&self, response: &R::Response, rest: Duration) -> Result<Writer, EncodeError> {
         let mut writer = Writer::throttling(rest);
-        encode_response_header(api, version, self.correlation_id, &mut writer);
-        match response.encode(&mut writer, version) {
-            Ok(()) => Ok(writer),
-            Err(error) => {
-                tracing::error!(?api, version, %error, "a response could not be encoded");
-                let reason = format!("the {api:?} response of version {version} cannot be encoded");
-                Err(Answer::Close(reason))
-            }
-        }
+        encode_response_header(R::API, self.version, self.correlation_id, &mut writer);
+        response.encode(&mut writer, self.version)?;
+        Ok(writer)
     }
 }

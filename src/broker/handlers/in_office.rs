@@ -9,7 +9,7 @@ use futures::FutureExt;
 
 use crate::broker::handlers::dispatch::DispatchRow;
 use crate::controller::lifecycle::BrokerLifecycle;
-use crate::net::server::{Answer, Handled};
+use crate::net::server::{Answer, Begins, Handled};
 use crate::types::Monotonic;
 
 /// The pause between two checks while it is in doubt.
@@ -27,9 +27,12 @@ impl DispatchRow {
                     Handled::Now(answer) if broker.may_answer(asked) == Some(true) => {
                         Handled::Now(answer)
                     }
-                    Handled::Now(answer) => Handled::Later(give(answer, asked, broker).boxed()),
-                    Handled::Later(answer) => Handled::Later(
+                    Handled::Now(answer) => {
+                        Handled::Later(give(answer, asked, broker).boxed(), Begins::Soon)
+                    }
+                    Handled::Later(answer, begins) => Handled::Later(
                         async move { give(answer.await, asked, broker).await }.boxed(),
+                        begins,
                     ),
                 }
             }

@@ -292,7 +292,11 @@ impl Parts {
         let replicas = || Arc::clone(replicas);
         // A restarted broker must not continue the sessions of its previous run.
         let first_session = i32::try_from(self.random.below(1 << 30)).unwrap_or(1);
-        let sessions = Sessions::new(self.config.fetch_session_slots, first_session);
+        let sessions = Sessions::new(
+            self.config.fetch_session_slots,
+            first_session,
+            self.config.replica.lag_time_max,
+        );
         vec![
             DispatchRow::new(Produce {
                 replicas: replicas(),
@@ -391,10 +395,12 @@ impl Parts {
             kafkas.map(|entry| (entry.api, entry.advertised.clone())).collect();
         served.push((ApiKey::ApiVersions, ApiVersionsRequest::VERSIONS));
         served.sort_by_key(|(api, _)| *api);
+        let controller = Arc::clone(&self.controller);
         let api_versions = Arc::new(ApiVersions {
             served,
             node_id: self.config.node_id,
             metadata: Arc::clone(&self.metadata),
+            old: Box::new(move || controller.old_metadata()),
         });
         entries.push(DispatchRow::shared(Arc::clone(&api_versions)));
         KafkaService::new(entries, api_versions, self.authority.clone(), Arc::clone(&self.limits))

@@ -3,8 +3,9 @@
 use std::fmt;
 
 use super::families::{
-    BROKERS, CONTROLLER_ACTIVE, ELECTIONS, ISR_EXPANDS, ISR_SHRINKS, NOT_PREFERRED, OFFLINE,
-    PARTITIONS, RAFT_LOG_END, RAFT_MEMBER_LAG, RAFT_TERM, RAFT_UNAPPLIED, RAFT_UNCOMMITTED, TOPICS,
+    BROKERS, CONTROLLER_ACTIVE, ELECTIONS, ISR_EXPANDS, ISR_SHRINKS, METADATA_AGE, NOT_PREFERRED,
+    OFFLINE, PARTITIONS, RAFT_LOG_END, RAFT_MEMBER_LAG, RAFT_TERM, RAFT_UNAPPLIED,
+    RAFT_UNCOMMITTED, TOPICS,
 };
 use super::page::{Page, Value};
 use crate::controller::tally::Turn;
@@ -35,6 +36,7 @@ pub(super) fn tell(page: &mut Page<'_>, node: NodeId, controller: &Controller) -
             samples.counter(&[Value::Text(cause)], count)?;
         }
     }
+    page.gauge(&METADATA_AGE, controller.metadata_age().as_secs_f64())?;
     quorum(page, node, &controller.quorum())
 }
 

@@ -54,6 +54,7 @@ families! {
     ELECTIONS Counter "ottla_leader_elections_total" ["cause"] "Leaders that this node elected as the active controller, by cause.";
     ISR_SHRINKS Counter "ottla_isr_shrinks_total" ["cause"] "Times that replicas left an ISR, counted by the active controller, by cause.";
     ISR_EXPANDS Counter "ottla_isr_expands_total" ["cause"] "Times that replicas joined an ISR, counted by the active controller, by cause.";
+    METADATA_AGE Gauge "ottla_metadata_age_seconds" [] "Time since this node was or heard an active controller: so old is all that it says about the cluster.";
     RAFT_TERM Gauge "ottla_raft_term" [] "The term of the metadata quorum as this node knows it; each election raises it.";
     RAFT_LOG_END Gauge "ottla_raft_log_end_offset" [] "One past the last entry of this node's metadata log.";
     RAFT_UNCOMMITTED Gauge "ottla_raft_uncommitted_entries" [] "Entries that the quorum's leader has and no majority yet (commit lag); 0 elsewhere.";

@@ -81,8 +81,10 @@ impl Collector for Sources {
         page.gauge(&CONNECTIONS, self.net.connections())?;
         page.counter(&CONNECTIONS_ACCEPTED, self.net.connections_so_far())?;
         let mut certificates = page.family(&CERTIFICATE_EXPIRES)?;
-        for (listener, expires_s) in self.entrances.expiries() {
-            certificates.gauge(&[Value::Text(&listener)], expires_s)?;
+        for (listener, times) in self.entrances.certificates() {
+            if let Some(expires_s) = times.expires_s() {
+                certificates.gauge(&[Value::Text(&listener)], expires_s)?;
+            }
         }
         process::tell(page)?;
         cluster::tell(page, self.health.node_id, &self.health.controller)?;

@@ -59,6 +59,10 @@ impl Accounts for ListenerAccounts {
         ScramCredential::decoy(mechanism, &self.secret, user)
     }
 
+    fn is_node(&self, user: &str) -> bool {
+        self.first.keys().any(|(node, _)| node == user)
+    }
+
     fn bearer(&self, token: &str) -> Result<Identity, String> {
         let keys = self.token_keys.as_ref().ok_or("the listener takes no tokens")?;
         let token = keys.verify(token, self.clock.wall())?;

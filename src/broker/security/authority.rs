@@ -24,6 +24,7 @@ pub(crate) struct Authority {
     arranged: ArcSwap<Arranged>,
     arranging: Mutex<()>,
     refusals: Refusals,
+    notices: Arc<Notices>,
 }
 
 #[derive(Default)]
@@ -45,7 +46,8 @@ impl Authority {
             clock,
             arranged: ArcSwap::default(),
             arranging: Mutex::default(),
-            refusals: Refusals::new(notices),
+            refusals: Refusals::new(Arc::clone(&notices)),
+            notices,
         }
     }
 
@@ -79,11 +81,25 @@ impl Authority {
         // Quotas and passwords stand beside the rules, and change too.
         let rules = match present.source.acls == access.acls {
             true => present.rules.clone(),
-            false => AclIndex::new(access.acls.iter()),
+            false => {
+                self.warn_of_ranges(&present.source, access);
+                AclIndex::new(access.acls.iter())
+            }
         };
         let next = Arc::new(Arranged { rules, source: Arc::clone(access) });
         self.arranged.store(Arc::clone(&next));
         next
+    }
+
+    /// Names the new rules that apply to nobody, since their range of addresses is not valid. Only
+    /// 0.2.0 took such rules.
+    fn warn_of_ranges(&self, known: &Access, access: &Access) {
+        let new = access.acls.iter().filter(|acl| !known.acls.contains(*acl));
+        for (acl, mistake) in new.filter_map(|acl| Some((acl, acl.check_range().err()?))) {
+            let text = format!("a rule applies to nobody: {acl}. {mistake}");
+            tracing::warn!("{text}; replace it (ottla acls --remove, then --add)");
+            self.notices.tell(&text);
+        }
     }
 }
 

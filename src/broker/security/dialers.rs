@@ -37,17 +37,17 @@ impl Dialers {
             },
             quorum: Arc::default(),
         };
-        dialers.renew(config)?;
+        dialers.renew(config, 0)?;
         Ok(dialers)
     }
 
-    /// Reads the key stores again. New connections use what is there now.
+    /// Reads the key stores again, in that second since 1970. New connections use what is there now.
     ///
     /// # Errors
     /// A store cannot be used. Nothing has changed then.
-    pub fn renew(&self, config: &BrokerConfig) -> Result<(), TlsError> {
-        let to_brokers = renewed(&self.to_brokers, &config.security.to_brokers)?;
-        let to_controllers = renewed(&self.to_controllers, &config.security.to_controllers)?;
+    pub fn renew(&self, config: &BrokerConfig, now_s: i64) -> Result<(), TlsError> {
+        let to_brokers = renewed(&self.to_brokers, &config.security.to_brokers, now_s)?;
+        let to_controllers = renewed(&self.to_controllers, &config.security.to_controllers, now_s)?;
         self.to_brokers.store(to_brokers);
         self.to_controllers.store(to_controllers);
         Ok(())
@@ -84,10 +84,14 @@ impl Dialers {
     }
 }
 
-fn renewed(present: &ArcSwap<Dialer>, security: &ClientSecurity) -> Result<Arc<Dialer>, TlsError> {
+fn renewed(
+    present: &ArcSwap<Dialer>,
+    security: &ClientSecurity,
+    now_s: i64,
+) -> Result<Arc<Dialer>, TlsError> {
     let present = present.load_full();
-    match present.is_current(security)? {
+    match present.is_current(security, now_s)? {
         true => Ok(present),
-        false => Dialer::load(security).map(Arc::new),
+        false => Dialer::load_after(&present, security, now_s).map(Arc::new),
     }
 }

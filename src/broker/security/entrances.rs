@@ -12,22 +12,19 @@ use crate::broker::config::security::{ListenerSecurity, SaslConfig, SecurityConf
 use crate::broker::config::{BrokerConfig, LiveConfig};
 use crate::broker::security::accounts::{self, ListenerAccounts};
 use crate::broker::security::token_keys::TokenKeys;
-use crate::broker::security::{Delegation, Dialers, Notices};
+use crate::broker::security::{Delegation, Dialers, Notices, certificates};
 use crate::metadata::MetadataSource;
 use crate::net::Network;
-use crate::net::secure::{Entrance, LOOK, SaslGate, ServerTls, SharedEntrance, TlsError};
+use crate::net::secure::{Entrance, LOOK, SaslGate, ServerTls, SharedEntrance, Times, TlsError};
 use crate::types::{Clock, Random};
-
-/// Certificates that end within this time are warned of, once a day.
-const WARNED_BEFORE_S: i64 = 30 * 86_400;
-const DAY_S: i64 = 86_400;
 
 /// The reason why a listener cannot be secured.
 #[derive(Debug, thiserror::Error)]
-#[error("listener {listener}: {error}")]
-pub(crate) struct EntranceError {
-    listener: String,
-    error: TlsError,
+pub(crate) enum EntranceError {
+    #[error("listener {listener}: {error}")]
+    Tls { listener: String, error: TlsError },
+    #[error("{0}; the other nodes would refuse it, so this one does not start")]
+    NotValid(String),
 }
 
 /// What entrances are made with.
@@ -41,15 +38,24 @@ pub(crate) struct EntranceParts {
     pub notices: Arc<Notices>,
 }
 
-/// Checks the key stores of all listeners, before anything is started.
+/// Checks the key stores of all listeners, before anything is started. As in Kafka, a certificate that
+/// is not valid stops the node only at the listener where the other brokers connect.
 ///
 /// # Errors
 /// A key store cannot be used.
-pub(crate) fn check(config: &SecurityConfig) -> Result<(), EntranceError> {
+pub(crate) fn check(
+    config: &SecurityConfig,
+    inter_broker: &str,
+    now_s: i64,
+) -> Result<(), EntranceError> {
     let with_tls = config.listeners.iter().filter_map(|(name, it)| Some((name, it.tls.as_ref()?)));
     for (listener, tls) in with_tls {
-        ServerTls::load(tls)
-            .map_err(|error| EntranceError { listener: listener.clone(), error })?;
+        let tls = ServerTls::load(tls)
+            .map_err(|error| EntranceError::Tls { listener: listener.clone(), error })?;
+        if listener == inter_broker && !tls.is_valid(now_s) {
+            let why = certificates::warning(listener, tls.times(), now_s);
+            return Err(EntranceError::NotValid(why.unwrap_or_default()));
+        }
     }
     Ok(())
 }
@@ -100,7 +106,7 @@ impl Entrances {
         config: &SecurityConfig,
         listener: &str,
     ) -> Result<SharedEntrance, EntranceError> {
-        let failed = |error| EntranceError { listener: listener.to_owned(), error };
+        let failed = |error| EntranceError::Tls { listener: listener.to_owned(), error };
         let security = config.listeners.get(listener).ok_or_else(|| failed(TlsError::NoKey))?;
         self.renew(listener, security)?;
         let open = self.open.lock();
@@ -142,30 +148,30 @@ impl Entrances {
         self.delegation.clone()
     }
 
-    /// The second since 1970 in which the first certificate of each TLS listener expires.
-    pub fn expiries(&self) -> BTreeMap<String, i64> {
+    /// When the certificates of each TLS listener are valid.
+    pub fn certificates(&self) -> BTreeMap<String, Times> {
         let open = self.open.lock();
-        let expiries = open.iter().filter_map(|(name, open)| {
-            Some((name.clone(), open.shared.load().tls.as_ref()?.expires_at()?))
+        let times = open.iter().filter_map(|(name, open)| {
+            Some((name.clone(), open.shared.load().tls.as_ref()?.times()))
         });
-        expiries.collect()
+        times.collect()
     }
 
     /// Follows the configuration and the key stores until the node stops.
     pub async fn keep(self: Arc<Self>, live: LiveConfig, dialers: Dialers) {
         let mut changes = live.subscribe();
-        let mut warned_s = 0;
+        let mut told = certificates::Told::default();
         loop {
             changes.borrow_and_update();
             let config = live.current();
             self.follow(&config);
-            if let Err(error) = dialers.renew(&config) {
+            let now_s = self.now_s();
+            if let Err(error) = dialers.renew(&config, now_s) {
                 tracing::error!("connections to other nodes keep their certificates: {error}");
             }
-            let now_s = self.parts.clock.wall().0 / 1_000;
-            if now_s - warned_s >= DAY_S {
-                self.warn_of_expiry(now_s);
-                warned_s = now_s;
+            for warning in told.new_warnings(&self.certificates(), now_s) {
+                tracing::warn!("{warning}");
+                self.parts.notices.tell(&warning);
             }
             let has_tls = config.security.listeners.values().any(|listener| listener.tls.is_some());
             let rest = if has_tls { LOOK } else { Duration::MAX };
@@ -173,6 +179,10 @@ impl Entrances {
                 return;
             }
         }
+    }
+
+    fn now_s(&self) -> i64 {
+        self.parts.clock.wall().0.div_euclid(1_000)
     }
 
     fn follow(&self, config: &BrokerConfig) {
@@ -185,19 +195,22 @@ impl Entrances {
 
     /// Makes a listener's entrance anew if its settings or its key stores have changed.
     fn renew(&self, name: &str, security: &ListenerSecurity) -> Result<(), EntranceError> {
-        let failed = |error| EntranceError { listener: name.to_owned(), error };
+        let failed = |error| EntranceError::Tls { listener: name.to_owned(), error };
         let mut open = self.open.lock();
         let entry = open.entry(name.to_owned()).or_insert_with(Open::to_all);
-        let present = entry.shared.load_full();
+        let (present, now_s) = (entry.shared.load_full(), self.now_s());
         let is_same_tls = match (&security.tls, &present.tls) {
-            (Some(settings), Some(present)) => present.is_current(settings).map_err(failed)?,
+            (Some(settings), Some(present)) => {
+                present.is_current(settings, now_s).map_err(failed)?
+            }
             (None, None) => true,
             (Some(_), None) | (None, Some(_)) => false,
         };
         if is_same_tls && entry.made_of.as_ref() == Some(security) {
             return Ok(());
         }
-        let tls = security.tls.as_ref().map(ServerTls::load).transpose().map_err(failed)?;
+        let load = |settings| ServerTls::load_after(present.tls.as_deref(), settings, now_s);
+        let tls = security.tls.as_ref().map(load).transpose().map_err(failed)?;
         if entry.made_of.is_some() {
             tracing::info!(
                 listener = name,
@@ -217,38 +230,48 @@ impl Entrances {
         let gate = SaslGate {
             accounts,
             mechanisms: config.mechanisms.clone(),
-            max_session: config.max_session,
+            max_sessions: config.max_sessions.clone(),
             clock: Arc::clone(&self.parts.clock),
             random: Arc::clone(&self.parts.random),
         };
         (Some(Arc::new(gate)), tasks)
-    }
-
-    fn warn_of_expiry(&self, now_s: i64) {
-        for (listener, expires_s) in self.expiries() {
-            if let Some(warning) = expiry_warning(&listener, expires_s, now_s) {
-                tracing::warn!("{warning}");
-                self.parts.notices.tell(&warning);
-            }
-        }
-    }
-}
-
-/// Warns of a listener's certificate if it expires soon.
-pub(crate) fn expiry_warning(listener: &str, expires_s: i64, now_s: i64) -> Option<String> {
-    let days = (expires_s - now_s).div_euclid(DAY_S);
-    let certificate = format!("the certificate of the listener {listener}");
-    match expires_s - now_s {
-        ..=0 => Some(format!("{certificate} has expired: clients refuse it")),
-        left if left < WARNED_BEFORE_S => {
-            Some(format!("{certificate} expires in {days} days: renew it"))
-        }
-        _ => None,
     }
 }
 
 impl Open {
     fn to_all() -> Open {
         Open { shared: SharedEntrance::default(), made_of: None, _tasks: JoinSet::new() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+
+    use super::*;
+    use crate::security::SecurityProtocol;
+    use crate::security::tls::TlsSettings;
+
+    /// As in Kafka 4.4.
+    #[test]
+    fn an_expired_certificate_stops_the_start_only_where_brokers_connect() {
+        let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
+        (params.not_before, params.not_after) =
+            (date_time_ymd(2001, 1, 1), date_time_ymd(2002, 1, 1));
+        let key = KeyPair::generate().unwrap();
+        let pairs = BTreeMap::from([
+            ("ssl.keystore.certificate.chain", params.self_signed(&key).unwrap().pem()),
+            ("ssl.keystore.key", key.serialize_pem()),
+        ]);
+        let tls = TlsSettings::read(&|key| pairs.get(key).cloned()).unwrap();
+        let protocol = SecurityProtocol::Ssl;
+        let listener = ListenerSecurity { protocol, tls: Some(tls), sasl: None };
+        let listeners = BTreeMap::from([("A".to_owned(), listener)]);
+        let config = SecurityConfig { listeners, ..SecurityConfig::default() };
+        let now_s = date_time_ymd(2020, 1, 1).unix_timestamp();
+        assert!(check(&config, "B", now_s).is_ok());
+        let refused = check(&config, "A", now_s).unwrap_err().to_string();
+        assert!(refused.contains("of the listener A has expired, on 2002-01-01"), "{refused}");
     }
 }

@@ -1,6 +1,7 @@
 //! Who may connect to this node, and do what.
 //!
 //! - [`entrances`]: how each listener lets clients in, as configured and as the key stores are now
+//! - [`certificates`]: the warnings about theirs
 //! - `accounts`: the users who may sign in at a listener
 //! - `token_keys`: the keys of those who issue bearer tokens
 //! - `delegation`: the passwords of delegation tokens
@@ -12,6 +13,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod authority;
+pub(crate) mod certificates;
 pub(crate) mod delegation;
 pub(crate) mod dialers;
 pub(crate) mod entrances;

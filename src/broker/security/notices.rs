@@ -33,6 +33,12 @@ impl Notices {
         }
     }
 
+    /// The sentences that are not delivered yet.
+    #[cfg(test)]
+    pub fn waiting(&self) -> Vec<String> {
+        self.waiting.lock().clone()
+    }
+
     /// Delivers the sentences until the node stops.
     pub async fn deliver(self: Arc<Self>, controller: Arc<Controller>, clock: Arc<dyn Clock>) {
         loop {

@@ -25,6 +25,7 @@ use crate::broker::transactions::markers::Markers;
 use crate::controller::Controller;
 use crate::controller::lifecycle::{BrokerLifecycle, LifecycleOptions};
 use crate::controller::machine::RegisterBroker;
+use crate::coordinator::group::GroupConfig;
 use crate::coordinator::group::command::Effect;
 use crate::coordinator::groups::Groups;
 use crate::coordinator::shard::ShardSeams;
@@ -110,7 +111,7 @@ impl BrokerParts<'_> {
             Arc::clone(replicas),
             shards,
             config.groups.shard.clone(),
-            config.groups.group.clone(),
+            GroupConfig { node_id: config.node_id, ..config.groups.group.clone() },
             Arc::clone(&seams.random),
             perform,
         );

@@ -72,9 +72,9 @@ impl ControllerLink {
         self.controller.change_quorum(change, self.clock.monotonic().plus(wait)).await
     }
 
-    /// The number of brokers that are in use.
-    pub fn live_brokers(&self) -> usize {
-        self.metadata.image().brokers.values().filter(|broker| !broker.fenced).count()
+    /// The number of registered brokers. Some may be down at the moment.
+    pub fn registered_brokers(&self) -> usize {
+        self.metadata.image().brokers.len()
     }
 
     /// Waits at most `wait` until this node has applied metadata for which `is_there` is true: a

@@ -9,7 +9,7 @@ use crate::broker::start::start_error::StartError;
 use crate::controller::machine::{self, RegisteredDirectory};
 use crate::log::{
     CATALOG, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError, PreviousRun,
-    settle_moves,
+    settle_moves, trace_of_kafka,
 };
 use crate::storage::{Disk, cores, offload};
 
@@ -81,23 +81,16 @@ pub(crate) async fn open(config: &BrokerConfig, seams: &Seams) -> Result<Directo
     Ok(Directories { metadata, data, unopened })
 }
 
-/// Files that only Kafka writes into a data directory: its tool for formatting, or a broker.
-const OF_KAFKA: [&str; 3] = [
-    "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint",
-    "bootstrap.checkpoint",
-    "replication-offset-checkpoint",
-];
-
 /// Refuses a directory of Kafka's before anything in it is changed. Ottla stores its metadata in
 /// another form, and would take the directory for damaged.
 fn refuse_kafkas(path: &Path, disk: &dyn Disk) -> Result<(), StartError> {
-    let has = |name: &str| disk.exists(&path.join(name));
-    if has(CATALOG) || !OF_KAFKA.into_iter().any(has) {
+    if disk.exists(&path.join(CATALOG)) {
         return Ok(());
     }
+    let Some(found) = trace_of_kafka(disk, path) else { return Ok(()) };
     Err(StartError::Directories(format!(
-        "log directory {}: Kafka has formatted it, and Ottla cannot take over what Kafka keeps there; name another \
-         directory in log.dirs, which needs no formatting",
+        "log directory {}: Kafka has formatted it, as {found} shows, and Ottla cannot take over what Kafka keeps \
+         there; name another directory in log.dirs, which needs no formatting",
         path.display()
     )))
 }

@@ -6,9 +6,11 @@ use crate::broker::background::cordons::Cordons;
 use crate::broker::start::service::Gate;
 use crate::controller::Controller;
 use crate::controller::lifecycle::{BrokerLifecycle, BrokerState};
+use crate::log::{LogDirectory, LogOwner, OpenError};
 use crate::metadata::BrokerRegistration;
 use crate::replication::Replicas;
-use crate::types::{BrokerEpoch, NodeId};
+use crate::storage::{Offload, offload};
+use crate::types::{BrokerEpoch, NodeId, watch};
 
 /// The parts that a broker needs to come into service.
 pub(crate) struct IntoService {
@@ -17,6 +19,11 @@ pub(crate) struct IntoService {
     pub replicas: Arc<Replicas>,
     pub controller: Arc<Controller>,
     pub cordons: Arc<Cordons>,
+    /// The directories of `log.dirs` that could be opened.
+    pub directories: Vec<Arc<LogDirectory>>,
+    /// Ends the node once it has a reason.
+    pub failure: watch::Sender<Option<String>>,
+    pub offload: Arc<dyn Offload>,
     /// Keeps clients waiting until then.
     pub gate: Gate,
 }
@@ -29,6 +36,10 @@ impl IntoService {
         let Some(version) = self.version_where(|broker| broker.broker_epoch >= epoch).await else {
             return;
         };
+        if let Err(reason) = self.claim_directories(epoch).await {
+            self.failure.send_replace(Some(reason));
+            return;
+        }
         self.replicas.start();
         let mut applied = self.replicas.applied();
         if applied.wait_for(|applied| *applied >= version).await.is_err() {
@@ -48,6 +59,44 @@ impl IntoService {
             .is_some()
         {
             self.gate.let_in();
+        }
+    }
+
+    /// Binds every data directory to the cluster before a log in it is touched. One that belongs to
+    /// another cluster ends the node: its logs would be set aside, as their topics are unknown here.
+    async fn claim_directories(&self, epoch: BrokerEpoch) -> Result<(), String> {
+        let Some(cluster_id) = self.cluster_id().await else { return Ok(()) };
+        let image = self.controller.metadata().image();
+        for directory in &self.directories {
+            let now = LogOwner { cluster_id: cluster_id.clone(), metadata_offset: image.offset() };
+            let (directory, image) = (Arc::clone(directory), Arc::clone(&image));
+            let is_known = move |topic_id| image.topic_by_id(topic_id).is_some();
+            let claim = move || directory.claim(&now, epoch, is_known);
+            let claimed = offload(&*self.offload, claim).await;
+            match claimed.map_err(|error| error.to_string())? {
+                Err(error @ OpenError::ForeignCluster { .. }) => return Err(error.to_string()),
+                // A disk that fails takes its replicas offline by itself.
+                Err(error) => tracing::warn!("{error}"),
+                Ok(()) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the cluster's id once this node's metadata has it; none if the node stops.
+    async fn cluster_id(&self) -> Option<Arc<str>> {
+        let metadata = self.controller.metadata();
+        let mut versions = metadata.subscribe();
+        loop {
+            versions.borrow_and_update();
+            // The metadata of a copied cluster has the former id at first.
+            let is_former = |id: &str| {
+                self.directories.iter().any(|it| it.former_cluster_id().as_deref() == Some(id))
+            };
+            if let Some(id) = metadata.image().cluster_id.clone().filter(|id| !is_former(id)) {
+                return Some(id);
+            }
+            versions.changed().await.ok()?;
         }
     }
 

@@ -15,6 +15,8 @@ const COUNTED_EVERY: Duration = Duration::from_secs(1);
 /// Files that neither clients nor segments get: catalogs, the console, other nodes. A fourth of the
 /// limit, if that is less.
 const OTHERS: u64 = 500;
+/// What macOS allows in any case (OPEN_MAX), where it says that there is no limit and then refuses that.
+const MACOS_MOST: u64 = 10_240;
 /// Segments can always have this many files open.
 const FEWEST: usize = 16;
 
@@ -26,8 +28,9 @@ pub fn limit() -> Option<u64> {
 /// Raises the process's limit on open files as far as the system allows.
 pub fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let raise = |current| setrlimit(Resource::Nofile, Rlimit { current, maximum });
     if current != maximum
-        && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+        && let Err(error) = raise(maximum).or_else(|_| raise(Some(MACOS_MOST)))
     {
         tracing::warn!(%error, "the limit on open files stays as it is");
     }

@@ -103,10 +103,11 @@ impl Server {
     /// # Errors
     /// The reason why it does not start, with what to do about it.
     pub async fn start(config: BrokerConfig, seams: Seams) -> Result<Server, StartError> {
-        for line in ignored::summary(&config.values.ignored) {
+        for line in ignored::summary(&config.values.ignored).iter().chain(&config.remarks) {
             tracing::warn!("{line}");
         }
-        entrances::check(&config.security)
+        let now_s = seams.clock.wall().0.div_euclid(1_000);
+        entrances::check(&config.security, &config.listeners.inter_broker, now_s)
             .map_err(|error| StartError::Listener(error.to_string()))?;
         let dialers = Dialers::load(&config)?;
         let network = dialers.secure(&config, &seams.network, &seams.random);
@@ -287,6 +288,9 @@ impl Server {
                 replicas: Arc::clone(&broker.replicas),
                 controller: Arc::clone(&self.controller),
                 cordons: Arc::clone(&cordons),
+                directories: self.directories.data.clone(),
+                failure: self.failure.clone(),
+                offload: Arc::clone(&seams.offload),
                 gate: gate.clone(),
             };
             self.tasks.spawn(entry.run());
@@ -388,6 +392,7 @@ impl Server {
             replicas: Arc::clone(&broker.replicas),
             groups: Arc::clone(&broker.groups),
             clock: Arc::clone(&seams.clock),
+            offload: Arc::clone(&seams.offload),
         };
         self.tasks.spawn(sampler.run());
         activity
@@ -402,6 +407,7 @@ impl Server {
             (self.config.node_id, itself.clone()),
             Arc::clone(&seams.network),
             Arc::clone(&seams.clock),
+            Arc::clone(&seams.offload),
         );
         self.tasks.spawn(far_ends.run());
     }

@@ -58,7 +58,7 @@ impl KafkaService {
     fn refuse(&self, header: &RequestHeader) -> Handled {
         let (key, version) = (header.api_key, header.api_version);
         if key == ApiKey::ApiVersions as i16 {
-            let served = self.api_versions.response();
+            let served = self.api_versions.response(0);
             return Handled::Now(
                 match encode_unsupported_api_versions(header.correlation_id, served) {
                     Ok(parts) => Answer::Response(parts),

@@ -26,6 +26,7 @@ use crate::metadata::{ConfigResource, Image, MetadataRecord};
 use crate::net::server::{Answer, Handled, Service};
 use crate::protocol::ApiKey;
 use crate::protocol::header::RequestHeader;
+use crate::protocol::messages::api_versions::ApiVersionsRequest;
 use crate::protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
 };
@@ -359,11 +360,35 @@ async fn resources_are_listed_by_type_and_version_0_knows_one_type() {
     }
 }
 
+/// Kafka's clients of 3.3 to 3.7 ask in version 3, and close the connection if a lowest level is 0.
+#[tokio::test]
+async fn api_versions_up_to_3_has_no_feature_whose_lowest_level_is_0() {
+    let metadata = Arc::new(Still(image(&[])));
+    let handler = Arc::new(ApiVersions {
+        served: Vec::new(),
+        node_id: NodeId(1),
+        metadata,
+        old: Box::new(|| None),
+    });
+    for (version, expected) in [(0, 1), (3, 1), (4, 4), (5, 4)] {
+        let request = ApiVersionsRequest {
+            client_software_name: "apache-kafka-java".into(),
+            client_software_version: "3.7.2".into(),
+            ..Default::default()
+        };
+        let answer = ask_at(&handler, version, request).await;
+        let lowest: Vec<i16> = answer.supported_features.iter().map(|it| it.min_version).collect();
+        assert_eq!(lowest.len(), expected, "version {version}: {lowest:?}");
+        assert!(version > 3 || !lowest.contains(&0), "version {version}: {lowest:?}");
+    }
+}
+
 #[tokio::test]
 async fn a_closed_gate_keeps_requests_until_it_opens() {
     let still = || Arc::new(Still(image(&[])));
     let metadata = still();
-    let api_versions = Arc::new(ApiVersions { served: Vec::new(), node_id: NodeId(1), metadata });
+    let (served, node_id, old) = (Vec::new(), NodeId(1), Box::new(|| None));
+    let api_versions = Arc::new(ApiVersions { served, node_id, metadata, old });
     let gate = Gate::closed();
     let limits = Arc::new(Limits::new(Arc::new(SystemClock::new()), still()));
     let kafka = KafkaService::new(Vec::new(), api_versions, None, limits);

@@ -197,7 +197,7 @@ async fn first_remembered(connection: &Connection, group: &str) -> history::Reme
         let answer = connection.call_at(12, &request).await.unwrap();
         let partition = answer.responses.first().and_then(|topic| topic.partitions.first());
         let bytes = partition.and_then(|partition| partition.records.clone()).unwrap_or_default();
-        if let Some(batch) = batches(&bytes).next() {
+        if let Some(batch) = batches(&bytes.held).next() {
             let record = batch.unwrap().records().unwrap().remove(0);
             return history::decode(record.key.unwrap(), record.value.unwrap()).unwrap();
         }

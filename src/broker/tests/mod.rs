@@ -6,6 +6,8 @@
 //! - `disks`: a node with two disks, of which one fails
 //! - `deleting`: requests that delete records
 //! - `groups`: members of groups, and committed offsets
+//! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the answers to
+//!   them in every version
 //! - `searching`: a search finds the same, wherever it is interrupted
 //! - `transactions`: transactions from their clients' side
 //! - `scrubbing`: the verification of segments, at intervals and on demand
@@ -19,8 +21,10 @@ mod dialogues;
 mod disks;
 mod groups;
 mod limits;
+pub(crate) mod requests;
 mod rights;
 mod scrubbing;
 mod searching;
 mod transactions;
+mod versions;
 pub(crate) mod world;

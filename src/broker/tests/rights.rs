@@ -5,20 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::dialogues::documented;
+use super::requests;
 use super::world::{Still, context, image, topic_id};
 use crate::broker::config::security::AccessConfig;
 use crate::broker::handlers::guards::{Guarded, Right, Verdict};
 use crate::broker::security::{Authority, Notices, Rights};
 use crate::metadata::{AccessRecord, MetadataRecord};
-use crate::protocol::messages::*;
 use crate::protocol::{ApiKey, Message, Writer, own};
 use crate::security::ANONYMOUS;
-use crate::security::acl::{Acl, PatternType, Permission, ResourceType};
+use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use crate::types::clock::SystemClock;
 use crate::types::{ErrorCode, NodeId};
 
 /// The rights of a client for whom there are these rules, on a topic, a group and a transactional id.
-fn rights(granted: &[Right], super_users: &[&str]) -> Rights {
+pub fn rights(granted: &[Right], super_users: &[&str]) -> Rights {
     let mut image = (*image(&[("t", &[1])])).clone();
     for (operation, resource_type) in granted {
         let name = match resource_type {
@@ -28,11 +28,14 @@ fn rights(granted: &[Right], super_users: &[&str]) -> Rights {
             ResourceType::User => "User:ada",
             _ => Acl::CLUSTER,
         };
-        let names = if name == "t" { vec!["t", own::SCHEMAS] } else { vec![name] };
+        let names = if name == "t" { vec!["t", "gone", own::SCHEMAS] } else { vec![name] };
         for name in names {
             let acl = Acl {
                 resource_type: *resource_type,
-                pattern_type: PatternType::Literal,
+                pattern_type: match resource_type {
+                    ResourceType::Group => PatternType::Prefixed,
+                    _ => PatternType::Literal,
+                },
                 name: name.to_owned(),
                 principal: ANONYMOUS.to_owned(),
                 host: Acl::ANY.to_owned(),
@@ -54,8 +57,7 @@ fn rights(granted: &[Right], super_users: &[&str]) -> Rights {
 }
 
 /// Returns the errors that a request's guard puts into its answer.
-fn told<R: Guarded>(mut request: R, rights: &Rights) -> BTreeSet<i16> {
-    let version = *R::VERSIONS.end();
+pub fn told<R: Guarded>(mut request: R, version: i16, rights: &Rights) -> BTreeSet<i16> {
     let mut response = R::Response::default();
     match request.guard(version, rights) {
         Verdict::Pass => {}
@@ -77,330 +79,26 @@ struct Row {
     expected: Option<ErrorCode>,
 }
 
-fn row<R: Guarded>(expected: Option<ErrorCode>, request: impl Fn() -> R) -> Row {
-    let enough: Vec<Right> = R::NEEDS.iter().flat_map(|group| group.iter().copied()).collect();
-    let clients = [rights(&[], &[]), rights(&enough, &[]), rights(&[], &[ANONYMOUS])];
-    let told = clients.each_ref().map(|rights| told(request(), rights));
-    Row { api: R::API, needs: R::NEEDS, told, expected }
+struct Rows(Vec<Row>);
+
+impl requests::Table for Rows {
+    fn row<R: Guarded + Sync>(
+        &mut self,
+        expected: Option<ErrorCode>,
+        request: impl Fn(i16) -> R + Send + Sync + 'static,
+    ) {
+        let enough: Vec<Right> = R::NEEDS.iter().flat_map(|group| group.iter().copied()).collect();
+        let clients = [rights(&[], &[]), rights(&enough, &[]), rights(&[], &[ANONYMOUS])];
+        let newest = *R::VERSIONS.end();
+        let told = clients.each_ref().map(|rights| told(request(newest), newest, rights));
+        self.0.push(Row { api: R::API, needs: R::NEEDS, told, expected });
+    }
 }
 
 fn table() -> Vec<Row> {
-    vec![
-        row(Some(ErrorCode::TopicAuthorizationFailed), || produce::ProduceRequest {
-            acks: -1,
-            topic_data: vec![produce::TopicProduceData {
-                name: "t".into(),
-                partition_data: vec![Default::default()],
-                ..Default::default()
-            }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || list_offsets::ListOffsetsRequest {
-            topics: vec![list_offsets::ListOffsetsTopic {
-                name: "t".into(),
-                partitions: vec![Default::default()],
-            }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || metadata::MetadataRequest {
-            topics: Some(vec![metadata::MetadataRequestTopic {
-                name: Some("t".into()),
-                ..Default::default()
-            }]),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || offset_commit::OffsetCommitRequest {
-            group_id: "g".into(),
-            topics: vec![offset_commit::OffsetCommitRequestTopic {
-                topic_id: topic_id(0).0,
-                partitions: vec![Default::default()],
-                ..Default::default()
-            }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || offset_fetch::OffsetFetchRequest {
-            groups: vec![offset_fetch::OffsetFetchRequestGroup {
-                group_id: "g".into(),
-                ..Default::default()
-            }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || offset_delete::OffsetDeleteRequest {
-            group_id: "g".into(),
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || {
-            find_coordinator::FindCoordinatorRequest {
-                coordinator_keys: vec!["g".into()],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || join_group::JoinGroupRequest {
-            group_id: "g".into(),
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || sync_group::SyncGroupRequest {
-            group_id: "g".into(),
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || heartbeat::HeartbeatRequest {
-            group_id: "g".into(),
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || leave_group::LeaveGroupRequest {
-            group_id: "g".into(),
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || describe_groups::DescribeGroupsRequest {
-            groups: vec!["g".into()],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || delete_groups::DeleteGroupsRequest {
-            groups_names: vec!["g".into()],
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || {
-            consumer_group_heartbeat::ConsumerGroupHeartbeatRequest {
-                group_id: "g".into(),
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::GroupAuthorizationFailed), || {
-            consumer_group_describe::ConsumerGroupDescribeRequest {
-                group_ids: vec!["g".into()],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || create_topics::CreateTopicsRequest {
-            topics: vec![create_topics::CreatableTopic { name: "t".into(), ..Default::default() }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || delete_topics::DeleteTopicsRequest {
-            topics: vec![delete_topics::DeleteTopicState {
-                name: Some("t".into()),
-                ..Default::default()
-            }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            create_partitions::CreatePartitionsRequest {
-                topics: vec![create_partitions::CreatePartitionsTopic {
-                    name: "t".into(),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || delete_records::DeleteRecordsRequest {
-            topics: vec![delete_records::DeleteRecordsTopic {
-                name: "t".into(),
-                partitions: vec![Default::default()],
-            }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            describe_topic_partitions::DescribeTopicPartitionsRequest {
-                topics: vec![describe_topic_partitions::TopicRequest { name: "t".into() }],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            offset_for_leader_epoch::OffsetForLeaderEpochRequest {
-                topics: vec![offset_for_leader_epoch::OffsetForLeaderTopic {
-                    topic: "t".into(),
-                    partitions: vec![Default::default()],
-                }],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::TransactionalIdAuthorizationFailed), || {
-            init_producer_id::InitProducerIdRequest {
-                transactional_id: Some("x".into()),
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            add_partitions_to_txn::AddPartitionsToTxnRequest::default()
-        }),
-        row(Some(ErrorCode::TransactionalIdAuthorizationFailed), || {
-            add_offsets_to_txn::AddOffsetsToTxnRequest {
-                transactional_id: "x".into(),
-                group_id: "g".into(),
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::TransactionalIdAuthorizationFailed), || end_txn::EndTxnRequest {
-            transactional_id: "x".into(),
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::TransactionalIdAuthorizationFailed), || {
-            txn_offset_commit::TxnOffsetCommitRequest {
-                transactional_id: "x".into(),
-                group_id: "g".into(),
-                topics: vec![txn_offset_commit::TxnOffsetCommitRequestTopic {
-                    topic_id: topic_id(0).0,
-                    partitions: vec![Default::default()],
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            write_txn_markers::WriteTxnMarkersRequest {
-                markers: vec![write_txn_markers::WritableTxnMarker {
-                    topics: vec![write_txn_markers::WritableTxnMarkerTopic {
-                        name: "t".into(),
-                        partition_indexes: vec![0],
-                    }],
-                    ..Default::default()
-                }],
-            }
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            describe_producers::DescribeProducersRequest {
-                topics: vec![describe_producers::DescribeProducersTopicRequest {
-                    name: "t".into(),
-                    partition_indexes: vec![0],
-                }],
-            }
-        }),
-        row(Some(ErrorCode::TransactionalIdAuthorizationFailed), || {
-            describe_transactions::DescribeTransactionsRequest {
-                transactional_ids: vec!["x".into()],
-            }
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            describe_configs::DescribeConfigsRequest {
-                resources: vec![describe_configs::DescribeConfigsResource {
-                    resource_type: 2,
-                    resource_name: "t".into(),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || alter_configs::AlterConfigsRequest {
-            resources: vec![alter_configs::AlterConfigsResource {
-                resource_type: 2,
-                resource_name: "t".into(),
-                ..Default::default()
-            }],
-            ..Default::default()
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            incremental_alter_configs::IncrementalAlterConfigsRequest {
-                resources: vec![incremental_alter_configs::AlterConfigsResource {
-                    resource_type: 2,
-                    resource_name: "t".into(),
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            list_config_resources::ListConfigResourcesRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            update_features::UpdateFeaturesRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            elect_leaders::ElectLeadersRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            list_partition_reassignments::ListPartitionReassignmentsRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            alter_partition_reassignments::AlterPartitionReassignmentsRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            unregister_broker::UnregisterBrokerRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            add_raft_voter::AddRaftVoterRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            remove_raft_voter::RemoveRaftVoterRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            unregister_controller::UnregisterControllerRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            alter_replica_log_dirs::AlterReplicaLogDirsRequest {
-                dirs: vec![alter_replica_log_dirs::AlterReplicaLogDir {
-                    topics: vec![alter_replica_log_dirs::AlterReplicaLogDirTopic {
-                        name: "t".into(),
-                        partitions: vec![0],
-                    }],
-                    ..Default::default()
-                }],
-            }
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            describe_log_dirs::DescribeLogDirsRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            describe_quorum::DescribeQuorumRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            describe_acls::DescribeAclsRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || create_acls::CreateAclsRequest {
-            creations: vec![Default::default()],
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || delete_acls::DeleteAclsRequest {
-            filters: vec![Default::default()],
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            describe_user_scram_credentials::DescribeUserScramCredentialsRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            alter_user_scram_credentials::AlterUserScramCredentialsRequest {
-                deletions: vec![Default::default()],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            describe_client_quotas::DescribeClientQuotasRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            alter_client_quotas::AlterClientQuotasRequest {
-                entries: vec![Default::default()],
-                ..Default::default()
-            }
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            own::verify_logs::VerifyLogsRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            own::describe_timeline::DescribeTimelineRequest::default()
-        }),
-        row(Some(ErrorCode::ClusterAuthorizationFailed), || {
-            own::describe_activity::DescribeActivityRequest::default()
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            own::search_records::SearchRecordsRequest { topic: "t".into(), ..Default::default() }
-        }),
-        row(Some(ErrorCode::TopicAuthorizationFailed), || {
-            own::alter_schemas::AlterSchemasRequest { change: Some(bytes::Bytes::new()) }
-        }),
-        row(Some(ErrorCode::DelegationTokenAuthorizationFailed), || {
-            create_delegation_token::CreateDelegationTokenRequest {
-                owner_principal_type: Some("User".into()),
-                owner_principal_name: Some("ada".into()),
-                ..Default::default()
-            }
-        }),
-        row(None, renew_delegation_token::RenewDelegationTokenRequest::default),
-        row(None, expire_delegation_token::ExpireDelegationTokenRequest::default),
-        row(None, describe_delegation_token::DescribeDelegationTokenRequest::default),
-        row(None, list_groups::ListGroupsRequest::default),
-        row(None, list_transactions::ListTransactionsRequest::default),
-        row(None, describe_cluster::DescribeClusterRequest::default),
-        row(None, fetch::FetchRequest::default),
-        row(None, api_versions::ApiVersionsRequest::default),
-        row(None, sasl_handshake::SaslHandshakeRequest::default),
-        row(None, sasl_authenticate::SaslAuthenticateRequest::default),
-    ]
+    let mut rows = Rows(Vec::new());
+    requests::fill(&mut rows, topic_id(0).0);
+    rows.0
 }
 
 #[test]
@@ -452,4 +150,33 @@ fn the_manual_lists_the_rights() {
     let page = include_str!("../../../docs/security.md");
     let expected = manual();
     assert!(page.contains(&expected), "docs/security.md has to have this table:\n{expected}");
+}
+
+/// 0.2.0 stored ranges of addresses without reading them.
+#[test]
+fn a_stored_range_denies_and_one_that_is_not_valid_is_named() {
+    let mut image = (*image(&[("t", &[1])])).clone();
+    for host in ["127.0.0.0/8", "10.0.0.0/99"] {
+        let acl = Acl {
+            resource_type: ResourceType::Topic,
+            pattern_type: PatternType::Literal,
+            name: "t".to_owned(),
+            principal: Acl::EVERYBODY.to_owned(),
+            host: host.to_owned(),
+            operation: Operation::Read,
+            permission: Permission::Deny,
+        };
+        let record = AccessRecord::Acl { acl, is_there: true };
+        image.apply(&MetadataRecord::Access(record)).unwrap();
+    }
+    let config = AccessConfig { super_users: BTreeSet::new(), allows_without_rules: true };
+    let notices = Arc::new(Notices::new(NodeId(1)));
+    let clock = Arc::new(SystemClock::new());
+    let metadata = Arc::new(Still(Arc::new(image)));
+    let authority = Arc::new(Authority::new(config, metadata, clock, Arc::clone(&notices)));
+    let from = |host: &str| authority.rights_of(ANONYMOUS.into(), host.parse().unwrap());
+    assert!(!from("127.0.0.1").sees(Operation::Read, ResourceType::Topic, "t"));
+    assert!(!from("::ffff:127.0.0.1").sees(Operation::Read, ResourceType::Topic, "t"));
+    let told = notices.waiting();
+    assert!(matches!(&told[..], [one] if one.contains("from 10.0.0.0/99")), "{told:?}");
 }

@@ -152,7 +152,7 @@ pub async fn ask_at<H: Handler>(
         .await
     {
         Outcome::Now(response) => response,
-        Outcome::Later(_) | Outcome::Silence | Outcome::Close(_) => panic!("not answered at once"),
+        Outcome::Later(..) | Outcome::Silence | Outcome::Close(_) => panic!("not answered at once"),
     }
 }
 
@@ -218,8 +218,12 @@ impl Node {
 
     /// Does the same with more settings.
     pub async fn start_with(seams: Seams, settings: &str) -> Node {
-        let config = format!("{CONFIG}{settings}");
-        let config = BrokerConfig::load(&config, &[], |_| None).unwrap();
+        Node::start_from(seams, &format!("{CONFIG}{settings}")).await
+    }
+
+    /// Starts a node with this configuration, and waits until it is in service.
+    pub async fn start_from(seams: Seams, config: &str) -> Node {
+        let config = BrokerConfig::load(config, &[], |_| None).unwrap();
         let server = Server::start(config, seams.clone()).await.unwrap();
         let mut state = server.broker_state().unwrap();
         let running = state.wait_for(|state| matches!(state, BrokerState::Running(_)));

@@ -61,10 +61,10 @@ pub struct AclsArgs {
     /// Who is denied it, whatever other rules allow
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     pub(super) deny_principal: Vec<String>,
-    /// The address from which it is allowed (default: any)
+    /// The address from which it is allowed, or a range such as 10.0.0.0/8 (default: any)
     #[arg(long, value_name = "ADDRESS")]
     pub(super) allow_host: Vec<String>,
-    /// The address from which it is denied (default: any)
+    /// The address from which it is denied, or a range such as 10.0.0.0/8 (default: any)
     #[arg(long, value_name = "ADDRESS")]
     pub(super) deny_host: Vec<String>,
     /// What is allowed or denied: Read, Write, Create, Delete, Alter, Describe, ... (default: All)

@@ -15,6 +15,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 
+use crate::cli::connection::connect;
 use crate::cli::kafka_name;
 use crate::client::configs::{Resource, ResourceType};
 use crate::client::{ClientFailure, Cluster};
@@ -42,22 +43,22 @@ pub(super) async fn run(args: AclsArgs) -> anyhow::Result<ExitCode> {
 async fn act(args: &AclsArgs) -> anyhow::Result<ExitCode> {
     match args.action()? {
         Action::List => {
-            let cluster = Cluster::connect(args.options()?).await?;
+            let cluster = connect(args.options()?).await?;
             list(&cluster, args).await
         }
         Action::Add => {
             let acls = args.added()?;
-            let cluster = Cluster::connect(args.options()?).await?;
+            let cluster = connect(args.options()?).await?;
             add(&cluster, acls).await
         }
         Action::Remove => {
             let removed = args.removed()?;
-            let cluster = Cluster::connect(args.options()?).await?;
+            let cluster = connect(args.options()?).await?;
             remove(&cluster, &removed, args.force).await
         }
         Action::Explain => {
             let questions = args.questions()?;
-            let cluster = Cluster::connect(args.options()?).await?;
+            let cluster = connect(args.options()?).await?;
             explain(&cluster, &questions, &args.connection_flags()).await
         }
     }

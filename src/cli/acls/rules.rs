@@ -61,9 +61,9 @@ pub(super) fn address(host: &str) -> String {
     }
 }
 
-/// True for a name or a range: no client comes from there, since rules compare single addresses.
+/// True for a name: no client comes from there, since rules compare addresses.
 pub(super) fn is_nowhere(host: &str) -> bool {
-    host != Acl::ANY && host.parse::<IpAddr>().is_err()
+    host != Acl::ANY && !host.contains('/') && host.parse::<IpAddr>().is_err()
 }
 
 impl AclsArgs {
@@ -299,14 +299,15 @@ mod tests {
     }
 
     #[test]
-    fn rules_are_for_single_addresses() {
+    fn rules_are_for_addresses_and_ranges() {
         for (host, written, nowhere) in [
             ("*", "*", false),
             ("10.0.0.7", "10.0.0.7", false),
             ("::ffff:10.0.0.7", "10.0.0.7", false),
             ("2001:db8::a", "2001:db8:0:0:0:0:0:a", false),
             ("web1", "web1", true),
-            ("10.0.0.0/8", "10.0.0.0/8", true),
+            ("10.0.0.0/8", "10.0.0.0/8", false),
+            ("2001:db8::/32", "2001:db8::/32", false),
         ] {
             assert_eq!((address(host).as_str(), is_nowhere(&address(host))), (written, nowhere));
         }
@@ -321,6 +322,7 @@ mod tests {
                 "--topic t --resource-pattern-type match",
                 "value of 'MATCH' is not valid when adding",
             ),
+            ("--topic t --allow-host 10.0.0.0/99", "Invalid CIDR notation '10.0.0.0/99'"),
         ] {
             let args = args(&format!("--add --allow-principal User:a {line}"));
             let error = args.added().unwrap_err().to_string();

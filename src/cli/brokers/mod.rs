@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{self, CommandConfigArgs, ConnectionArgs, warn_of_unknown};
 use crate::cli::known_cluster::KnownCluster;
 use crate::client::{Cluster, ClusterOptions};
 use crate::types::NodeId;
@@ -102,5 +102,5 @@ async fn connect(
     warn_of_unknown(&properties);
     let servers = connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-brokers", &properties)?;
-    Ok(Cluster::connect(options).await?)
+    Ok(connection::connect(options).await?)
 }

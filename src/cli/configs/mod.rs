@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 
-use crate::cli::connection::warn_of_unknown;
+use crate::cli::connection::{connect, warn_of_unknown};
 use crate::cli::kafka_name;
 use crate::client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
 use crate::client::options::Endpoints;
@@ -35,22 +35,22 @@ pub(super) async fn run(args: ConfigsArgs) -> anyhow::Result<ExitCode> {
     options.endpoints = endpoints;
     match (action, entity) {
         (Action::Describe, Entity::Resources(resources)) => {
-            let cluster = Cluster::connect(options).await?;
+            let cluster = connect(options).await?;
             describe(&cluster, &resources, args.all).await?;
         }
         (Action::Describe, Entity::Clients(clients)) => {
-            let cluster = Cluster::connect(options).await?;
+            let cluster = connect(options).await?;
             clients::describe(&cluster, &clients).await?;
         }
         (Action::Alter, Entity::Clients(clients)) => {
             let change = Change::new(&clients, &args.added()?, &args.deleted())?;
-            let cluster = Cluster::connect(options).await?;
+            let cluster = connect(options).await?;
             clients::alter(&cluster, &clients, &change).await?;
         }
         (Action::Alter, Entity::Resources(resources)) => {
             let (set, delete) = (args.added()?, args.deleted());
             let Some(resource) = resources.single() else { bail!("{}", resources.unnamed()) };
-            let cluster = Cluster::connect(options).await?;
+            let cluster = connect(options).await?;
             match resource.resource_type {
                 ResourceType::BrokerLogger => {
                     check_loggers(&cluster, &resource, set.keys().chain(&delete)).await?;

@@ -22,12 +22,12 @@ use anyhow::{Context, bail};
 use clap::{ArgGroup, Args};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cli::connection::{ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::schemas::codec::Decoder;
+use crate::client::ClusterOptions;
 use crate::client::consumer::Start;
 use crate::client::options::ConsumerOptions;
 use crate::client::properties::Properties;
-use crate::client::{Cluster, ClusterOptions};
 use crate::types::{Offset, PartitionId};
 use formatter::{Formatter, PrintError};
 use source::{Source, Wanted};
@@ -130,7 +130,7 @@ pub(super) async fn run(args: ConsoleConsumerArgs) -> anyhow::Result<ExitCode> {
     let group = args.group_options(&properties)?;
     let wanted = args.wanted(&properties, options.api_timeout);
 
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let reading = ConsumerOptions::from_properties(&Properties::default())?;
     let decoder = formatter.decodes().then(|| Decoder::new(Arc::clone(&cluster), reading));
     let mut source = Source::open(cluster, consumer_options, group, &wanted).await?;

@@ -18,13 +18,13 @@ use clap::Args;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cli::connection::{ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::missing_topic;
 use crate::cli::schemas::codec::Encoder;
 use crate::client::options::{ConsumerOptions, ProducerOptions};
 use crate::client::producer::{Producer, ProducerRecord};
 use crate::client::properties::Properties;
-use crate::client::{ClientFailure, Cluster, ClusterOptions, TopicMetadata};
+use crate::client::{ClientFailure, ClusterOptions, TopicMetadata};
 use crate::types::TopicName;
 use line_reader::{Line, LineReader};
 use progress::Progress;
@@ -180,7 +180,7 @@ pub(super) async fn run(args: ConsoleProducerArgs) -> anyhow::Result<ExitCode> {
     let producer_options = ProducerOptions::from_properties(&properties)?;
     let (max_block, most_bytes) =
         (producer_options.max_block, producer_options.max_request_size_bytes);
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
 
     let reading = ConsumerOptions::from_properties(&Properties::default())?;
     let encoder = async |part, schema: Option<String>| match schema {

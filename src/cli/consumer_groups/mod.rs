@@ -18,7 +18,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::cli::connection::warn_of_unknown;
+use crate::cli::connection::{connect, warn_of_unknown};
 use crate::cli::kafka_name;
 use crate::client::{Cluster, ClusterOptions};
 use args::Action;
@@ -41,7 +41,7 @@ pub(super) async fn run(args: ConsumerGroupsArgs) -> anyhow::Result<ExitCode> {
     options.api_timeout = Duration::from_millis(args.timeout);
     options.request_timeout = options.request_timeout.min(options.api_timeout);
     let outcome = async {
-        let cluster = Cluster::connect(options).await?;
+        let cluster = connect(options).await?;
         match action {
             Action::List => list_groups(&cluster, &args, &states, &types).await,
             Action::Describe(view) => describe::run(&cluster, &args, view).await,

@@ -14,8 +14,8 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
-use crate::client::{Cluster, ClusterOptions};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::client::ClusterOptions;
 use crate::types::NodeId;
 
 /// Show or verify what the log directories of brokers hold, or move a replica to another one
@@ -84,7 +84,7 @@ pub(super) async fn run(args: LogDirsArgs) -> anyhow::Result<ExitCode> {
     warn_of_unknown(&properties);
     let servers = connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-log-dirs", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     match (args.broker, &args.topic_partition, &args.to) {
         (Some(broker), Some(place), Some(to)) => {
             alter::run(&cluster, NodeId(broker), place, to).await

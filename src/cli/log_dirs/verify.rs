@@ -12,7 +12,7 @@ use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::client::{ClientFailure, Cluster};
-use crate::net::client::{ClientError, Connection};
+use crate::net::client::{BrokerClient, ClientError};
 use crate::protocol::own::verify_logs::{
     VerifyLogsFinding, VerifyLogsRequest, VerifyLogsResponse, VerifyLogsTopic,
 };
@@ -39,7 +39,7 @@ pub(super) struct Wanted {
 /// A verification on one broker.
 struct UnderWay {
     broker: NodeId,
-    connection: Arc<Connection>,
+    connection: Arc<BrokerClient>,
     last: VerifyLogsResponse,
 }
 
@@ -102,7 +102,7 @@ async fn begin(cluster: &Cluster, wanted: &Wanted) -> anyhow::Result<Vec<UnderWa
 }
 
 async fn ask(
-    connection: &Connection,
+    connection: &BrokerClient,
     broker: NodeId,
     request: &VerifyLogsRequest,
 ) -> anyhow::Result<VerifyLogsResponse> {

@@ -16,6 +16,7 @@ use crate::cli::quorum_table::{Member, Quorum};
 use crate::client::Cluster;
 use crate::client::options::Endpoints;
 use crate::protocol::messages::describe_quorum::{DescribeQuorumResponse, ReplicaState};
+use crate::types::text::printable;
 use crate::types::{DirectoryId, NodeId, Offset, TimestampMs};
 
 /// The name under which the cluster knows this tool.
@@ -141,6 +142,9 @@ async fn describe(
 async fn ask(cluster: &Cluster, endpoints: Endpoints) -> anyhow::Result<Quorum> {
     let cluster_id = cluster.cluster_id(endpoints).await?;
     let response = cluster.describe_quorum().await?;
+    for trouble in &response.troubles {
+        eprintln!("WARN {}", printable(trouble));
+    }
     read(cluster_id, &response).context("the broker's answer does not describe the quorum")
 }
 

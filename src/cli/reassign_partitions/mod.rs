@@ -22,10 +22,10 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::client::ClusterOptions;
 use crate::client::options::Endpoints;
 use crate::client::reassignments::Reassignment;
-use crate::client::{Cluster, ClusterOptions};
 use crate::types::TopicPartition;
 
 /// Move partitions to other brokers, or change how many replicas they have
@@ -113,7 +113,7 @@ pub(super) async fn run(args: ReassignPartitionsArgs) -> anyhow::Result<ExitCode
     };
     let options =
         ClusterOptions::from_properties(&servers, "ottla-reassign-partitions", &properties)?;
-    let cluster = Cluster::connect(ClusterOptions { endpoints, ..options }).await?;
+    let cluster = connect(ClusterOptions { endpoints, ..options }).await?;
     match (topics, plan) {
         (Some(topics), _) => {
             let brokers = args.broker_list.as_deref().unwrap_or_default();

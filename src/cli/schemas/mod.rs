@@ -14,7 +14,7 @@ use std::process::ExitCode;
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::transactions::table::table;
 use crate::client::options::ConsumerOptions;
 use crate::client::{Cluster, ClusterOptions};
@@ -108,7 +108,7 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, CLIENT, &properties)?;
     let reading = ConsumerOptions::from_properties(&properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let registry = || async {
         let registry = cluster.schemas(&reading).await;
         registry.context("cannot read the topic _schemas")

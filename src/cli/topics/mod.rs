@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 
-use crate::cli::connection::warn_of_unknown;
+use crate::cli::connection::{connect, warn_of_unknown};
 use crate::cli::kafka_name;
 use crate::client::admin::NewTopic;
 use crate::client::{Cluster, ClusterOptions};
@@ -37,7 +37,7 @@ pub(super) async fn run(args: TopicsArgs) -> anyhow::Result<ExitCode> {
     let options = ClusterOptions::from_properties(&servers, "ottla-topics", &properties)?;
     let new_topic = (action == Action::Create).then(|| new_topic(&args)).transpose()?;
     let outcome = async {
-        let cluster = Cluster::connect(options).await?;
+        let cluster = connect(options).await?;
         match action {
             Action::Create => create(&cluster, &args, &new_topic.unwrap_or_default()).await,
             Action::List => list(&cluster, &args).await,

@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::timeline::line;
 use crate::client::{Cluster, ClusterOptions};
 use crate::types::clock::SystemClock;
@@ -133,7 +133,7 @@ pub(super) async fn run(args: TransactionsArgs) -> anyhow::Result<ExitCode> {
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
     let options = ClusterOptions::from_properties(&servers, "ottla-transactions", &properties)?;
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     let now = SystemClock::new().wall();
     let text = match args.action {
         Action::List(args) => list(&cluster, &args).await?,

@@ -52,6 +52,15 @@ pub fn draw(frame: &mut Frame<'_>, view: &mut View, now: Monotonic) {
 }
 
 fn summary(view: &View) -> Line<'static> {
+    if let Some(age) = view.age {
+        let age = format!("  OUT OF DATE: no active controller heard for {} s", age.as_secs());
+        let cluster = format!("  cluster {}", view.cluster_id);
+        return Line::from_iter([
+            Span::styled("ottla watch", HEADING),
+            Span::styled(age, WRONG),
+            Span::raw(cluster),
+        ]);
+    }
     let controller = view.controller.map_or("none".to_owned(), |node| node.to_string());
     let mut spans = vec![
         Span::styled("ottla watch", HEADING),
@@ -202,11 +211,14 @@ fn told(event: &DescribedEvent, width: usize) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use std::time::Duration;
+
     use ratatui::Terminal;
     use ratatui::backend::TestBackend;
     use ratatui::crossterm::event::{KeyCode, KeyEvent};
 
     use super::*;
+    use crate::cli::watch::look::Seen;
     use crate::cli::watch::view::tests::{at, counted, seen, view};
 
     /// Returns the text on the screen, and the parts that flash.
@@ -288,6 +300,14 @@ mod tests {
             let is_narrow = |line: &String| line.chars().count() <= width || words(line).len() <= 2;
             assert!(lines.iter().all(is_narrow), "{width}: {lines:#?}");
         }
+    }
+
+    #[test]
+    fn the_top_says_how_old_it_is_what_is_shown() {
+        let mut view = view();
+        view.see(at(1), Ok(Seen { age: Some(Duration::from_millis(12_300)), ..seen(&[1, 2, 3]) }));
+        let top = picture(&mut view, at(2), (80, 24)).0.swap_remove(0);
+        assert!(top.contains("OUT OF DATE: no active controller heard for 12 s"), "{top}");
     }
 
     #[test]

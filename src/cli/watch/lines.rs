@@ -63,7 +63,8 @@ impl Told {
             }
             is_there
         });
-        let trouble = view.trouble.iter().flatten().next().cloned();
+        let old = || view.age.map(|_| "out of date, as no active controller is heard".to_owned());
+        let trouble = view.trouble.iter().flatten().next().cloned().or_else(old);
         if self.trouble != trouble {
             lines.extend(trouble.iter().map(|trouble| format!("trouble: {trouble}")));
             self.trouble = trouble;

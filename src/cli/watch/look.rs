@@ -20,6 +20,8 @@ const COUNTED_GROUPS: usize = 100;
 #[derive(Debug, Clone, Default)]
 pub struct Seen {
     pub metadata: Arc<Metadata>,
+    /// The metadata's age, if they may be out of date.
+    pub age: Option<Duration>,
     /// The events since the last round, the oldest first.
     pub events: Vec<DescribedEvent>,
 }
@@ -58,6 +60,7 @@ impl Looker {
     async fn look(&mut self) -> Result<Seen, ClientFailure> {
         let cluster = &self.cluster;
         let metadata = cluster.retry("the metadata", || cluster.refresh(None, false)).await?;
+        let age = cluster.old_metadata().await?.map(|(_, age)| age);
         let events = match &mut self.follower {
             Some(follower) => follower.news(cluster, EVENTS, None).await?,
             None => {
@@ -68,7 +71,7 @@ impl Looker {
                 events
             }
         };
-        Ok(Seen { metadata, events })
+        Ok(Seen { metadata, age, events })
     }
 }
 

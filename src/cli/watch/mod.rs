@@ -28,7 +28,7 @@ use ratatui::crossterm::event::{self, Event, KeyEventKind};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::MissedTickBehavior;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::client::{Cluster, ClusterOptions};
 use crate::types::Monotonic;
 use look::{Looker, groups};
@@ -67,7 +67,7 @@ pub(super) async fn run(args: WatchArgs) -> anyhow::Result<ExitCode> {
     {
         *timeout = PATIENCE.min(*timeout);
     }
-    let cluster = Cluster::connect(options).await?;
+    let cluster = connect(options).await?;
     watch(&cluster, Duration::from_millis(args.interval), View::new(args.topic)).await?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,6 +1,7 @@
 //! The state of the view: the known cluster, the part that is shown, and the keys.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
@@ -33,6 +34,8 @@ pub enum Pressed {
 pub struct View {
     pub cluster_id: String,
     pub controller: Option<NodeId>,
+    /// The age of everything that is shown, if it may be out of date.
+    pub age: Option<Duration>,
     /// Every broker ever seen: address, state, and the numbers of leaderships, replicas in sync and
     /// all replicas.
     pub brokers: Table<NodeId>,
@@ -73,6 +76,7 @@ impl View {
         View {
             cluster_id: String::new(),
             controller: None,
+            age: None,
             brokers: Table::default(),
             partitions: Table::default(),
             groups: Table::default(),
@@ -107,6 +111,7 @@ impl View {
         let metadata = &*seen.metadata;
         self.cluster_id = metadata.cluster_id.clone().unwrap_or_default();
         self.controller = metadata.controller;
+        self.age = seen.age;
         let internal = metadata.topics.iter().filter(|(_, topic)| topic.is_internal);
         self.internal = internal.map(|(name, _)| name.clone()).collect();
         self.see_brokers(now, metadata);
@@ -354,7 +359,8 @@ pub mod tests {
             ..TimelineEvent::default()
         };
         let sentence = "orders-0: leader 1 → 3, because broker 1's connection broke".into();
-        Seen { metadata: Arc::new(metadata), events: vec![DescribedEvent { sentence, facts }] }
+        let events = vec![DescribedEvent { sentence, facts }];
+        Seen { metadata: Arc::new(metadata), age: None, events }
     }
 
     pub fn counted(groups: usize) -> Vec<CountedGroup> {

@@ -120,7 +120,7 @@ impl Fetcher {
             let names: BTreeSet<TopicPartition> = names.collect();
             self.asked.insert(leader);
             self.in_flight.push(Box::pin(async move {
-                let answer = async { Ok(cluster.broker(leader).await?.call(&request).await?) };
+                let answer = async { Ok(cluster.broker(leader).await?.poll(&request).await?) };
                 (leader, names, answer.await)
             }));
         }
@@ -241,7 +241,7 @@ impl Fetcher {
             *position = Position { offset: end, last_epoch: LeaderEpoch::NONE };
             return Ok(());
         }
-        let records = data.records.unwrap_or_default();
+        let records = data.records.unwrap_or_default().held;
         let Some((next, epoch)) = batch::end_of(&records)? else { return Ok(()) };
         let fetched = Fetched {
             topic_partition,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use crate::client::cluster::Cluster;
 use crate::client::error::ClientFailure;
 use crate::client::groups::{Coordinator, PerGroup};
-use crate::net::client::Connection;
+use crate::net::client::BrokerClient;
 use crate::protocol::consumer_protocol::{CONSUMER, ConsumerProtocolAssignment, decode_versioned};
 use crate::protocol::messages::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribedAssignment, ConsumerGroupDescribedGroup,
@@ -75,7 +75,7 @@ impl Cluster {
 }
 
 async fn describe_at(
-    connection: Arc<Connection>,
+    connection: Arc<BrokerClient>,
     coordinator: Coordinator,
     groups: BTreeSet<String>,
 ) -> Result<PerGroup<GroupDescription>, ClientFailure> {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use crate::client::cluster::Cluster;
 use crate::client::error::ClientFailure;
-use crate::net::client::Connection;
+use crate::net::client::BrokerClient;
 use crate::net::transport::HostPort;
 use crate::protocol::messages::find_coordinator::{
     Coordinator as FoundCoordinator, FindCoordinatorRequest, FindCoordinatorResponse,
@@ -88,7 +88,7 @@ impl Cluster {
     pub async fn coordinator_connection(
         &self,
         coordinator: &Coordinator,
-    ) -> Result<Arc<Connection>, ClientFailure> {
+    ) -> Result<Arc<BrokerClient>, ClientFailure> {
         if !self.metadata().brokers.contains_key(&coordinator.node) {
             self.live_brokers().await?;
         }
@@ -101,7 +101,7 @@ impl Cluster {
     pub async fn ask_coordinators<T, F: Future<Output = Result<PerGroup<T>, ClientFailure>>>(
         &self,
         groups: impl IntoIterator<Item = String>,
-        ask: impl Fn(Arc<Connection>, Coordinator, BTreeSet<String>) -> F,
+        ask: impl Fn(Arc<BrokerClient>, Coordinator, BTreeSet<String>) -> F,
     ) -> Result<PerGroup<T>, ClientFailure> {
         let start = self.clock().monotonic();
         let mut pending: BTreeSet<String> = groups.into_iter().collect();
@@ -128,7 +128,7 @@ impl Cluster {
     async fn ask_round<T, F: Future<Output = Result<PerGroup<T>, ClientFailure>>>(
         &self,
         groups: &BTreeSet<String>,
-        ask: &impl Fn(Arc<Connection>, Coordinator, BTreeSet<String>) -> F,
+        ask: &impl Fn(Arc<BrokerClient>, Coordinator, BTreeSet<String>) -> F,
     ) -> Result<PerGroup<T>, ClientFailure> {
         let (mut all, by_node) = by_coordinator(self.find_coordinators(groups).await?);
         for (coordinator, groups) in by_node.into_values() {
@@ -153,7 +153,7 @@ impl Cluster {
     pub async fn ask_coordinator<T, F: Future<Output = Result<T, ClientFailure>>>(
         &self,
         group: &str,
-        ask: impl Fn(Arc<Connection>, Coordinator) -> F,
+        ask: impl Fn(Arc<BrokerClient>, Coordinator) -> F,
     ) -> Result<T, ClientFailure> {
         let answers = self
             .ask_coordinators([group.to_owned()], |connection, coordinator, _| {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::client::cluster::Cluster;
 use crate::client::error::ClientFailure;
 use crate::client::groups::PerGroup;
-use crate::net::client::Connection;
+use crate::net::client::BrokerClient;
 use crate::protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
     OffsetCommitResponse,
@@ -128,7 +128,7 @@ impl Cluster {
 /// Fetches a group's committed offsets from its coordinator, for `partitions` or for all. With
 /// `require_stable`, offsets that an open transaction may replace cause a retriable error.
 pub async fn fetch_committed(
-    connection: &Connection,
+    connection: &BrokerClient,
     group: &str,
     partitions: Option<&[TopicPartition]>,
     require_stable: bool,
@@ -140,7 +140,7 @@ pub async fn fetch_committed(
 
 /// Commits offsets to a coordinator. Returns the first error, if any.
 pub async fn commit(
-    connection: &Connection,
+    connection: &BrokerClient,
     group: &str,
     membership: &Membership,
     offsets: &Offsets,

@@ -14,7 +14,7 @@ use crate::client::options::Acks;
 use crate::client::producer::accumulator::{Accumulator, Next, OpenBatch};
 use crate::client::producer::sealed::{Identity, SealedBatch, Sequence, Verdict, judge};
 use crate::client::producer::{Delivery, Shared};
-use crate::net::client::Connection;
+use crate::net::client::BrokerClient;
 use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
 use crate::protocol::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
@@ -64,7 +64,7 @@ struct InFlight {
 struct Road {
     leader: NodeId,
     epoch: LeaderEpoch,
-    connection: Arc<Connection>,
+    connection: Arc<BrokerClient>,
 }
 
 impl Lane {
@@ -203,7 +203,7 @@ impl Lane {
     }
 
     /// The connection to the leader in the current metadata.
-    async fn connection(&mut self) -> Result<Arc<Connection>, ClientFailure> {
+    async fn connection(&mut self) -> Result<Arc<BrokerClient>, ClientFailure> {
         let TopicPartition { topic, partition } = &self.topic_partition;
         let cluster = &self.shared.cluster;
         let known = match cluster.partition(topic, *partition) {

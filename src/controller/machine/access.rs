@@ -23,6 +23,10 @@ pub(super) fn alter(situation: &Situation<'_>, change: AlterAccess) -> Decision 
     }
     let reply = match change {
         AlterAccess::CreateAcls(acls) => {
+            // Brokers of 0.2.0 check no ranges of addresses.
+            if let Some(message) = acls.iter().find_map(|acl| acl.check_range().err()) {
+                return draft.reply(Reply::refused(ErrorCode::InvalidRequest, message));
+            }
             let known = &situation.image.access.acls;
             let new = acls.into_iter().filter(|acl| !known.contains(acl));
             let records = new.map(|acl| AccessRecord::Acl { acl, is_there: true });

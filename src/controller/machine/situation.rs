@@ -60,7 +60,10 @@ impl Default for Options {
 
 /// The active controller's knowledge of its brokers that is lost on a failover, by design. The
 /// shell maintains it: it sets `live` from heartbeats, and applies the notes of decisions.
-#[derive(Debug, Clone, Default)]
+///
+/// It cannot be cloned: after a power loss it has reports about all partitions, and a copy for each of
+/// them takes time by the square of their number.
+#[derive(Debug, Default)]
 pub struct Liveness {
     /// The broker processes whose session has not ended and whose connection was not found dead,
     /// with their registrations.
@@ -86,6 +89,12 @@ pub struct ReportedLogEnd {
     pub log_end: Offset,
     /// The registration that reported it; reports of earlier registrations do not count.
     pub broker_epoch: BrokerEpoch,
+}
+
+impl ReportedLogEnd {
+    pub(super) fn new(log: &LogEnd, broker_epoch: BrokerEpoch) -> Self {
+        Self { last_epoch: log.last_epoch, log_end: log.log_end, broker_epoch }
+    }
 }
 
 /// A soft fact of a decision.
@@ -130,11 +139,7 @@ impl Liveness {
             }
             Note::LogEnd { node_id, broker_epoch, log } => {
                 let key = TopicIdPartition { topic_id: log.topic_id, partition: log.partition };
-                let end = ReportedLogEnd {
-                    last_epoch: log.last_epoch,
-                    log_end: log.log_end,
-                    broker_epoch,
-                };
+                let end = ReportedLogEnd::new(&log, broker_epoch);
                 self.log_ends.entry(key).or_default().insert(node_id, end);
             }
             Note::Settled { topic_id, partition } => {
@@ -165,8 +170,8 @@ impl Liveness {
         self.log_ends.get(&TopicIdPartition { topic_id, partition })
     }
 
-    /// Returns the partitions for which reports are kept.
-    pub(super) fn reported(&self) -> impl Iterator<Item = TopicIdPartition> + '_ {
-        self.log_ends.keys().copied()
+    /// Returns the partitions for which reports are kept, with these.
+    pub(super) fn reported(&self) -> impl Iterator<Item = (TopicIdPartition, &LogEnds)> {
+        self.log_ends.iter().map(|(place, ends)| (*place, ends))
     }
 }

@@ -5,8 +5,8 @@ use crate::controller::machine::directories::{DirectoryLoads, usable};
 use crate::controller::machine::draft::{Draft, elect_leaderless};
 use crate::controller::machine::fencing::current;
 use crate::controller::machine::{
-    Decision, LogEnd, MAX_PARTITION_CHANGES, Note, Reply, Situation, alter_configs, elect_leaders,
-    reassign, replicas, tokens,
+    Decision, LogEnd, LogEnds, MAX_PARTITION_CHANGES, Note, Reply, ReportedLogEnd, Situation,
+    alter_configs, elect_leaders, reassign, replicas, tokens,
 };
 use crate::metadata::{Cause, MetadataRecord, Partition, Topic, election};
 use crate::types::{BrokerEpoch, ErrorCode, NodeId, PartitionId};
@@ -70,6 +70,7 @@ pub(super) fn report(
         let message = format!("Broker {node} is fenced: its logs may not be loaded");
         return draft.reply(Reply::refused(ErrorCode::InvalidRequest, message));
     }
+    let mut loads = DirectoryLoads::of(situation.image);
     for log in logs {
         let found = situation.image.topic_by_id(log.topic_id);
         let Some((topic, partition)) =
@@ -81,17 +82,11 @@ pub(super) fn report(
             continue;
         }
         let index = log.partition;
-        let mut liveness = situation.liveness.clone();
-        let note = Note::LogEnd { node_id: node, broker_epoch: epoch, log };
-        liveness.note(note.clone());
-        draft.notes.push(note);
-        recover(
-            &Situation { liveness: &liveness, ..*situation },
-            &mut draft,
-            topic,
-            index,
-            partition,
-        );
+        let known = situation.liveness.log_ends(topic.id, index);
+        let mut ends = known.cloned().unwrap_or_default();
+        ends.insert(node, ReportedLogEnd::new(&log, epoch));
+        draft.notes.push(Note::LogEnd { node_id: node, broker_epoch: epoch, log });
+        recover(situation, &mut draft, &mut loads, (topic, index, partition), &ends);
     }
     draft.reply(Reply::Done)
 }
@@ -99,12 +94,13 @@ pub(super) fn report(
 /// Recovers partitions that only waited for a member that has since been given up or wiped, and
 /// forgets reports that are no longer needed.
 fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
-    for key in situation.liveness.reported() {
+    let mut loads = DirectoryLoads::of(situation.image);
+    for (key, ends) in situation.liveness.reported() {
         let topic = situation.image.topic_by_id(key.topic_id);
         let found = topic.and_then(|topic| Some((topic, topic.partition(key.partition)?)));
         match found {
             Some((topic, partition)) if partition.is_lost() => {
-                recover(situation, draft, topic, key.partition, partition);
+                recover(situation, draft, &mut loads, (topic, key.partition, partition), ends);
             }
             _ => {
                 draft.notes.push(Note::Settled { topic_id: key.topic_id, partition: key.partition })
@@ -121,11 +117,10 @@ fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
 fn recover(
     situation: &Situation<'_>,
     draft: &mut Draft,
-    topic: &Topic,
-    index: PartitionId,
-    partition: &Partition,
+    loads: &mut DirectoryLoads<'_>,
+    (topic, index, partition): (&Topic, PartitionId, &Partition),
+    ends: &LogEnds,
 ) {
-    let ends = situation.liveness.log_ends(topic.id, index);
     let (mut best, mut is_heard) = (None, false);
     for &node in &partition.replicas {
         let Some(broker) = situation.image.broker(node) else { continue };
@@ -137,7 +132,7 @@ fn recover(
             continue;
         }
         is_heard |= was_in_sync;
-        let end = ends.and_then(|ends| ends.get(&node));
+        let end = ends.get(&node);
         let Some(end) = end.filter(|end| end.broker_epoch == broker.broker_epoch) else { return };
         let end = (end.last_epoch, end.log_end);
         if best.is_none_or(|(_, greatest)| end > greatest) {
@@ -146,13 +141,12 @@ fn recover(
     }
     if let Some((leader, _)) = best.filter(|_| is_heard) {
         let mut next = election::recover(partition, leader);
-        let mut loads = DirectoryLoads::of(situation.image);
         for &node in &partition.replicas {
             let Some(broker) = situation.image.broker(node) else { continue };
             let is_gone = |directory| !broker.has_directory(directory);
             if next.directory_of(node).is_some_and(is_gone) && !broker.has_offline_directories {
                 let usable = usable(&broker.directories, &broker.cordoned);
-                replicas::relocate(&mut next, node, &usable, &mut loads);
+                replicas::relocate(&mut next, node, &usable, loads);
             }
         }
         draft.push_partition(topic, index, next, Cause::UncleanRecovery(leader));

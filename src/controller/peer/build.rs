@@ -35,7 +35,7 @@ pub const VERSIONS: &[Version] = &[
     },
     Version {
         number: 6,
-        release: None,
+        release: Some("0.2.0"),
         brought: "nodes tell who they are, what they know, and agree on a version; the levels of features \
                   change; the quorum tells each member's release; voters bear witness for brokers; clients' \
                   commands are carried out once",
@@ -166,6 +166,11 @@ impl Builds {
     /// True if the node has said that it can be a voter.
     pub fn is_controller(&self, directory: DirectoryId) -> bool {
         self.met.lock().get(&directory).is_some_and(|(_, is_controller)| *is_controller)
+    }
+
+    /// True if the node was met, and asks voters to vouch for it: those of release 0.1.0 do not.
+    pub fn asks_witnesses(&self, directory: DirectoryId) -> bool {
+        self.met.lock().get(&directory).is_some_and(|(build, _)| build.newest > FIRST)
     }
 
     /// Returns the node's build as of the last meeting.

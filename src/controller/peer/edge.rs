@@ -15,23 +15,48 @@ pub fn since(request: &PeerRequest) -> u16 {
         PeerRequest::Submit(submission) | PeerRequest::SubmitOnce(_, submission) => {
             since_command(submission)
         }
+        PeerRequest::Ping
+        | PeerRequest::AppendEntries(_)
+        | PeerRequest::Vote(_)
+        | PeerRequest::InstallSnapshot(_)
+        | PeerRequest::Form(_)
+        | PeerRequest::Bind { .. }
+        | PeerRequest::Join(_)
+        | PeerRequest::Heartbeat(_)
+        | PeerRequest::DescribeQuorum => FIRST,
         PeerRequest::Vouch(_)
         | PeerRequest::Disown(_)
         | PeerRequest::ChangeQuorum { .. }
         | PeerRequest::WhoLeads => 6,
-        _ => FIRST,
     }
 }
 
 fn since_command(submission: &Submission) -> u16 {
     match submission.command {
+        Command::FormCluster { .. }
+        | Command::RegisterBroker(_)
+        | Command::UnfenceBroker { .. }
+        | Command::FenceBroker { .. }
+        | Command::BeginControlledShutdown { .. }
+        | Command::CompleteControlledShutdown { .. }
+        | Command::UnregisterBroker { .. }
+        | Command::AlterPartition(_)
+        | Command::CreateTopics { .. }
+        | Command::DeleteTopics { .. }
+        | Command::CreatePartitions { .. }
+        | Command::ElectLeaders { .. }
+        | Command::AllocateProducerIds { .. }
+        | Command::ReportLogEnds { .. }
+        | Command::Tick
+        | Command::AlterConfigs(_)
+        | Command::DirectoriesOffline { .. }
+        | Command::AssignDirectories { .. } => FIRST,
         Command::UpdateFeatures { .. }
         | Command::LeaveIsrs { .. }
         | Command::AlterAccess(_)
         | Command::ReassignPartitions { .. }
         | Command::CordonDirectories { .. }
         | Command::Balance(_) => 6,
-        _ => FIRST,
     }
 }
 

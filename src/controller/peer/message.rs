@@ -1,6 +1,6 @@
 //! Messages between nodes, in today's form. They are encoded with bincode, as they only ever go
-//! between nodes and never to disk. Any change here belongs to the newest of
-//! [`super::build::VERSIONS`]; the form of a released version stays, in its own file. A new kind of
+//! between nodes and never to disk. Any change here belongs to a version that is not released yet
+//! ([`super::build::VERSIONS`]); the form of a released version stays, in its own file. A new kind of
 //! request goes at the end of its enum, and [`super::edge::since`] says which peers know it.
 
 use std::fmt;

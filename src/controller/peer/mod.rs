@@ -29,6 +29,8 @@ pub mod server;
 mod version5;
 #[cfg(test)]
 mod version5_tests;
+#[cfg(test)]
+mod version6_tests;
 
 pub use build::{Build, Builds};
 pub use client::{PeerClient, PeerClientOptions};

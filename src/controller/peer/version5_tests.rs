@@ -34,21 +34,21 @@ use crate::types::{
     PartitionEpoch, PartitionId, ProducerId, TimestampMs, TopicId, TopicPartition,
 };
 
-const GOLDEN: &str = include_str!("version5.hex");
+pub(super) const GOLDEN: &str = include_str!("version5.hex");
 
-const NODE: NodeId = NodeId(3);
-const EPOCH: BrokerEpoch = BrokerEpoch(9);
-const PARTITION: PartitionId = PartitionId(1);
+pub(super) const NODE: NodeId = NodeId(3);
+pub(super) const EPOCH: BrokerEpoch = BrokerEpoch(9);
+pub(super) const PARTITION: PartitionId = PartitionId(1);
 
-fn directory() -> DirectoryId {
+pub(super) fn directory() -> DirectoryId {
     DirectoryId(Uuid::from_u128(7))
 }
 
-fn topic() -> TopicId {
+pub(super) fn topic() -> TopicId {
     TopicId(Uuid::from_u128(8))
 }
 
-fn member() -> MemberNode {
+pub(super) fn member() -> MemberNode {
     MemberNode { node_id: NODE, host: "h".into(), port: 9 }
 }
 
@@ -159,7 +159,7 @@ fn commands() -> Vec<Command> {
     ]
 }
 
-fn requests() -> Vec<PeerRequest> {
+pub(super) fn requests() -> Vec<PeerRequest> {
     let last_signs = vec![LastSign { node_id: NODE, at: TimestampMs(2) }];
     let occasion =
         Occasion { at: TimestampMs(1), controller: NODE, last_signs, asked_by: Some("x".into()) };
@@ -216,7 +216,7 @@ fn requests() -> Vec<PeerRequest> {
     others.into_iter().chain(commands().into_iter().map(submit)).collect()
 }
 
-fn replies() -> Vec<Reply> {
+pub(super) fn replies() -> Vec<Reply> {
     let refusal = || Refusal::new(ErrorCode::InvalidRequest, "no");
     let (topic_id, partition) = (topic(), PARTITION);
     vec![
@@ -252,7 +252,7 @@ fn replies() -> Vec<Reply> {
     ]
 }
 
-fn responses() -> Vec<PeerResponse> {
+pub(super) fn responses() -> Vec<PeerResponse> {
     let quorum = QuorumInfo {
         leader: Some(NODE),
         epoch: 2,
@@ -300,14 +300,18 @@ fn responses() -> Vec<PeerResponse> {
     others.into_iter().chain(submitted).collect()
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(super) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn body(line: &str) -> Vec<u8> {
+pub(super) fn bytes(line: &str) -> Vec<u8> {
     let digits = |at: usize| u8::from_str_radix(&line[at..at + 2], 16).unwrap();
+    (0..line.len()).step_by(2).map(digits).collect()
+}
+
+pub(super) fn body(line: &str) -> Vec<u8> {
     // The length and the correlation id come first.
-    (24..line.len()).step_by(2).map(digits).collect()
+    bytes(&line[24..])
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -18,29 +19,63 @@ pub struct Contacts {
     followed: Mutex<BTreeMap<DirectoryId, Monotonic>>,
     /// Members whose last RPC failed.
     silent: Mutex<BTreeSet<DirectoryId>>,
-    /// Time of the last message that this node got from a leader.
+    /// Time of the last message that this node got from a leader, or at which it was the active
+    /// controller itself.
     led: Mutex<Monotonic>,
+    /// Number of messages from a leader on which this node is working.
+    messages: AtomicUsize,
+    /// Time of this node's start.
+    began: Monotonic,
+}
+
+/// A message from a leader, for as long as this node works on it. On a slow disk that may take seconds, in
+/// which the leader sends nothing else.
+#[derive(Debug)]
+pub struct Led<'a>(&'a Contacts);
+
+impl Drop for Led<'_> {
+    fn drop(&mut self) {
+        self.0.note_led();
+        self.0.messages.fetch_sub(1, Ordering::AcqRel);
+    }
 }
 
 impl Contacts {
     pub fn new(clock: Arc<dyn Clock>) -> Contacts {
+        let began = clock.monotonic();
         Contacts {
             clock,
             last: Mutex::default(),
             followed: Mutex::default(),
             silent: Mutex::default(),
-            led: Mutex::default(),
+            led: Mutex::new(began),
+            messages: AtomicUsize::new(0),
+            began,
         }
     }
 
+    /// Returns the time of this node's start.
+    pub fn began(&self) -> Monotonic {
+        self.began
+    }
+
     /// Records a message from a leader.
+    pub fn led(&self) -> Led<'_> {
+        self.messages.fetch_add(1, Ordering::AcqRel);
+        Led(self)
+    }
+
+    /// Records that this node hears a leader, or is the active controller.
     pub fn note_led(&self) {
         *self.led.lock() = self.clock.monotonic();
     }
 
-    /// Returns for how long no leader has sent this node anything.
+    /// Returns for how long no leader has sent this node anything, at most since its start.
     pub fn leaderless(&self) -> Duration {
-        self.clock.monotonic().since(*self.led.lock())
+        match self.messages.load(Ordering::Acquire) {
+            0 => self.clock.monotonic().since(*self.led.lock()),
+            _ => Duration::ZERO,
+        }
     }
 
     /// Returns when the member last answered.
@@ -87,5 +122,20 @@ mod tests {
         assert!(!contacts.failed(member));
         assert!(contacts.answered(member));
         assert!(!contacts.answered(member));
+    }
+
+    #[test]
+    fn a_node_is_led_while_it_works_on_what_a_leader_has_sent() {
+        let clock = Arc::new(ManualClock::at(TimestampMs(0)));
+        let contacts = Contacts::new(clock.clone());
+        let pass = |seconds| clock.advance(Duration::from_secs(seconds));
+        pass(3);
+        assert_eq!(contacts.leaderless(), Duration::from_secs(3));
+        let message = contacts.led();
+        pass(30);
+        assert_eq!(contacts.leaderless(), Duration::ZERO);
+        drop(message);
+        pass(1);
+        assert_eq!(contacts.leaderless(), Duration::from_secs(1));
     }
 }

@@ -1,6 +1,7 @@
 //! The leader lease, which a leader holds only as long as a majority of the voters follows it.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -19,6 +20,8 @@ pub struct Lease {
     pace: Arc<Pace>,
     contacts: Arc<Contacts>,
     reign: Mutex<Option<Reign>>,
+    /// True while this node may not lead, whoever follows it.
+    is_waived: AtomicBool,
 }
 
 #[derive(Debug, Clone)]
@@ -38,7 +41,19 @@ impl Lease {
         pace: Arc<Pace>,
         contacts: Arc<Contacts>,
     ) -> Lease {
-        Lease { clock, length, pace, contacts, reign: Mutex::new(None) }
+        let is_waived = AtomicBool::new(false);
+        Lease { clock, length, pace, contacts, reign: Mutex::new(None), is_waived }
+    }
+
+    /// Gives up the right to lead, or takes it back. Without it a leader sends the others nothing more,
+    /// so they elect another one: openraft 0.9 cannot hand its leadership on.
+    pub fn waive(&self, is_waived: bool) {
+        self.is_waived.store(is_waived, Ordering::Release);
+    }
+
+    /// True while this node may not lead.
+    pub fn is_waived(&self) -> bool {
+        self.is_waived.load(Ordering::Acquire)
     }
 
     /// Updates the lease from the raft node's metrics.
@@ -63,11 +78,15 @@ impl Lease {
         self.pace.real(self.length)
     }
 
-    /// Returns false only for a leader that no majority has answered for a whole lease.
+    /// Returns false only for a leader that has waived its lease, or that no majority has answered for a
+    /// whole one.
     pub fn is_held(&self) -> bool {
         let now = self.clock.monotonic();
         let reign = self.reign.lock();
         let Some(reign) = &*reign else { return true };
+        if self.is_waived() {
+            return false;
+        }
         let length = self.length();
         let hears = |voter: &DirectoryId| {
             let followed = self.contacts.followed(*voter);
@@ -141,7 +160,12 @@ mod tests {
         clock.advance(Duration::from_millis(51));
         assert!(!lease.is_held(), "the lease is as old as the question, not as the answer");
 
+        lease.waive(true);
         contacts.follows(member(2), clock.monotonic());
+        assert!(!lease.is_held(), "it has resigned");
+        lease.waive(false);
+        assert!(lease.is_held());
+
         lease.observe(&leader(vec![three, BTreeSet::from([1, 4, 5].map(member))]));
         assert!(!lease.is_held(), "of the voters to come none has answered");
         contacts.follows(member(5), clock.monotonic());

@@ -3,6 +3,7 @@
 //! openraft 0.9 never steps down when it is cut off. If its heartbeats still get out although no
 //! answer comes back, they would renew leases that block the others' election. So a leader that has
 //! not heard from a majority for a whole lease sends a member nothing but a probe until it answers.
+//! One that has resigned (`controller::resigning`) sends nothing at all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -234,8 +235,17 @@ impl MemberNetwork {
         }
     }
 
+    /// Returns an error if this node may not lead: the others are to elect another one.
+    fn resigned(&self) -> Option<Unreachable> {
+        let error = || Unreachable::new(&std::io::Error::other("this node has resigned"));
+        self.network.lease.is_waived().then(error)
+    }
+
     /// If this leader is cut off, pings the member and fails unless it answers.
     async fn probe_if_cut_off<E: std::error::Error>(&self) -> RpcResult<(), E> {
+        if let Some(resigned) = self.resigned() {
+            return Err(resigned.into());
+        }
         if self.network.lease.is_held() {
             return Ok(());
         }
@@ -314,6 +324,9 @@ impl RaftNetwork<TypeConfig> for MemberNetwork {
         rpc: VoteRequest<DirectoryId>,
         _: RPCOption,
     ) -> RpcResult<VoteResponse<DirectoryId>> {
+        if let Some(resigned) = self.resigned() {
+            return Err(resigned.into());
+        }
         match self.call(Purpose::Signs, &PeerRequest::Vote(rpc), 0).await? {
             PeerResponse::Vote(result) => result.map_err(|error| self.remote(error)),
             _ => Err(self.out_of_turn()),
@@ -492,5 +505,7 @@ mod tests {
         assert_eq!(append().await, (false, 1, 1), "only a probe");
         contacts.follows(DirectoryId::from(2), clock.monotonic());
         assert_eq!(append().await, (true, 1, 2));
+        lease.waive(true);
+        assert_eq!(append().await, (false, 1, 2), "not even that once it has resigned");
     }
 }

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::metadata::{ConfigResource, Image};
+use crate::types::NodeId;
+
 /// The direction in which groups may change their protocol while they have members
 /// (`group.consumer.migration.policy`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -21,6 +24,8 @@ pub enum MigrationPolicy {
 /// Settings of groups and of committed offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
+    /// The broker whose settings these are. Those that were set while it runs are in the metadata.
+    pub node_id: NodeId,
     /// `group.initial.rebalance.delay.ms`
     pub initial_rebalance_delay: Duration,
     /// `group.max.size`
@@ -64,6 +69,7 @@ impl Default for GroupConfig {
     /// Kafka's defaults.
     fn default() -> Self {
         Self {
+            node_id: NodeId(-1),
             initial_rebalance_delay: Duration::from_secs(3),
             max_size: i32::MAX as usize,
             min_session_timeout: Duration::from_secs(6),
@@ -97,9 +103,23 @@ pub struct MemberTimes {
 }
 
 impl GroupConfig {
+    /// `group.consumer.assignment.interval.ms`, if it was set while the broker runs.
+    pub fn live_assignment_interval(&self, image: &Image) -> Option<Duration> {
+        let places = [ConfigResource::Broker(self.node_id), ConfigResource::DefaultBroker];
+        let set = |place| {
+            let value = image.config(place)?.get("group.consumer.assignment.interval.ms")?;
+            value.trim().parse().ok().map(Duration::from_millis)
+        };
+        places.iter().find_map(set)
+    }
+
     /// The times for a group with its own settings `own`. These are limited to the broker's current
     /// bounds; the broker's settings apply to what they leave out.
-    pub fn member_times(&self, own: Option<&BTreeMap<String, String>>) -> MemberTimes {
+    pub fn member_times(
+        &self,
+        own: Option<&BTreeMap<String, String>>,
+        live_assignment_interval: Option<Duration>,
+    ) -> MemberTimes {
         let set = |key: &str, bounds: &RangeInclusive<Duration>| -> Option<Duration> {
             let milliseconds = own?.get(key)?.trim().parse().ok()?;
             Some(Duration::from_millis(milliseconds).max(*bounds.start()).min(*bounds.end()))
@@ -116,6 +136,7 @@ impl GroupConfig {
                 "consumer.assignment.interval.ms",
                 &self.consumer_assignment_intervals,
             )
+            .or(live_assignment_interval)
             .unwrap_or(self.consumer_assignment_interval),
         }
     }
@@ -144,10 +165,10 @@ mod tests {
                 .into_iter()
                 .filter_map(|(key, value)| Some((key.to_owned(), value?.to_owned())))
                 .collect();
-            let times = config.member_times(Some(&own));
+            let times = config.member_times(Some(&own), None);
             let seconds = (times.session_timeout.as_secs(), times.heartbeat_interval.as_secs());
             assert_eq!(seconds, expected, "{own:?}");
         }
-        assert_eq!(config.member_times(None).session_timeout, Duration::from_secs(45));
+        assert_eq!(config.member_times(None, None).session_timeout, Duration::from_secs(45));
     }
 }

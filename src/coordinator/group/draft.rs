@@ -41,8 +41,9 @@ impl<'a> Draft<'a> {
 
     /// The timeouts for the members of one consumer group.
     pub fn member_times(&self, id: &GroupId) -> MemberTimes {
-        let own = self.machine.image.config(&ConfigResource::Group(id.to_string()));
-        self.config().member_times(own.map(|own| &**own))
+        let own = self.image().config(&ConfigResource::Group(id.to_string()));
+        let interval = self.config().live_assignment_interval(self.image());
+        self.config().member_times(own.map(|own| &**own), interval)
     }
 
     /// Stores the progress of the search for expired offsets, and the time at which it continues.

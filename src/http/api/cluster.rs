@@ -9,7 +9,7 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::broker::security::entrances::expiry_warning;
+use crate::broker::security::certificates;
 use crate::http::api::check;
 use crate::http::api::consoles::Consoles;
 use crate::http::api::vitals::{Attention, Severity};
@@ -32,12 +32,24 @@ pub(super) struct ClusterView {
     /// True if this node refuses changes.
     read_only: bool,
     controller: ControllerView,
+    /// Present if the node has heard no active controller for longer than a session: much may have
+    /// changed since.
+    out_of_date: Option<OutOfDate>,
     /// The number of topics.
     topics: usize,
     partitions: PartitionCounts,
     brokers: Vec<BrokerView>,
     /// The problems that need attention: causes first, then topics, the worst first.
     attention: Vec<Attention>,
+}
+
+/// How old it is what the node knows of the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+pub(super) struct OutOfDate {
+    /// The time when an active controller was last heard.
+    since_ms: i64,
+    /// What is missing, and how to get it back.
+    reason: String,
 }
 
 /// The active controller.
@@ -118,6 +130,7 @@ pub(super) fn view(node: &Node, image: &Image, controller: ControllerView) -> Cl
         version: env!("CARGO_PKG_VERSION"),
         read_only: node.is_read_only(),
         controller,
+        out_of_date: out_of_date(node),
         topics: image.topics.len(),
         partitions: counts,
         brokers: brokers(image, &node.consoles),
@@ -125,13 +138,21 @@ pub(super) fn view(node: &Node, image: &Image, controller: ControllerView) -> Cl
     }
 }
 
-/// Certificates of this node that expire soon.
+fn out_of_date(node: &Node) -> Option<OutOfDate> {
+    let lost = node.controller.lost_contact()?;
+    let ago = i64::try_from(lost.age.as_millis()).unwrap_or(i64::MAX);
+    let since_ms = node.clock.wall().0.saturating_sub(ago);
+    Some(OutOfDate { since_ms, reason: lost.reason() })
+}
+
+/// Certificates of this node that are not valid, or expire soon.
 fn about_certificates(node: &Node) -> impl Iterator<Item = Attention> {
     let now_s = node.clock.wall().0 / 1_000;
-    let expiries = node.entrances.expiries().into_iter();
-    expiries.filter_map(move |(listener, expires_s)| {
-        let sentence = expiry_warning(&listener, expires_s, now_s)?;
-        let severity = if expires_s <= now_s { Severity::Error } else { Severity::Warning };
+    let certificates = node.entrances.certificates().into_iter();
+    certificates.filter_map(move |(listener, times)| {
+        let sentence = certificates::warning(&listener, times, now_s)?;
+        let is_harmless = times.are_good(now_s) && times.unused.is_none();
+        let severity = if is_harmless { Severity::Warning } else { Severity::Error };
         Some(Attention { severity, topic: None, sentence })
     })
 }

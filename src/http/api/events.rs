@@ -18,7 +18,7 @@ use crate::http::api::timeline::{EventView, events};
 use crate::http::error::{ApiError, Refused};
 use crate::http::node::Node;
 use crate::http::stream::{Told, respond};
-use crate::types::watch;
+use crate::types::{NodeId, watch};
 
 /// The shortest time between two overviews, however much changes.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -67,8 +67,9 @@ struct Following {
     node: Arc<Node>,
     versions: watch::Receiver<u64>,
     ticks: Interval,
-    /// The versions of the metadata, the controller and the vitals in the last overview.
-    sent: Option<(u64, ControllerView, u64)>,
+    /// The versions of the metadata, the controller and the vitals in the last overview, and the
+    /// controllers that were missing if it was out of date.
+    sent: Option<(u64, ControllerView, u64, Option<Vec<NodeId>>)>,
 }
 
 /// Streams the overview of the cluster: now, and after each change.
@@ -87,7 +88,9 @@ fn clusters(node: Arc<Node>) -> impl Stream<Item = ClusterView> + Send + 'static
             // moment.
             let (image, controller) = (at.node.image(), controller(&at.node));
             check::begin(&at.node);
-            let now = Some((image.version(), controller, at.node.vitals.version()));
+            let lost = at.node.controller.lost_contact();
+            let missing = lost.map(|lost| lost.silent().map(|(voter, _)| voter.node_id).collect());
+            let now = Some((image.version(), controller, at.node.vitals.version(), missing));
             if has_news || at.sent != now {
                 at.sent = now;
                 return Some((view(&at.node, &image, controller), at));

@@ -17,8 +17,10 @@
 //! - `brokers`: what each broker has; `plans`: spreads that evenly, or takes a broker away; `reassignments`:
 //!   carries plans out, and shows how far they are, by the `pace` of the copying
 //! - `timeline`, `throughput`: the events in the cluster, and its traffic
+//! - `age`: a header for responses that may be out of date
 //! - `events`: a stream of changes in the cluster
 
+pub(super) mod age;
 mod brokers;
 mod check;
 mod cluster;

@@ -58,11 +58,12 @@ impl Node {
     /// The brokers' recent activity; empty if they did not answer.
     pub(super) async fn activity(&self) -> Arc<ClusterActivity> {
         let wanted = ActivityWanted { with_topics: true, ..Default::default() };
-        let asking = async {
-            let cluster = self.cluster().ok()?;
+        let cluster = self.cluster();
+        let asking = async move {
+            let cluster = cluster.ok()?;
             tokio::time::timeout(PATIENCE, cluster.activity(&wanted)).await.ok()?.ok()
         };
-        self.activity.get(&*self.clock, async { asking.await.unwrap_or_default() }).await
+        self.activity.get(&self.clock, async { asking.await.unwrap_or_default() }).await
     }
 }
 

@@ -1,7 +1,7 @@
 // What surrounds every page: where one is, whether the data is live, what happened last, light or dark.
 
 import { draw, h, soon } from './dom.js';
-import { clock, plural } from './format.js';
+import { clock, plural, time } from './format.js';
 import { get } from './api.js';
 import { jump } from './jump.js';
 import { help, listen } from './keys.js';
@@ -53,6 +53,16 @@ function connection() {
   }
 }
 
+/** Says on every page that the node has heard no controller for a while, and what is missing. */
+function outdated(cluster) {
+  const old = cluster.out_of_date;
+  byId('outdated').hidden = !old;
+  if (old) {
+    draw(byId('outdated'), h('strong', null, `Out of date: this is how the cluster was at ${time(old.since_ms)}.`),
+      ' ', h('span', null, `Node ${cluster.node_id}: ${old.reason}.`));
+  }
+}
+
 // Many things happen at once when a broker dies: the line shows one, and counts the others.
 let burst = { at: 0, events: 0 };
 
@@ -88,6 +98,7 @@ export function dress(known) {
   listen({ d: () => theme(true), '?': help, jump });
   live.on('connection', connection);
   live.on('cluster', connection);
+  live.on('cluster', outdated);
   live.on('timeline', latest);
   known.then(user);
   known.then(() => get(['timeline'], { limit: 1 }))

@@ -12,7 +12,7 @@ use crate::schema::registry::{
     Answer, Change, NewSchema, Registry, RegistryError, SchemaVersion, Version,
 };
 use crate::schema::subject_strategy::SubjectStrategy;
-use crate::schema::{Parsed, SchemaType, framing};
+use crate::schema::{Parsed, Rules, SchemaType, framing};
 
 /// The most schemas that are kept for the records of one request.
 const MAX_KEPT: usize = 16;
@@ -90,8 +90,10 @@ impl Finder {
             return Ok(self.read(|registry| registry.schema_by_id(id, None)).await?);
         }
         let schema_type = wanted.schema_type.unwrap_or_default();
-        let record_name =
-            || Parsed::parse(schema_type, wanted.text.as_deref()?, &[]).ok()?.record_name();
+        let record_name = || {
+            let text = wanted.text.as_deref()?;
+            Parsed::parse(schema_type, text, &[], Rules::Registered).ok()?.record_name()
+        };
         let subject = wanted.subject.clone();
         let subject = subject.or_else(|| wanted.strategy.subject(&self.topic, part, record_name));
         let subject = subject.ok_or_else(|| {

@@ -8,6 +8,7 @@ mod whole;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -239,6 +240,42 @@ async fn messages_are_written_read_in_pages_and_found() {
     }
     let refused = served.ask("GET /api/v1/topics/t/search?json_path=a&in=key", None).await;
     assert!(refused.0 == 400 && refused.1.contains("leads into values"), "{refused:?}");
+    served.stop().await;
+}
+
+/// An orchestrator would restart a healthy node that does not answer.
+#[tokio::test]
+async fn the_health_is_told_whatever_other_clients_do() {
+    let served = Served::start().await;
+    let mut others = Vec::new();
+    for _ in 0..300 {
+        let mut other = TcpNetwork.connect(&served.address).await.unwrap();
+        other.write_all(b"GET /healthz HTTP/1.1\r\n").await.unwrap();
+        others.push(other);
+    }
+    for path in ["/healthz", "/readyz"] {
+        assert_eq!(served.ask(&format!("GET {path}"), None).await.0, 200, "{path}");
+    }
+    let waiting = served.ask("GET /api/v1/topics", None);
+    let leaving = async { drop(others) };
+    assert_eq!(tokio::join!(waiting, leaving).0.0, 200);
+    served.stop().await;
+}
+
+/// Services do this when they start together. Each change is decided once this node has read those
+/// before it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn schemas_are_registered_at_once_by_many() {
+    let served = Served::start().await;
+    let register = async |number: usize| {
+        let schema = format!(r#"{{"type":"fixed","name":"f{number}","size":1}}"#);
+        let request = format!("POST /subjects/s{number}/versions");
+        served.ask(&request, Some(json!({"schema": schema}))).await
+    };
+    assert_eq!(register(0).await.0, 200);
+    for (status, answer) in join_all((1..9).map(register)).await {
+        assert_eq!(status, 200, "{answer}");
+    }
     served.stop().await;
 }
 

@@ -187,7 +187,7 @@ async fn a_certificate_says_who_somebody_is() {
     let address = bound.addresses().next().unwrap();
     let http = bound.serve(Health::of_start(&broker.server().configuration().current()));
     http.hand_over(Node::of(broker.server(), Arc::clone(&broker.seams.clock)).unwrap());
-    let client = ClientTls::load(&tls).unwrap();
+    let client = ClientTls::load_after(None, &tls, 0).unwrap();
     for (path, says) in
         [("session", "\"user\":\"ada\""), ("topics", "that takes the right Describe")]
     {
@@ -217,7 +217,7 @@ async fn a_listener_with_tls_speaks_nothing_else() {
     let address = bound.addresses().next().unwrap();
     let http = bound.serve(Health::of_start(&broker.server().configuration().current()));
     let request = format!("GET /healthz HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-    let client = ClientTls::load(&tls).unwrap();
+    let client = ClientTls::load_after(None, &tls, 0).unwrap();
     for is_secure in [true, false] {
         let talking = async {
             let mut stream = TcpNetwork.connect(&address).await.unwrap();

@@ -10,7 +10,7 @@ use crate::log::directory::meta_properties::write_partition_metadata;
 use crate::log::directory::new_log::{Made, NewLog};
 use crate::log::error::{CreateError, StorageError};
 use crate::log::known::config::LogConfig;
-use crate::log::known::names::{DirectoryName, log_name};
+use crate::log::known::names::log_name;
 use crate::log::known::producers::{Forgotten, Producers};
 use crate::log::partition_log::{Log, LogParts};
 use crate::log::segment::Segment;
@@ -43,6 +43,7 @@ impl LogDirectory {
             topic_id,
             config,
             older_producers: None,
+            owner: None,
         }]);
         // One log was requested.
         made.into_iter().next().unwrap_or(Err(StorageError::from(OffloadError::Stopped).into()))
@@ -90,7 +91,7 @@ impl LogDirectory {
 
     /// Returns the existing log, or a new one whose files exist and that nobody may use yet.
     fn begin_log(&self, new: NewLog, fresh: &mut BTreeMap<TopicPartition, Arc<Log>>) -> Made {
-        let NewLog { topic_partition, topic_id, config, older_producers } = new;
+        let NewLog { topic_partition, topic_id, config, older_producers, owner } = new;
         // A future log that was on its way here is not needed any more.
         if self.future(&topic_partition).is_some() {
             self.discard_future_blocking(&topic_partition)?;
@@ -107,10 +108,11 @@ impl LogDirectory {
         self.shared.check_writable()?;
         let path = self.shared.path.join(log_name(&topic_partition));
         let disk = &*self.shared.disk;
+        self.check_case(&topic_partition)?;
         if disk.exists(&path) {
-            // This is left of a log that could not be removed: nobody may read it as the new one.
-            let aside = self.rename(&topic_partition, &path, DirectoryName::STRAY)?;
-            tracing::warn!(path = %aside.display(), "set aside what stood in a new log's place");
+            // Left of a log that could not be removed, or put there by somebody: nobody may read it
+            // as the new one.
+            self.keep_aside(&topic_partition, &path)?;
         }
         disk.create_dir(&path).map_err(StorageError::io("make", &path))?;
         write_partition_metadata(disk, &path, topic_id)?;
@@ -121,9 +123,27 @@ impl LogDirectory {
         let mut parts = LogParts::empty(topic_partition.clone(), topic_id, path, config, segment);
         let forgotten = Forgotten { highest: older_producers, incomplete: false };
         parts.producers = Producers::from_parts(BTreeMap::new(), forgotten);
+        parts.owner = owner;
         let log = Log::from_parts(Arc::clone(&self.shared), parts);
         fresh.insert(topic_partition, Arc::clone(&log));
         Ok(log)
+    }
+
+    /// Checks that the file system does not take another log's name for that of a new one.
+    pub(crate) fn check_case(&self, topic_partition: &TopicPartition) -> Result<(), CreateError> {
+        let (path, name) = (&self.shared.path, log_name(topic_partition));
+        if !self.shared.disk.exists(&path.join(&name)) {
+            return Ok(());
+        }
+        let entries = self.shared.disk.list(path).map_err(StorageError::io("list", path))?;
+        let is_alike = |found: &String| found.eq_ignore_ascii_case(&name);
+        let mut alike = entries.into_iter().map(|entry| entry.name).filter(is_alike);
+        match alike.next() {
+            Some(found) if found != name && alike.all(|found| found != name) => {
+                Err(CreateError::DiffersInCase { log: topic_partition.clone(), found })
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Makes new logs durable, their directories before the catalog names them: a log that the

@@ -2,6 +2,7 @@
 //! marker, which exists from opening to closing, and Kafka's clean-shutdown marker.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Arc;
 
 use crate::log::error::StorageError;
@@ -47,7 +48,7 @@ impl PreviousRun {
         }
     }
 
-    fn known_epoch(self) -> Option<BrokerEpoch> {
+    pub(crate) fn known_epoch(self) -> Option<BrokerEpoch> {
         match self {
             PreviousRun::Unclean { broker_epoch } => broker_epoch,
             PreviousRun::Fresh | PreviousRun::Clean { .. } | PreviousRun::ProcessDied { .. } => {
@@ -193,7 +194,12 @@ fn clean_marker(broker_epoch: BrokerEpoch) -> String {
 /// Returns the kernel's boot id, which tells a restarted machine from a restarted process; empty if
 /// there is none.
 pub fn kernel_boot_id() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/random/boot_id")
-        .map(|id| id.trim().to_owned())
-        .unwrap_or_default()
+    let id = if cfg!(target_os = "macos") {
+        // No file has it.
+        let asked = Command::new("/usr/sbin/sysctl").args(["-n", "kern.bootsessionuuid"]).output();
+        asked.ok().and_then(|answer| String::from_utf8(answer.stdout).ok())
+    } else {
+        std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
+    };
+    id.unwrap_or_default().trim().to_owned()
 }

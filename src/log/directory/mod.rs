@@ -3,13 +3,16 @@
 //! - `opening`: opens it; `to_open`, `recovery`, `tail`: check what lies beyond the catalog's knowledge
 //! - `create`, `new_log`: creates logs; `room`, `free_space`: watches the room on the disk, and holds a
 //!   reserve
+//! - `kafkas`: recognises what Kafka wrote
 //! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is mended
+//! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own
 
 pub(in crate::log) mod create;
 pub(in crate::log) mod damage;
 pub(in crate::log) mod free_space;
+pub(in crate::log) mod kafkas;
 pub(in crate::log) mod marker;
 pub(in crate::log) mod meta_properties;
 pub(in crate::log) mod new_cluster;
@@ -17,6 +20,7 @@ pub(in crate::log) mod new_log;
 pub(in crate::log) mod opening;
 pub(in crate::log) mod recovery;
 pub(in crate::log) mod room;
+pub(in crate::log) mod strays;
 pub(in crate::log) mod tail;
 pub(in crate::log) mod to_open;
 
@@ -24,7 +28,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tokio::task::JoinHandle;
@@ -46,9 +49,6 @@ use crate::storage::{Catalog, CatalogError, DirLock, Disk, Offload, offload};
 use crate::types::{
     BrokerEpoch, Clock, DirectoryId, NodeId, Random, TopicIdPartition, TopicPartition, watch,
 };
-
-/// Time for which a stray log is kept before it is removed.
-pub const STRAY_KEPT: Duration = Duration::from_secs(24 * 3600);
 
 /// Opens the catalog that lies at a path.
 pub type CatalogOpener = Arc<dyn Fn(&Path) -> Result<Arc<dyn Catalog>, CatalogError> + Send + Sync>;
@@ -85,15 +85,6 @@ impl fmt::Debug for LogEnvironment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LogEnvironment").field("disk", &self.disk).finish_non_exhaustive()
     }
-}
-
-/// A log whose topic the metadata does not know, renamed out of the way.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StrayLog {
-    /// The name of its directory.
-    pub name: String,
-    /// Time at which it became stray, in milliseconds since 1970.
-    pub since_ms: i64,
 }
 
 /// One data directory, locked for this process.
@@ -256,29 +247,6 @@ impl LogDirectory {
         Ok(self.delete_all_blocking(std::slice::from_ref(topic_partition))? > 0)
     }
 
-    /// Sets aside the log of a topic that the metadata does not know; its files are kept for
-    /// [`STRAY_KEPT`]. Returns false if there is none.
-    pub async fn mark_stray(
-        self: &Arc<Self>,
-        topic_partition: &TopicPartition,
-    ) -> Result<bool, StorageError> {
-        let (directory, topic_partition) = (Arc::clone(self), topic_partition.clone());
-        let job = move || directory.mark_stray_blocking(&topic_partition);
-        offload(&*self.shared.offload, job).await?
-    }
-
-    /// As [`LogDirectory::mark_stray`], on the caller's thread.
-    pub fn mark_stray_blocking(
-        &self,
-        topic_partition: &TopicPartition,
-    ) -> Result<bool, StorageError> {
-        let forgotten = self.forget(std::slice::from_ref(topic_partition))?;
-        let Some(log) = forgotten.first() else { return Ok(false) };
-        let renamed = self.rename(topic_partition, log.path(), DirectoryName::STRAY)?;
-        tracing::warn!(log = %topic_partition, path = %renamed.display(), "set aside a log whose topic is gone");
-        Ok(true)
-    }
-
     /// Removes logs from the directory's list and from the catalog.
     fn forget(&self, topic_partitions: &[TopicPartition]) -> Result<Vec<Arc<Log>>, StorageError> {
         // No checkpoint may store a log again while it is being removed.
@@ -322,7 +290,10 @@ impl LogDirectory {
         path: &Path,
         suffix: &str,
     ) -> Result<PathBuf, StorageError> {
-        let since = self.shared.clock.wall();
+        let since = match suffix {
+            DirectoryName::STRAY => DirectoryName::NEVER_REMOVED,
+            _ => self.shared.clock.wall(),
+        };
         let name = discarded_name(topic_partition, since, &*self.environment.random, suffix);
         let renamed = self.shared.path.join(name);
         let done = self.shared.disk.rename(path, &renamed);
@@ -335,17 +306,6 @@ impl LogDirectory {
         let own = &self.shared.path;
         let done = self.shared.disk.sync_dir(own).map_err(StorageError::io("sync", own));
         done.inspect_err(|error| self.shared.offline_if_failed(error))
-    }
-
-    /// The stray logs that were set aside.
-    pub fn strays(&self) -> Result<Vec<StrayLog>, StorageError> {
-        let path = &self.shared.path;
-        let entries = self.shared.disk.list(path).map_err(StorageError::io("list", path))?;
-        let stray = |name: String| match DirectoryName::parse(&name) {
-            Some(DirectoryName::Stray { since_ms }) => Some(StrayLog { name, since_ms }),
-            _ => None,
-        };
-        Ok(entries.into_iter().filter_map(|entry| stray(entry.name)).collect())
     }
 
     /// Makes everything that was appended durable and notes that in the catalog. Also removes files
@@ -375,22 +335,6 @@ impl LogDirectory {
     /// Durations of segment syncs.
     pub fn syncs(&self) -> &Histogram {
         &self.shared.syncs
-    }
-
-    /// Removes the strays that are old enough. Looks for them only now and then, since listing a
-    /// directory of many logs takes time.
-    fn remove_old_strays(&self) -> Result<(), StorageError> {
-        if !self.shared.strays_are_due() {
-            return Ok(());
-        }
-        let now = self.shared.clock.wall();
-        let kept_ms = i64::try_from(STRAY_KEPT.as_millis()).unwrap_or(i64::MAX);
-        for stray in self.strays()? {
-            if now.0.saturating_sub(stray.since_ms) > kept_ms {
-                self.shared.discard_later(self.shared.path.join(stray.name), Duration::ZERO);
-            }
-        }
-        Ok(())
     }
 
     /// Starts the task that checkpoints every [`CHECKPOINT_INTERVAL`], until [`Self::close`].

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::log::error::CreateError;
 use crate::log::known::config::LogConfig;
+use crate::log::known::owner::LogOwner;
 use crate::log::partition_log::Log;
 use crate::types::{ProducerId, TopicId, TopicPartition};
 
@@ -16,6 +17,8 @@ pub struct NewLog {
     /// name was deleted before. Producers up to this id may have written to that one, and go on with
     /// their old sequence numbers.
     pub older_producers: Option<ProducerId>,
+    /// The cluster that wants it.
+    pub owner: Option<LogOwner>,
 }
 
 /// The result for one log to create.

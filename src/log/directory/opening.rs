@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 
 use crate::log::directory::damage::DamageNotes;
+use crate::log::directory::kafkas::is_kafkas_log;
 use crate::log::directory::marker::Markers;
 use crate::log::directory::meta_properties::{
     META_PROPERTIES, MetaProperties, read_partition_metadata, replace_partition_metadata,
@@ -288,7 +289,19 @@ fn logs_found(
     let mut found = Vec::new();
     let mut found_futures = Vec::new();
     for entry in shared.disk.list(path).map_err(StorageError::io("list", path))? {
-        let partition = match DirectoryName::parse(&entry.name).filter(|_| entry.is_dir) {
+        let name = DirectoryName::parse(&entry.name).filter(|_| entry.is_dir);
+        let is_known = |partition| topic_ids.contains_key(partition);
+        if !matches!(&name, Some(DirectoryName::Stray { .. }) | None)
+            && !matches!(&name, Some(DirectoryName::Log(partition)) if is_known(partition))
+            && is_kafkas_log(&*shared.disk, &path.join(&entry.name))
+        {
+            tracing::error!(
+                path = %path.join(&entry.name).display(),
+                "Kafka wrote this log, and Ottla cannot take it over: it is left as it is"
+            );
+            continue;
+        }
+        let partition = match name {
             Some(DirectoryName::Log(partition)) => partition,
             Some(DirectoryName::Deleted) => {
                 shared.discard_later(path.join(&entry.name), Duration::ZERO);

@@ -16,6 +16,7 @@ use crate::log::known::applied::seen_at;
 use crate::log::known::epochs::EpochHistory;
 use crate::log::known::incidents::{Incident, IncidentKind, Incidents};
 use crate::log::known::index::SegmentIndex;
+use crate::log::known::owner::LogOwner;
 use crate::log::known::producers::{Forgotten, Producers};
 use crate::log::known::recovery_summary::RecoverySummary;
 use crate::log::known::transactions::Transactions;
@@ -34,7 +35,8 @@ pub(crate) fn recover(
     mut log: LogToOpen,
     damage: &DamageNotes,
 ) -> Result<Arc<Log>, StorageError> {
-    let stored = log.stored.take().unwrap_or_default();
+    let brought = || StoredLog { owner: Some(LogOwner::nobody()), ..StoredLog::default() };
+    let stored = log.stored.take().unwrap_or_else(brought);
     finish_swaps(shared, &log, &stored, stored.progress.is_some())?;
     let mut recovery = Recovery::new(shared, &log, stored, damage);
     recovery.read_files()?;
@@ -396,6 +398,7 @@ impl<'a> Recovery<'a> {
                 transactions: self.tail.transactions,
                 producers: self.tail.producers,
                 moving_to: self.stored.moving_to,
+                owner: self.stored.owner,
                 summary: self.summary,
                 incidents: self.incidents,
             },

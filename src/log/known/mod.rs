@@ -8,6 +8,7 @@
 //! - `index`: the positions of a segment's batches; `read_ends`: the ends of recent reads
 //! - `incidents`: the reasons why a log was cut, rebuilt or found damaged
 //! - `recovery_summary`: the findings of opening a log
+//! - `owner`: the cluster that a log belongs to
 //! - `names`: the names of directories; `config`: the settings of one log from its topic's
 //!   configuration
 
@@ -17,6 +18,7 @@ pub mod epochs;
 pub(in crate::log) mod incidents;
 pub(in crate::log) mod index;
 pub(in crate::log) mod names;
+pub(in crate::log) mod owner;
 pub mod producers;
 pub(in crate::log) mod read_ends;
 pub(in crate::log) mod recovery_summary;

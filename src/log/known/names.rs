@@ -21,24 +21,30 @@ pub(crate) enum DirectoryName {
     Future(TopicPartition),
     /// A log whose topic is unknown.
     Stray {
-        /// Time at which it became stray.
-        since_ms: i64,
+        /// Time at which it became stray, if it may be removed.
+        since_ms: Option<i64>,
     },
 }
 
 impl DirectoryName {
     pub(crate) const DELETED: &'static str = "-delete";
+    /// A stray log that may be anybody's. Kafka and earlier releases name theirs so too.
     pub(crate) const STRAY: &'static str = "-stray";
+    /// A stray log of this cluster.
+    pub(crate) const GONE: &'static str = "-gone-stray";
+    /// The time in the name of a log that stays: earlier releases remove strays by that time.
+    pub(crate) const NEVER_REMOVED: TimestampMs = TimestampMs(0xffff_ffff_ffff);
     pub(crate) const FUTURE: &'static str = "-future";
 
     /// Parses `name`; `None` if it is not the name of a log.
     pub(crate) fn parse(name: &str) -> Option<DirectoryName> {
-        if let Some(rest) = name.strip_suffix(Self::STRAY) {
+        if let Some(rest) = name.strip_suffix(Self::GONE) {
             let (_, unique) = rest.rsplit_once('.')?;
-            // A stray log that Kafka renamed has no time in its name: it stays until somebody
-            // removes it.
             let since_ms = unique.get(..12).and_then(|hex| i64::from_str_radix(hex, 16).ok());
-            return Some(DirectoryName::Stray { since_ms: since_ms.unwrap_or(i64::MAX) });
+            return Some(DirectoryName::Stray { since_ms });
+        }
+        if let Some(rest) = name.strip_suffix(Self::STRAY) {
+            return rest.contains('.').then_some(DirectoryName::Stray { since_ms: None });
         }
         if name.ends_with(Self::DELETED) && name.contains('.') {
             return Some(DirectoryName::Deleted);
@@ -120,10 +126,14 @@ mod tests {
         let since = TimestampMs(1_700_000_000_000);
         for topic in ["orders", &"x".repeat(249)] {
             let partition = TopicPartition::new(topic, 3);
-            let stray = discarded_name(&partition, since, &random, DirectoryName::STRAY);
-            assert!(stray.len() <= 255);
-            let expected = DirectoryName::Stray { since_ms: since.0 };
-            assert_eq!(DirectoryName::parse(&stray), Some(expected));
+            for (suffix, since_ms) in
+                [(DirectoryName::GONE, Some(since.0)), (DirectoryName::STRAY, None)]
+            {
+                let stray = discarded_name(&partition, since, &random, suffix);
+                assert!(stray.len() <= 255);
+                let expected = DirectoryName::Stray { since_ms };
+                assert_eq!(DirectoryName::parse(&stray), Some(expected));
+            }
             let is_too_long = is_too_long_for_a_future(&partition);
             assert_eq!(is_too_long, topic.len() > 200);
             if !is_too_long {

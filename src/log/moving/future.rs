@@ -58,6 +58,7 @@ impl LogDirectory {
         if is_too_long_for_a_future(topic_partition) {
             return Err(CreateError::NameTooLong(topic_partition.clone()));
         }
+        self.check_case(topic_partition)?;
         self.shared.check_writable()?;
         let (since, random) = (self.shared.clock.wall(), &*self.environment.random);
         let name = discarded_name(topic_partition, since, random, DirectoryName::FUTURE);

@@ -8,6 +8,7 @@
 //! followers and most consumers with what they get.
 
 pub(in crate::log) mod lookup;
+pub(in crate::log) mod stretch;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -32,6 +33,20 @@ pub struct Slice {
     pub records: Bytes,
     /// The offset at which to continue reading.
     pub next_offset: Offset,
+}
+
+/// Where the batches of a read begin.
+#[derive(Debug)]
+pub(in crate::log) struct Place {
+    segment: Arc<Segment>,
+    position: u64,
+}
+
+impl Place {
+    /// The position `length` bytes later.
+    fn position_at(&self, length: usize) -> u64 {
+        self.position + length as u64
+    }
 }
 
 impl Slice {
@@ -66,6 +81,7 @@ impl Log {
         loop {
             let cuts = self.cuts.load(Ordering::Acquire);
             let result = self.read_published(from, limit, max_bytes, at_least_one, cuts);
+            let result = result.map(|(slice, _)| slice);
             // Bytes that were cut off during the read may have been overwritten already.
             match result {
                 Err(ReadError::Corrupt { .. }) => break,
@@ -77,7 +93,7 @@ impl Log {
         let writer = self.writer.lock();
         let result = self.read_published(from, limit, max_bytes, at_least_one, UNDER_THE_LOCK);
         drop(writer);
-        result.inspect_err(|error| self.note_corrupt(from, error))
+        result.map(|(slice, _)| slice).inspect_err(|error| self.note_corrupt(from, error))
     }
 
     /// Logs and records damage that a reader met, once, and reports it for mending.
@@ -91,6 +107,7 @@ impl Log {
         }
     }
 
+    /// Returns the batches, and where they lie if there are any.
     fn read_published(
         &self,
         from: Offset,
@@ -98,16 +115,16 @@ impl Log {
         max_bytes: usize,
         at_least_one: bool,
         cuts: u64,
-    ) -> Result<Slice, ReadError> {
+    ) -> Result<(Slice, Option<Place>), ReadError> {
         let log_end = self.log_end_offset();
         self.check_range(from, log_end)?;
         let limit = self.undamaged_limit(from, limit.min(log_end))?;
-        let nothing = Slice { records: Bytes::new(), next_offset: from };
+        let nothing = (Slice { records: Bytes::new(), next_offset: from }, None);
         if from >= limit || (max_bytes == 0 && !at_least_one) {
             return Ok(nothing);
         }
-        if let Some(slice) = self.read_on(from, limit, max_bytes, cuts)? {
-            return Ok(slice);
+        if let Some((slice, place)) = self.read_on(from, limit, max_bytes, cuts)? {
+            return Ok((slice, Some(place)));
         }
         let Some((segment, first)) = self.locate(from, cuts)? else { return Ok(nothing) };
         if first.header.last_offset() >= limit {
@@ -129,7 +146,8 @@ impl Log {
         if cuts != UNDER_THE_LOCK {
             segment.note_read_end(from, next_offset, first.position + length as u64, cuts);
         }
-        Ok(Slice { records: shortened(records, length), next_offset })
+        let place = Place { segment, position: first.position };
+        Ok((Slice { records: shortened(records, length), next_offset }, Some(place)))
     }
 
     /// As [`Self::read_published`], where another read ended at `from`: the first batch's header is
@@ -141,7 +159,7 @@ impl Log {
         limit: Offset,
         max_bytes: usize,
         cuts: u64,
-    ) -> Result<Option<Slice>, ReadError> {
+    ) -> Result<Option<(Slice, Place)>, ReadError> {
         let segments = self.segments.load();
         let after = segments.partition_point(|segment| segment.base_offset() <= from);
         let Some(segment) = after.checked_sub(1).and_then(|index| segments.get(index)) else {
@@ -162,7 +180,8 @@ impl Log {
         }
         let (length, next_offset) = self.check(segment, position, from, &records, wanted, limit)?;
         segment.note_read_end(from, next_offset, position + length as u64, cuts);
-        Ok(Some(Slice { records: shortened(records, length), next_offset }))
+        let place = Place { segment: Arc::clone(segment), position };
+        Ok(Some((Slice { records: shortened(records, length), next_offset }, place)))
     }
 
     /// Returns how many bytes of `records` are whole, sound batches that end below `limit`, and the

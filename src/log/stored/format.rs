@@ -55,6 +55,10 @@ crate::message! {
         topic: Str [0..];
         partition: i32 [0..];
         topic_id: Uuid [0..];
+        /// The cluster that the log belongs to; empty if the log was brought along.
+        cluster_id: Option<Str> [0.., tag 0];
+        /// The offset that the cluster's metadata had when the log came to it.
+        metadata_offset: i64 [0.., tag 1] = -1;
     }
 
     /// The progress of a log at a checkpoint.

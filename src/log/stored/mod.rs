@@ -25,6 +25,7 @@ use uuid::Uuid;
 use crate::log::known::epochs::EpochStart;
 use crate::log::known::incidents::{self, Incident};
 use crate::log::known::index::IndexEntry;
+use crate::log::known::owner::LogOwner;
 use crate::log::known::producers::{Forgotten, ProducerBatch, ProducerState};
 use crate::log::known::transactions::AbortedTransaction;
 use crate::log::partition_log::{Log, Writer};
@@ -69,6 +70,8 @@ pub struct StoredLog {
     pub incidents: Vec<Incident>,
     /// The data directory to which the log was about to move.
     pub moving_to: Option<DirectoryId>,
+    /// `None` if an earlier release stored it.
+    pub owner: Option<LogOwner>,
 }
 
 fn log_prefix(topic_id: TopicId, partition: PartitionId) -> Vec<u8> {
@@ -93,7 +96,10 @@ fn chunk_number(chunk: usize) -> [u8; 4] {
 }
 
 pub(crate) fn put_identity(batch: &mut CatalogBatch, log: &Log) {
+    let owner = log.owner();
     let identity = Identity {
+        cluster_id: owner.as_ref().map(|owner| (&*owner.cluster_id).into()),
+        metadata_offset: owner.map_or(-1, |owner| owner.metadata_offset.0),
         topic: log.topic_partition.topic.as_str().into(),
         partition: log.topic_partition.partition.0,
         topic_id: log.topic_id.0,
@@ -403,6 +409,10 @@ fn load_value(
             let identity = from_bytes::<Identity>(value)?;
             let topic = TopicName::new(&identity.topic);
             log.topic_partition = Some(TopicPartition::new(topic, identity.partition));
+            log.owner = identity.cluster_id.map(|cluster_id| LogOwner {
+                cluster_id: (&*cluster_id).into(),
+                metadata_offset: Offset(identity.metadata_offset),
+            });
         }
         (b'm', _) => {
             log.moving_to = Some(DirectoryId(from_bytes::<MovingTo>(value)?.directory_id));

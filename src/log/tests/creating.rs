@@ -17,6 +17,7 @@ fn new_log(index: i32) -> NewLog {
         topic_id: TopicId(Uuid::from_u128(77)),
         config: LogConfig::default(),
         older_producers: None,
+        owner: None,
     }
 }
 
@@ -108,6 +109,29 @@ fn a_log_that_is_asked_for_twice_is_made_once() {
     let refused = directory.create_all(vec![other, new_log(1)]);
     assert!(matches!(&refused[0], Err(CreateError::OtherTopic { .. })));
     assert!(refused[1].is_ok(), "one that is refused does not hold up the others");
+}
+
+/// On macOS the new log would push the other one out of its place.
+#[test]
+fn a_log_whose_name_differs_only_in_case_leaves_the_other_where_it_is() {
+    for ignores_case in [true, false] {
+        let world = World::new();
+        world.disk.set_ignores_case(ignores_case);
+        let directory = world.open();
+        let make = |topic: &str| {
+            let topic_partition = TopicPartition::new(topic, 0);
+            directory.create_all(vec![NewLog { topic_partition, ..new_log(0) }]).remove(0)
+        };
+        let log = make("orders").unwrap();
+        log.append_as_follower(batch_at(Offset::ZERO, EPOCH, 3), EPOCH).unwrap();
+        match make("Orders") {
+            Err(CreateError::DiffersInCase { found, .. }) => assert_eq!(found, "orders-0"),
+            made => assert!(made.is_ok() && !ignores_case),
+        }
+        drop((log, directory));
+        let log = world.kill().open().log(&TopicPartition::new("orders", 0)).unwrap();
+        assert_eq!(read_all(&log, 1_000).len(), 3);
+    }
 }
 
 #[tokio::test]

@@ -30,7 +30,7 @@ fn make_again(directory: &LogDirectory) -> Option<Arc<Log>> {
     if let Some(other) = directory.log(&orders()) {
         // The id may even be unknown, if a crash took the file that named the topic.
         assert_ne!(other.topic_id(), NEW_TOPIC_ID);
-        directory.mark_stray_blocking(&orders()).ok()?;
+        directory.mark_stray_blocking(&orders(), None).ok()?;
     }
     directory.create(&orders(), NEW_TOPIC_ID, LogConfig::default()).ok()
 }

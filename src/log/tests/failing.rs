@@ -58,7 +58,7 @@ fn a_disk_that_fails_while_logs_are_made_or_set_aside_takes_the_directory_offlin
         let (directory, _) = one_log(&world);
         let operations = world.disk.operations();
         world.disk.fail(Operation::Any, nth);
-        let aside = directory.mark_stray_blocking(&orders());
+        let aside = directory.mark_stray_blocking(&orders(), None);
         let made = directory.create(&orders(), TopicId(Uuid::from_u128(8)), LogConfig::default());
         if world.disk.operations() - operations < nth {
             assert!(nth > 3 && aside.is_ok() && made.is_ok(), "operation {nth} did not fail");
@@ -152,7 +152,7 @@ fn a_log_that_was_deleted_stays_deleted() {
     let directory = world.crash(3).open();
     let log = directory.log(&orders()).unwrap();
     assert_eq!((log.log_end_offset(), log.recovery_point()), (Offset(0), Offset(0)));
-    assert!(directory.mark_stray_blocking(&orders()).unwrap());
+    assert!(directory.mark_stray_blocking(&orders(), None).unwrap());
     assert_eq!(directory.strays().unwrap().len(), 1);
     assert!(directory.logs().is_empty());
 }

@@ -8,6 +8,7 @@
 //! - `rolling`, `reserving`: when segments are sealed and removed; room that is reserved ahead
 //! - `flushing`: the number and the time of syncs
 //! - `deleting`: logs that are deleted and made again, crashing at every step
+//! - `brought_along`: logs of other clusters and programs
 //! - `forgetting`: retention and deleted records against a model
 //! - `compacting`, `compaction_model`: compaction, step by step and against a model
 //! - `failing`: failing and full disks
@@ -23,6 +24,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod appending;
+mod brought_along;
 mod compacting;
 mod compaction_model;
 mod concurrent;

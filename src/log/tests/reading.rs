@@ -1,9 +1,11 @@
 //! Reads from a log.
 
+use futures::FutureExt;
+
 use super::world::*;
-use crate::log::{AppendOrigin, ReadError};
+use crate::log::{AppendOrigin, LogConfig, ReadError};
 use crate::record::HEADER_BYTES;
-use crate::types::{Offset, TimestampMs};
+use crate::types::{Offset, TimestampMs, Unread};
 
 #[test]
 fn limits_are_kept_but_for_the_first_batch() {
@@ -56,6 +58,54 @@ fn a_read_holds_no_more_memory_than_twice_its_records() {
             from = slice.next_offset;
         }
     }
+}
+
+/// Reads all of `unread`, `step` bytes at a time.
+fn contents(mut unread: Unread, step: usize) -> std::io::Result<Vec<u8>> {
+    let mut contents = Vec::new();
+    while !unread.is_empty() {
+        contents.extend_from_slice(&unread.take(step).now_or_never().unwrap()?);
+    }
+    Ok(contents)
+}
+
+#[test]
+fn what_is_found_is_what_a_read_returns() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    log.set_config(LogConfig { segment_bytes: 1 << 20, ..LogConfig::default() });
+    for records in [1, 3_000, 1, 1, 2_000, 9_000, 1, 5_000, 3_000, 1, 2_500, 1] {
+        log.append_as_leader(batch(records), EPOCH, AppendOrigin::Client).unwrap();
+    }
+    let end = log.log_end_offset();
+    assert!(log.segment_count() > 1);
+    for from in (0..end.0).step_by(499).map(Offset) {
+        for (limit, max_bytes) in
+            [(end, 1), (end, 300_000), (end, 2 << 20), (Offset(9_000), 1 << 20)]
+        {
+            let slice = log.read(from, limit, max_bytes, false).unwrap();
+            let what = (from, limit, max_bytes);
+            let Some(found) = log.find(from, limit, max_bytes) else {
+                assert!(slice.records.is_empty(), "{what:?}");
+                continue;
+            };
+            assert_eq!(found.next_offset, slice.next_offset, "{what:?}");
+            assert!(contents(found.records, 100_000).unwrap() == slice.records, "{what:?}");
+        }
+    }
+}
+
+#[test]
+fn nothing_is_sent_of_what_was_truncated_meanwhile() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+    log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+    let found = log.find(Offset(0), Offset(6), 1 << 20).unwrap();
+    log.truncate_to_blocking(Offset(3)).unwrap();
+    log.append_as_leader(batch(4), EPOCH, AppendOrigin::Client).unwrap();
+    let error = contents(found.records, 1 << 20).unwrap_err().to_string();
+    assert_eq!(error, "orders-0 was truncated while it was being sent");
 }
 
 #[test]

@@ -45,6 +45,8 @@ keys! {
         "Which subject the schema of a value belongs to.";
     "delete.retention.ms" Long(0, MAX), "86400000", [same("log.cleaner.delete.retention.ms")],
         "How long a compacted topic keeps the markers of deleted keys.";
+    "errors.deadletterqueue.group.enable" Boolean, "false", [],
+        "Whether share groups may write records here that they cannot deliver. Kept; there are no share groups yet.";
     "file.delete.delay.ms" Long(0, MAX), "60000", [same("log.segment.delete.delay.ms")],
         "How long a segment's file outlives its removal from the log.";
     "flush.messages" Long(1, MAX), "9223372036854775807", [same("log.flush.interval.messages")],
@@ -88,6 +90,10 @@ keys! {
         "How many replicas must be in sync for a write with acks=all to be accepted.";
     "preallocate" Boolean, "false", [same("log.preallocate")],
         "Whether a new segment's file is allocated in full.";
+    "remote.copy.lag.bytes" Long(-1, MAX), "-1", [same("log.remote.copy.lag.bytes")],
+        "With remote storage: how much newer log a segment waits for before it is copied. Without effect: remote storage is not there yet.";
+    "remote.copy.lag.ms" Long(-1, MAX), "0", [same("log.remote.copy.lag.ms")],
+        "With remote storage: how long a segment waits before it is copied. Without effect: remote storage is not there yet.";
     "remote.log.copy.disable" Boolean, "false", [],
         "Whether segments are no longer copied to remote storage. Without effect: remote storage is not there yet.";
     "remote.log.delete.on.disable" Boolean, "false", [],

@@ -27,6 +27,11 @@ pub enum Kind {
     Double(f64, f64),
     /// One of these texts.
     Text(&'static [&'static str]),
+    /// One of these texts, in any letter case.
+    Name(&'static [&'static str]),
+    /// Where a share group begins to read: `earliest`, `latest`, or a time back in ISO 8601's form,
+    /// such as `by_duration:PT1H`.
+    Beginning,
     /// Any of these texts, separated by commas; any text at all if none are listed.
     List(&'static [&'static str]),
     /// Any text, which is never shown.
@@ -81,6 +86,28 @@ impl Kind {
                 in_range(number, min, max).map_err(|why| invalid(&why))
             }
             Self::Text(allowed) => one_of(allowed, trimmed).map_err(|why| invalid(&why)),
+            Self::Name(allowed) => {
+                let is_known = allowed.iter().any(|name| name.eq_ignore_ascii_case(trimmed));
+                let fault = || {
+                    invalid(&format!(
+                        "String must be one of (case insensitive): {}",
+                        allowed.join(", ")
+                    ))
+                };
+                is_known.then_some(()).ok_or_else(fault)
+            }
+            Self::Beginning => {
+                let is_duration =
+                    |text: &str| text.strip_prefix("by_duration:").is_some_and(is_duration);
+                let fits = ["earliest", "latest"].contains(&trimmed) || is_duration(trimmed);
+                let fault = || {
+                    invalid(
+                        "The value must be either 'earliest', 'latest' or of the format \
+                         'by_duration:<PnDTnHnMn.nS>'.",
+                    )
+                };
+                fits.then_some(()).ok_or_else(fault)
+            }
             Self::List(allowed) => {
                 items(value).filter(|_| !allowed.is_empty()).try_for_each(|item| {
                     let told =
@@ -150,6 +177,30 @@ fn one_of(allowed: &[&str], text: &str) -> Result<(), String> {
     } else {
         Err(format!("String must be one of: {}", allowed.join(", ")))
     }
+}
+
+/// True for a duration as ISO 8601 and Java write it, e.g. `P1DT2H30M0.5S`.
+fn is_duration(text: &str) -> bool {
+    let text = text.to_ascii_uppercase();
+    let Some(parts) = text.strip_prefix('P') else { return false };
+    let (days, time) = parts.split_once('T').map_or((parts, None), |(d, t)| (d, Some(t)));
+    let has_units = |mut rest: &str, units: &[char]| {
+        for unit in units {
+            let Some((number, next)) = rest.split_once(*unit) else { continue };
+            let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+            let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+            let may_have_fraction = *unit == 'S' || !number.contains('.');
+            if whole.is_empty() || !are_digits(whole) || !are_digits(fraction) || !may_have_fraction
+            {
+                return false;
+            }
+            rest = next;
+        }
+        rest.is_empty()
+    };
+    has_units(days, &['D'])
+        && time
+            .map_or(!days.is_empty(), |time| !time.is_empty() && has_units(time, &['H', 'M', 'S']))
 }
 
 fn items(list: &str) -> impl Iterator<Item = &str> {

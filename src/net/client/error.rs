@@ -41,6 +41,15 @@ pub enum ClientError {
         /// The reason for its end.
         reason: String,
     },
+    /// The client is not signed in any more. The server lives. The request may or may not have been
+    /// carried out.
+    #[error("the connection to {address} ended: {reason}")]
+    SignedOut {
+        /// The broker's address.
+        address: HostPort,
+        /// The reason for its end.
+        reason: String,
+    },
     /// No response came in time. The request may or may not have been carried out.
     #[error("{address}: {what} took more than {after:?}")]
     Timeout {

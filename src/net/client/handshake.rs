@@ -14,6 +14,9 @@ use crate::types::ErrorCode;
 
 const API: crate::protocol::ApiKey = ApiVersionsRequest::API;
 
+/// By this name Ottla's own clients, those of its nodes too, make themselves known.
+pub const SOFTWARE_NAME: &str = "ottla";
+
 /// Later versions only add fields that we do not send, and most brokers would have to be asked
 /// twice.
 const ASKED: i16 = 4;
@@ -38,15 +41,30 @@ pub async fn versions(
     Ok(rows.map(|row| (row.api_key, row.min_version..=row.max_version)).collect())
 }
 
-async fn ask(connection: &Connection, version: i16) -> Result<ApiVersionsResponse, ClientError> {
-    let request = ApiVersionsRequest {
-        client_software_name: "ottla".into(),
+/// Tells a broker whose versions are known who opens another connection: it treats Ottla's own
+/// clients differently.
+pub fn introduce(connection: &Connection) {
+    if let Ok(version) = connection.version_of::<ApiVersionsRequest>()
+        && let Ok(slot) = Arc::clone(&connection.slots).try_acquire_owned()
+    {
+        // If this cannot be sent, the next request cannot either, and that one has a caller.
+        drop(connection.begin(version.min(ASKED), &introduction(), slot));
+    }
+}
+
+/// The request in which a client of Ottla says what it is.
+pub fn introduction() -> ApiVersionsRequest {
+    ApiVersionsRequest {
+        client_software_name: SOFTWARE_NAME.into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),
         ..Default::default()
-    };
+    }
+}
+
+async fn ask(connection: &Connection, version: i16) -> Result<ApiVersionsResponse, ClientError> {
     let slot = Arc::clone(&connection.slots).acquire_owned().await;
     let slot = slot.map_err(|_| connection.shared.ended())?;
-    let frame = connection.begin(version, &request, slot)?.await?;
+    let frame = connection.begin(version, &introduction(), slot)?.await?;
     read(Reader::new(frame), version).map_err(|error| ClientError::Malformed {
         address: connection.address().clone(),
         reason: format!("an ApiVersions response of version {version}: {error}"),

@@ -1,9 +1,11 @@
 //! A connection to a broker: typed requests, pipelined over one stream.
 //!
+//! - `broker_client`: as many connections to one broker as its requests need
 //! - `error`: the errors that callers tell apart
 //! - `task`: the only task that writes and reads
 //! - `handshake`: finds out the versions that the broker supports
 
+mod broker_client;
 mod error;
 mod handshake;
 mod task;
@@ -14,18 +16,20 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::timeout;
 
+pub use broker_client::BrokerClient;
 pub use error::ClientError;
+pub use handshake::{SOFTWARE_NAME, introduction};
 
 use crate::net::client::task::{Outgoing, Shared, Waiting};
-use crate::net::transport::{HostPort, Network};
-use crate::protocol::codec::{Message, Reader, Request};
+use crate::net::transport::{BoxStream, HostPort, Network};
+use crate::protocol::codec::{Message, Part, Reader, Request};
 use crate::protocol::header::{decode_response_header, encode_request};
 
 /// The settings of a connection.
@@ -56,7 +60,10 @@ impl Default for ClientOptions {
     }
 }
 
-/// A connection to one broker. After a drop it closes once nobody waits for a response any more.
+/// One connection to a broker. After a drop it closes once nobody waits for a response any more.
+///
+/// Responses come in the order of the requests. So only requests that may wait for each other should
+/// share a connection; a [`BrokerClient`] sees to that.
 #[derive(Debug)]
 pub struct Connection {
     options: ClientOptions,
@@ -64,9 +71,13 @@ pub struct Connection {
     outgoing: mpsc::Sender<Outgoing>,
     slots: Arc<Semaphore>,
     next_correlation_id: AtomicI32,
+    /// True once it has carried requests without responses: nobody knows when they have arrived.
+    has_unanswered: AtomicBool,
     /// The versions that the broker supports, by API key.
-    versions: BTreeMap<i16, RangeInclusive<i16>>,
+    versions: Versions,
 }
+
+type Versions = Arc<BTreeMap<i16, RangeInclusive<i16>>>;
 
 impl Connection {
     /// Connects to `address` and finds out the versions that the broker supports.
@@ -77,32 +88,48 @@ impl Connection {
     ) -> Result<Connection, ClientError> {
         let limit = options.connect_timeout;
         let connecting = async {
-            let stream = network
-                .connect(address)
-                .await
-                .map_err(|error| ClientError::from_dialling(address, &error))?;
-            let shared = Arc::new(Shared::new(address.clone()));
-            let (outgoing, requests) = mpsc::channel(options.max_in_flight.max(1));
-            let max_response = options.max_response_bytes;
-            tokio::spawn(task::run(stream, requests, Arc::clone(&shared), max_response));
-            let mut connection = Connection {
-                slots: Arc::new(Semaphore::new(options.max_in_flight.max(1))),
-                options,
-                shared,
-                outgoing,
-                next_correlation_id: AtomicI32::new(0),
-                versions: BTreeMap::new(),
-            };
-            connection.versions = handshake::versions(&connection).await?;
+            let stream = dial(network, address).await?;
+            let stream = std::future::ready(Ok(stream));
+            let mut connection = Connection::over(stream, address, options, Arc::default());
+            connection.versions = Arc::new(handshake::versions(&connection).await?);
             Ok(connection)
         };
-        timeout(limit, connecting).await.unwrap_or_else(|_| {
-            Err(ClientError::Timeout {
-                address: address.clone(),
-                what: "connecting".to_owned(),
-                after: limit,
-            })
-        })
+        timeout(limit, connecting).await.unwrap_or_else(|_| Err(too_slow(address, limit)))
+    }
+
+    /// Returns another connection to the same broker at once. Its requests wait until it is
+    /// established, and fail if that fails.
+    fn another(&self, network: Arc<dyn Network>) -> Connection {
+        let (address, limit) = (self.address().clone(), self.options.connect_timeout);
+        let stream = async move {
+            let dialled = timeout(limit, dial(&*network, &address)).await;
+            dialled.unwrap_or_else(|_| Err(too_slow(&address, limit)))
+        };
+        let (options, versions) = (self.options.clone(), Arc::clone(&self.versions));
+        let connection = Connection::over(stream, self.address(), options, versions);
+        handshake::introduce(&connection);
+        connection
+    }
+
+    fn over(
+        stream: impl Future<Output = Result<BoxStream, ClientError>> + Send + 'static,
+        address: &HostPort,
+        options: ClientOptions,
+        versions: Versions,
+    ) -> Connection {
+        let shared = Arc::new(Shared::new(address.clone()));
+        let (outgoing, requests) = mpsc::channel(options.max_in_flight.max(1));
+        let max_response = options.max_response_bytes;
+        tokio::spawn(task::run(stream, requests, Arc::clone(&shared), max_response));
+        Connection {
+            slots: Arc::new(Semaphore::new(options.max_in_flight.max(1))),
+            options,
+            shared,
+            outgoing,
+            next_correlation_id: AtomicI32::new(0),
+            has_unanswered: AtomicBool::new(false),
+            versions,
+        }
     }
 
     /// Sends a request in the highest version that both sides support, and waits for the response.
@@ -145,6 +172,7 @@ impl Connection {
     /// Sends a request that gets no response: a produce request with acks=0. Waits while the
     /// connection cannot take more.
     pub async fn send_unanswered<R: Request>(&self, request: &R) -> Result<(), ClientError> {
+        self.has_unanswered.store(true, Ordering::Relaxed);
         let (_, parts) = self.encode(self.version_of::<R>()?, request)?;
         let sent = self.outgoing.send(Outgoing { parts, waiting: None }).await;
         sent.map_err(|_| self.shared.ended())
@@ -185,11 +213,17 @@ impl Connection {
         self.shared.ended()
     }
 
+    /// True if every request has its response.
+    fn is_idle(&self) -> bool {
+        !self.has_unanswered.load(Ordering::Relaxed)
+            && self.slots.available_permits() == self.options.max_in_flight.max(1)
+    }
+
     fn encode<R: Request>(
         &self,
         version: i16,
         request: &R,
-    ) -> Result<(i32, Vec<Bytes>), ClientError> {
+    ) -> Result<(i32, Vec<Part>), ClientError> {
         let correlation_id = self.next_correlation_id.fetch_add(1, Ordering::Relaxed) & i32::MAX;
         let client_id = Some(self.options.client_id.as_str());
         let parts = encode_request(version, correlation_id, client_id, request);
@@ -213,7 +247,7 @@ impl Connection {
     > {
         let (correlation_id, parts) = self.encode(version, request)?;
         let (reply, answer) = oneshot::channel();
-        let waiting = Some((correlation_id, Waiting { reply, _slot: slot }));
+        let waiting = Some((correlation_id, Waiting { reply, slot }));
         self.outgoing.try_send(Outgoing { parts, waiting }).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => {
                 ClientError::TooManyInFlight(self.options.max_in_flight)
@@ -236,6 +270,15 @@ impl Connection {
             }
         })
     }
+}
+
+async fn dial(network: &dyn Network, address: &HostPort) -> Result<BoxStream, ClientError> {
+    let connected = network.connect(address).await;
+    connected.map_err(|error| ClientError::from_dialling(address, &error))
+}
+
+fn too_slow(address: &HostPort, after: Duration) -> ClientError {
+    ClientError::Timeout { address: address.clone(), what: "connecting".to_owned(), after }
 }
 
 fn decode<R: Request>(

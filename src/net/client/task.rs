@@ -12,8 +12,9 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc, oneshot};
 use crate::net::client::error::ClientError;
 use crate::net::frames::{FrameBuffer, Progress};
 use crate::net::output::Output;
-use crate::net::secure::explained;
+use crate::net::secure::{SessionOver, explained};
 use crate::net::transport::{BoxStream, HostPort};
+use crate::protocol::codec::Part;
 
 /// Requests wait in their queue while this much is unwritten.
 const MAX_UNSENT_BYTES: usize = 1 << 20;
@@ -24,7 +25,7 @@ const ABANDONED_CHECK: Duration = Duration::from_secs(1);
 /// A request on its way to the task.
 pub struct Outgoing {
     /// The frame, including its length.
-    pub parts: Vec<Bytes>,
+    pub parts: Vec<Part>,
     /// The correlation id and the caller that waits for the response; none if there will be none.
     pub waiting: Option<(i32, Waiting)>,
 }
@@ -34,7 +35,7 @@ pub struct Waiting {
     /// Receives the response's frame.
     pub reply: oneshot::Sender<Bytes>,
     /// The request's slot among those in flight.
-    pub _slot: OwnedSemaphorePermit,
+    pub slot: OwnedSemaphorePermit,
 }
 
 /// The state shared by a connection, its task and the futures of its responses.
@@ -72,6 +73,20 @@ impl Shared {
         ClientError::Closed { address: self.address.clone(), reason: reason.to_string() }
     }
 
+    /// The end by an error of the stream.
+    fn failed(&self, error: io::Error) -> ClientError {
+        match error.get_ref().and_then(|error| error.downcast_ref::<SessionOver>()) {
+            Some(over) => {
+                ClientError::SignedOut { address: self.address.clone(), reason: over.to_string() }
+            }
+            // By TLS, ends have to be announced.
+            None if error.kind() == io::ErrorKind::UnexpectedEof => {
+                self.closed("the broker closed it")
+            }
+            None => self.closed(explained(error)),
+        }
+    }
+
     fn malformed(&self, reason: impl ToString) -> ClientError {
         ClientError::Malformed { address: self.address.clone(), reason: reason.to_string() }
     }
@@ -79,13 +94,18 @@ impl Shared {
 
 /// Runs until the connection ends, and leaves the reason for all who wait.
 pub async fn run(
-    stream: BoxStream,
+    stream: impl Future<Output = Result<BoxStream, ClientError>>,
     mut requests: mpsc::Receiver<Outgoing>,
     shared: std::sync::Arc<Shared>,
     max_response_bytes: usize,
 ) {
     let mut in_flight = BTreeMap::new();
-    let error = exchange(stream, &mut requests, &shared, &mut in_flight, max_response_bytes).await;
+    let error = match stream.await {
+        Ok(stream) => {
+            exchange(stream, &mut requests, &shared, &mut in_flight, max_response_bytes).await
+        }
+        Err(error) => error,
+    };
     // Set before `in_flight` is dropped: callers that lose their response then look here for the
     // reason.
     shared.end(error);
@@ -119,17 +139,13 @@ async fn exchange(
             }
             written = output.write_to(&mut writer), if !output.is_empty() => {
                 if let Err(error) = written {
-                    return shared.closed(error);
+                    return shared.failed(error);
                 }
             }
             received = frames.read_from(&mut reader) => match received {
                 Ok(0) => return shared.closed("the broker closed it"),
                 Ok(_) => {}
-                // By TLS, ends have to be announced.
-                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                    return shared.closed("the broker closed it");
-                }
-                Err(error) => return shared.closed(explained(error)),
+                Err(error) => return shared.failed(error),
             },
             () = tokio::time::sleep(ABANDONED_CHECK), if !is_held => {}
         }
@@ -157,8 +173,12 @@ fn deliver(
         };
         let correlation_id = i32::from_be_bytes(*correlation_id);
         match in_flight.remove(&correlation_id) {
-            // The caller may have stopped waiting.
-            Some(waiting) => drop(waiting.reply.send(frame)),
+            Some(Waiting { reply, slot }) => {
+                // First, because the caller may ask at once if the connection is idle.
+                drop(slot);
+                // The caller may have stopped waiting.
+                drop(reply.send(frame));
+            }
             None => {
                 return Err(shared.malformed(format!("an answer to no request: {correlation_id}")));
             }

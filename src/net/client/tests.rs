@@ -1,6 +1,8 @@
 //! Tests the client with brokers that behave and with some that do not.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+use std::collections::BTreeSet;
+
 use futures::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
@@ -118,6 +120,67 @@ async fn answers_find_their_requests_in_any_order() {
         assert_eq!(usize::try_from(answer.unwrap().api_keys[0].max_version), Ok(place));
     }
     broker.await.unwrap();
+}
+
+/// Makes a client of a broker that welcomes every connection and says nothing more.
+async fn client_of_many() -> (BrokerClient, JoinHandle<()>) {
+    let (listener, address) = bind().await;
+    let broker = tokio::spawn(async move {
+        let mut open = Vec::new();
+        loop {
+            let mut accepted = Scripted(listener.accept().await.unwrap().0);
+            accepted.handshake().await;
+            open.push(accepted);
+        }
+    });
+    let client = BrokerClient::connect(Arc::new(TcpNetwork), &address, options()).await.unwrap();
+    (client, broker)
+}
+
+/// A request whose response depends on a later one of another API would never end on their common
+/// connection.
+#[tokio::test]
+async fn an_api_shares_its_connection_with_no_other_that_is_in_use() {
+    let (client, broker) = client_of_many().await;
+    let connection_of = |api: &ApiKey| client.connection(*api);
+    let one_after_the_other = ApiKey::ALL.iter().map(|api| Arc::as_ptr(&connection_of(api)));
+    assert_eq!(BTreeSet::from_iter(one_after_the_other).len(), 1);
+    let in_use: Vec<Arc<Connection>> = ApiKey::ALL.iter().map(connection_of).collect();
+    assert_eq!(BTreeSet::from_iter(in_use.iter().map(Arc::as_ptr)).len(), ApiKey::ALL.len());
+    for (api, connection) in ApiKey::ALL.iter().zip(&in_use) {
+        assert!(Arc::ptr_eq(&connection_of(api), connection), "{api:?} keeps its order");
+    }
+    let polls = [client.take(None), client.take(None)];
+    let all = in_use.iter().chain(&polls).map(Arc::as_ptr);
+    assert_eq!(BTreeSet::from_iter(all).len(), ApiKey::ALL.len() + 2, "long polls are alone");
+    broker.abort();
+}
+
+/// The broker's machine may have vanished. Then each connection would cost another request its whole
+/// timeout.
+#[tokio::test]
+async fn once_a_connection_has_ended_only_those_in_use_are_trusted() {
+    let (client, broker) = client_of_many().await;
+    let apis = [ApiKey::Metadata, ApiKey::Fetch, ApiKey::Produce];
+    let [ended, resting, in_use] = apis.map(|api| client.connection(api));
+    for connection in [&resting, &in_use] {
+        let introduced = async {
+            while !connection.is_idle() {
+                tokio::task::yield_now().await;
+            }
+        };
+        timeout(Duration::from_secs(10), introduced).await.expect("no answer to ApiVersions");
+    }
+    let rests = Arc::downgrade(&resting);
+    drop(resting);
+    assert!(!client.is_closed() && rests.upgrade().is_some());
+    ended.shared.end(ended.shared.ended());
+    assert!(!client.is_closed(), "a request is under way");
+    assert!(rests.upgrade().is_none());
+    assert!(Arc::ptr_eq(&client.connection(ApiKey::Produce), &in_use));
+    drop(in_use);
+    assert!(client.is_closed());
+    broker.abort();
 }
 
 #[tokio::test]

@@ -14,13 +14,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::net::connection::Ended;
 use crate::net::frames::{FrameBuffer, FrameError, Progress};
+use crate::net::output::Output;
 use crate::net::rewound::Rewound;
 use crate::net::secure::sessions::{Reply, SaslGate, Session};
 use crate::net::secure::tls::ServerTls;
 use crate::net::secure::trust::fault;
 use crate::net::service::{Answer, Handled, RequestContext, Service};
 use crate::net::transport::BoxStream;
-use crate::protocol::codec::Reader;
+use crate::protocol::codec::{Part, Reader};
 use crate::protocol::header::{RequestHeader, decode_request_header};
 use crate::protocol::{ApiKey, DecodeError};
 use crate::security::ANONYMOUS;
@@ -181,7 +182,7 @@ async fn sign_in(
         let frame = next_frame(stream, frames).await?;
         if is_bare {
             match session.answer_bare(&frame) {
-                Ok(answer) => send(stream, &[answer]).await?,
+                Ok(answer) => send(stream, vec![answer.into()]).await?,
                 Err(reason) => return refuse(reason).await,
             }
             continue;
@@ -191,7 +192,7 @@ async fn sign_in(
         let body = reader.rest().clone();
         if header.api_key == ApiKey::ApiVersions.code() {
             let parts = tell_versions(context, service, header, body).await?;
-            send(stream, &parts).await?;
+            send(stream, parts).await?;
             continue;
         }
         if !Session::concerns(header.api_key) {
@@ -199,10 +200,10 @@ async fn sign_in(
             return Err(Turned::TooSoon(name.to_owned()));
         }
         match session.answer(&header, body) {
-            Reply::Answer(parts) => send(stream, &parts).await?,
+            Reply::Answer(parts) => send(stream, parts).await?,
             Reply::Refused(parts, reason) => {
                 tokio::time::sleep(REFUSAL_DELAY).await;
-                send(stream, &parts).await?;
+                send(stream, parts).await?;
                 let _ = tokio::time::timeout(READING_TIME, until_left(stream)).await;
                 return Err(Turned::Refused(reason));
             }
@@ -241,21 +242,21 @@ async fn tell_versions(
     service: &dyn Service,
     header: RequestHeader,
     body: Bytes,
-) -> Result<Vec<Bytes>, Turned> {
+) -> Result<Vec<Part>, Turned> {
     match service.handle(Arc::new(context.clone()), header, body).await {
         Handled::Now(Answer::Response(parts)) => Ok(parts),
         Handled::Now(Answer::Close(reason)) => Err(Turned::Refused(reason)),
-        Handled::Now(Answer::None | Answer::Throttled(..)) | Handled::Later(_) => {
+        Handled::Now(Answer::None | Answer::Throttled(..)) | Handled::Later(..) => {
             Err(Turned::Refused("the versions cannot be told".to_owned()))
         }
     }
 }
 
-async fn send(stream: &mut BoxStream, parts: &[Bytes]) -> io::Result<()> {
-    let length: usize = parts.iter().map(Bytes::len).sum();
-    let mut frame = Vec::with_capacity(length + 4);
-    frame.extend_from_slice(&u32::try_from(length).map_err(io::Error::other)?.to_be_bytes());
-    parts.iter().for_each(|part| frame.extend_from_slice(part));
-    stream.write_all(&frame).await?;
+async fn send(stream: &mut BoxStream, parts: Vec<Part>) -> io::Result<()> {
+    let mut output = Output::default();
+    output.push_frame(parts).map_err(io::Error::other)?;
+    while !output.is_empty() {
+        output.write_to(stream).await?;
+    }
     stream.flush().await
 }

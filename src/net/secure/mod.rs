@@ -3,12 +3,15 @@
 //! - [`entrance`]: what a client passes before its first request is handled
 //! - [`sessions`]: the server's side of SASL, at the beginning and again later (KIP-368)
 //! - [`network`]: a [`crate::net::Network`] whose connections are secured
-//! - `sign_in`: the client's side of SASL
+//! - `sign_in`: the client's side of SASL; `renewing`: a connection that signs in again by itself;
+//!   `boundary`: where its frames end
 //! - [`tls`]: the configurations of both sides, from key stores; `trust`: which certificates are
 //!   believed
 
+mod boundary;
 pub mod entrance;
 pub mod network;
+mod renewing;
 pub mod sessions;
 mod sign_in;
 #[cfg(test)]
@@ -18,5 +21,6 @@ mod trust;
 
 pub use entrance::{Entrance, SharedEntrance};
 pub use network::{ClientSecurity, Dialer, SecureNetwork, explained};
+pub use renewing::SessionOver;
 pub use sessions::{SaslGate, Session};
-pub use tls::{ClientTls, LOOK, ServerTls, TlsError};
+pub use tls::{ClientTls, LOOK, ServerTls, Times, TlsError};

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 
+use crate::net::secure::renewing::{Renewal, Renewing};
 use crate::net::secure::sign_in::sign_in;
 use crate::net::secure::tls::{ClientTls, TlsError};
 use crate::net::secure::trust::fault;
@@ -58,41 +59,47 @@ impl Dialer {
     /// # Errors
     /// A store cannot be used.
     pub fn load(security: &ClientSecurity) -> Result<Dialer, TlsError> {
-        let tls = security.tls.as_ref().map(ClientTls::load).transpose()?;
+        Dialer::load_after(&Dialer::default(), security, 0)
+    }
+
+    /// Reads key stores. A present certificate stays in use while it is valid and the one in the store
+    /// is not.
+    ///
+    /// # Errors
+    /// A store cannot be used.
+    pub fn load_after(
+        present: &Dialer,
+        security: &ClientSecurity,
+        now_s: i64,
+    ) -> Result<Dialer, TlsError> {
+        let load = |settings| ClientTls::load_after(present.tls.as_ref(), settings, now_s);
+        let tls = security.tls.as_ref().map(load).transpose()?;
         Ok(Dialer { made_of: security.clone(), tls })
     }
 
-    /// True if it was made of the same settings, and their stores are as they were.
+    /// True if it was made of the same settings, and nothing would change if their stores were read
+    /// again.
     ///
     /// # Errors
     /// A store cannot be read.
-    pub fn is_current(&self, security: &ClientSecurity) -> Result<bool, TlsError> {
+    pub fn is_current(&self, security: &ClientSecurity, now_s: i64) -> Result<bool, TlsError> {
         Ok(self.made_of == *security
             && match (&self.tls, &security.tls) {
-                (Some(tls), Some(settings)) => tls.is_current(settings)?,
+                (Some(tls), Some(settings)) => tls.is_current(settings, now_s)?,
                 _ => true,
             })
     }
 
-    async fn enter(
-        &self,
-        mut stream: BoxStream,
-        address: &HostPort,
-        random: &dyn Random,
-    ) -> io::Result<BoxStream> {
-        if let Some(tls) = &self.tls {
-            stream = tls.connect(stream, address).await.map_err(explained)?;
-        }
-        let credential = match &self.made_of.sign_in {
-            None => return Ok(stream),
-            Some(SignIn::With(credential)) => credential.clone(),
+    /// Returns what the client signs in with, if it does.
+    fn credential(&self) -> io::Result<Option<Credential>> {
+        Ok(match &self.made_of.sign_in {
+            None => None,
+            Some(SignIn::With(credential)) => Some(credential.clone()),
             Some(SignIn::TokenFile(path)) => {
                 let token = read_text(path).map_err(io::Error::other)?;
-                Credential::Token(token.trim().to_owned())
+                Some(Credential::Token(token.trim().to_owned()))
             }
-        };
-        sign_in(&mut stream, &credential, random).await?;
-        Ok(stream)
+        })
     }
 }
 
@@ -118,7 +125,7 @@ pub fn explained(error: io::Error) -> io::Error {
 /// Secures the connections that are made on another network. Listeners stay as they are.
 pub struct SecureNetwork {
     inner: Arc<dyn Network>,
-    choose: Box<Choose>,
+    choose: Arc<Choose>,
     random: Arc<dyn Random>,
 }
 
@@ -140,7 +147,7 @@ impl SecureNetwork {
         random: Arc<dyn Random>,
         choose: impl Fn(&HostPort) -> Arc<Dialer> + Send + Sync + 'static,
     ) -> SecureNetwork {
-        SecureNetwork { inner, choose: Box::new(choose), random }
+        SecureNetwork { inner, choose: Arc::new(choose), random }
     }
 
     /// The network of a program that connects as `security` says.
@@ -158,6 +165,17 @@ impl SecureNetwork {
         let random = Arc::new(SystemRandom);
         Ok(Arc::new(SecureNetwork::choosing(inner, random, move |_| Arc::clone(&dialer))))
     }
+
+    /// Finds the credential by which a connection signs in again: the present one, or the first if the
+    /// settings have another user or mechanism by then.
+    fn renewal(&self, address: &HostPort, first: Credential) -> Renewal {
+        let (choose, address) = (Arc::clone(&self.choose), address.clone());
+        Arc::new(move || {
+            let present = choose(&address).credential()?;
+            let present = present.filter(|present| present.may_replace(&first));
+            Ok(present.unwrap_or_else(|| first.clone()))
+        })
+    }
 }
 
 impl fmt::Debug for SecureNetwork {
@@ -169,8 +187,16 @@ impl fmt::Debug for SecureNetwork {
 impl Network for SecureNetwork {
     fn connect<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<BoxStream>> {
         Box::pin(async move {
-            let stream = self.inner.connect(address).await?;
-            (self.choose)(address).enter(stream, address, &*self.random).await
+            let mut stream = self.inner.connect(address).await?;
+            let dialer = (self.choose)(address);
+            if let Some(tls) = &dialer.tls {
+                stream = tls.connect(stream, address).await.map_err(explained)?;
+            }
+            let Some(credential) = dialer.credential()? else { return Ok(stream) };
+            let session = sign_in(&mut stream, &credential, &*self.random).await?;
+            let Some(lasts) = session else { return Ok(stream) };
+            let (renewal, random) = (self.renewal(address, credential), Arc::clone(&self.random));
+            Ok(Box::new(Renewing::new(stream, lasts, renewal, random)) as BoxStream)
         })
     }
 

@@ -1,12 +1,13 @@
 //! The server's side of SASL on one connection: the requests SaslHandshake and SaslAuthenticate, at
 //! the beginning and whenever the client signs in again (KIP-368).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::protocol::codec::{Message, Reader, Writer};
+use crate::protocol::codec::{Message, Part, Reader, Writer};
 use crate::protocol::header::{RequestHeader, encode_response_header};
 use crate::protocol::messages::sasl_authenticate::{
     SaslAuthenticateRequest, SaslAuthenticateResponse,
@@ -14,15 +15,15 @@ use crate::protocol::messages::sasl_authenticate::{
 use crate::protocol::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use crate::protocol::{ApiKey, Request};
 use crate::security::sasl::server::{Exchange, Refusal, Step};
-use crate::security::sasl::{Accounts, Identity, Mechanism};
+use crate::security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
 use crate::types::{Clock, ErrorCode, Monotonic, Random};
 
 /// What a listener needs to let users sign in.
 pub struct SaslGate {
     pub accounts: Arc<dyn Accounts>,
     pub mechanisms: Vec<Mechanism>,
-    /// The longest time until a client has to sign in again.
-    pub max_session: Option<Duration>,
+    /// The longest time until a client of a mechanism has to sign in again, where there is one.
+    pub max_sessions: BTreeMap<Mechanism, Duration>,
     pub clock: Arc<dyn Clock>,
     pub random: Arc<dyn Random>,
 }
@@ -30,9 +31,9 @@ pub struct SaslGate {
 /// The answer to a message of SASL.
 pub enum Reply {
     /// A response without the frame's length. The connection goes on.
-    Answer(Vec<Bytes>),
+    Answer(Vec<Part>),
     /// The client is not let in: it gets this response, and the connection ends for this reason.
-    Refused(Vec<Bytes>, String),
+    Refused(Vec<Part>, String),
     /// The connection ends at once, for this reason.
     Broken(String),
 }
@@ -48,6 +49,9 @@ struct SignedIn {
     name: String,
     is_delegated: bool,
     mechanism: Mechanism,
+    /// The stored form of the password that the client has proven, if it has no other end.
+    proven: Option<ScramCredential>,
+    lasts: Option<Duration>,
     ends_at: Option<Monotonic>,
 }
 
@@ -72,9 +76,27 @@ impl Session {
     }
 
     /// True if the client should have signed in again before now.
-    pub fn is_over(&self) -> bool {
-        let ends_at = self.signed_in.as_ref().and_then(|signed_in| signed_in.ends_at);
-        ends_at.is_some_and(|ends_at| self.gate.clock.monotonic() >= ends_at)
+    ///
+    /// Nodes of 0.2.0 never do, and lost a request each time. A node may go on while its password is
+    /// still the one that it has proven on this connection: it could only prove the same once more.
+    pub fn is_over(&mut self, is_ottla: bool) -> bool {
+        let Some(signed_in) = &mut self.signed_in else { return false };
+        let (Some(ends_at), now) = (signed_in.ends_at, self.gate.clock.monotonic()) else {
+            return false;
+        };
+        if now < ends_at {
+            return false;
+        }
+        let SignedIn { name, mechanism, proven, lasts, .. } = &*signed_in;
+        let accounts = &self.gate.accounts;
+        let may_go_on = is_ottla
+            && proven.is_some()
+            && accounts.is_node(name)
+            && accounts.scram(*mechanism, name) == *proven;
+        if may_go_on {
+            signed_in.ends_at = lasts.map(|lasts| now.plus(lasts));
+        }
+        !may_go_on
     }
 
     /// Answers a request that belongs to the sign-in.
@@ -180,6 +202,7 @@ impl Session {
             return Err(refuse("SaslAuthenticate came before SaslHandshake"));
         };
         let nonce = format!("{:016x}{:016x}", self.gate.random.bits(), self.gate.random.bits());
+        let to_prove = exchange.to_prove().cloned();
         match exchange.answer(message, &nonce, &*self.gate.accounts)? {
             Step::Continue(answer) => Ok((answer.into(), 0)),
             Step::Done(answer, identity) => {
@@ -188,11 +211,13 @@ impl Session {
                 if self.user().is_some_and(|earlier| earlier != identity.name) {
                     return Err(refuse("Cannot change principals during re-authentication"));
                 }
-                let lasts = self.lifetime(&identity);
+                let lasts = self.lifetime(mechanism, &identity);
                 let now = self.gate.clock.monotonic();
                 let ends_at = lasts.map(|lasts| now.plus(lasts));
-                let Identity { name, is_delegated, .. } = identity;
-                self.signed_in = Some(SignedIn { name, is_delegated, mechanism, ends_at });
+                let Identity { name, is_delegated, expires_at_ms } = identity;
+                let proven = to_prove.filter(|_| expires_at_ms.is_none());
+                let signed_in = SignedIn { name, is_delegated, mechanism, proven, lasts, ends_at };
+                self.signed_in = Some(signed_in);
                 let lasts_ms = lasts.map_or(0, |lasts| lasts.as_millis());
                 Ok((answer.into(), i64::try_from(lasts_ms).unwrap_or(i64::MAX)))
             }
@@ -200,12 +225,12 @@ impl Session {
     }
 
     /// The time until the client has to sign in again; none if it need not.
-    fn lifetime(&self, identity: &Identity) -> Option<Duration> {
+    fn lifetime(&self, mechanism: Mechanism, identity: &Identity) -> Option<Duration> {
         let now_ms = self.gate.clock.wall().0;
         let proven = identity.expires_at_ms.map(|end_ms| {
             Duration::from_millis(u64::try_from(end_ms.saturating_sub(now_ms)).unwrap_or(0))
         });
-        match (proven, self.gate.max_session) {
+        match (proven, self.gate.max_sessions.get(&mechanism).copied()) {
             (Some(proven), Some(most)) => Some(proven.min(most)),
             (proven, most) => proven.or(most),
         }
@@ -224,7 +249,7 @@ fn write<R: Request>(
     version: i16,
     correlation_id: i32,
     response: &R::Response,
-) -> Option<Vec<Bytes>> {
+) -> Option<Vec<Part>> {
     let mut writer = Writer::new();
     encode_response_header(R::API, version, correlation_id, &mut writer);
     response.encode(&mut writer, version).ok()?;

@@ -2,6 +2,8 @@
 //! told.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod renewing;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -20,10 +22,11 @@ use tokio::task::JoinHandle;
 use super::entrance::Turned;
 use super::sign_in::sign_in;
 use super::*;
-use crate::net::client::{ClientOptions, Connection};
+use crate::net::client::{ClientOptions, Connection, SOFTWARE_NAME};
 use crate::net::connection::{Ended, context};
 use crate::net::server::{Answer, Class, Handled, RequestContext, Server, ServerLimits, Service};
-use crate::net::transport::{BoxStream, HostPort, Network, TcpNetwork};
+use crate::net::service::{Begins, ClientSoftware};
+use crate::net::transport::{BoxStream, HostPort, Listener, Network, TcpNetwork};
 use crate::protocol::codec::{Message, Writer};
 use crate::protocol::header::{RequestHeader, encode_response_header};
 use crate::protocol::messages::api_versions::{
@@ -54,6 +57,8 @@ impl Service for Versions {
             min_version: 0,
             max_version: *ApiVersionsRequest::VERSIONS.end(),
         };
+        let software = ClientSoftware { name: SOFTWARE_NAME.to_owned(), version: String::new() };
+        let _ = context.client_software.set(software);
         // The principal travels in the throttle time's place: its length tells users apart.
         let response = ApiVersionsResponse {
             api_keys: vec![row],
@@ -67,7 +72,7 @@ impl Service for Versions {
     }
 }
 
-/// Ada's password is `right`.
+/// The password of Ada, and of the user `node`, is `right`.
 struct Ada;
 
 impl Accounts for Ada {
@@ -77,7 +82,11 @@ impl Accounts for Ada {
 
     fn scram(&self, mechanism: Mechanism, user: &str) -> Option<ScramCredential> {
         let stored = || ScramCredential::of_password(mechanism, "right", b"salt", MIN_ITERATIONS);
-        (user == "ada").then(stored)
+        ["ada", "node"].contains(&user).then(stored)
+    }
+
+    fn is_node(&self, user: &str) -> bool {
+        user == "node"
     }
 
     fn decoy(&self, mechanism: Mechanism, user: &str) -> ScramCredential {
@@ -142,6 +151,11 @@ struct Listening {
 async fn listen(entrance: Entrance) -> Listening {
     let listener = TcpNetwork.bind(&HostPort::new("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
+    let server = serve(listener, entrance, Arc::new(Versions));
+    Listening { address: HostPort::new("localhost", port), _server: server }
+}
+
+fn serve(listener: Box<dyn Listener>, entrance: Entrance, service: Arc<dyn Service>) -> Server {
     let limits = ServerLimits {
         socket_request_max_bytes: 1 << 20,
         queued_max_request_bytes: None,
@@ -153,8 +167,8 @@ async fn listen(entrance: Entrance) -> Listening {
     };
     let server = Server::new(limits, Arc::new(SystemClock::new()));
     let entrance = Arc::new(ArcSwap::from_pointee(entrance));
-    server.listen("L", Class::Limited, listener, entrance, Arc::new(Versions));
-    Listening { address: HostPort::new("localhost", port), _server: server }
+    server.listen("L", Class::Limited, listener, entrance, service);
+    server
 }
 
 impl Listening {
@@ -271,6 +285,37 @@ async fn certificates_say_who_is_at_either_end() {
     }
 }
 
+#[tokio::test]
+async fn a_certificate_that_has_expired_does_not_replace_one_that_is_valid() {
+    let authority = Authority::new();
+    let lasting = |first: i32, last: i32| {
+        let issued = authority.issue("localhost", |params| {
+            params.not_before = date_time_ymd(first, 1, 1);
+            params.not_after = date_time_ymd(last, 1, 1);
+        });
+        tls(&settings(&[issued]))
+    };
+    let year = |year: i32| date_time_ymd(year, 1, 1).unix_timestamp();
+    let (valid, expired, next) = (lasting(2001, 4000), lasting(2001, 2002), lasting(2001, 4001));
+    let now_s = year(2020);
+    let first = ServerTls::load(&valid).unwrap();
+    let kept = ServerTls::load_after(Some(&first), &expired, now_s).unwrap();
+    let ends = |times: Times| [times.shown, times.unused].map(|it| it.map(|it| it.ends_s));
+    assert_eq!(ends(kept.times()), [Some(year(4000)), Some(year(2002))]);
+    assert!(kept.is_valid(now_s));
+    // It is not read again and again, but when the first one has ended there is no choice.
+    assert!(kept.is_current(&expired, now_s).unwrap());
+    assert!(!kept.is_current(&expired, year(4000) + 1).unwrap());
+    let later = ServerTls::load_after(Some(&kept), &next, now_s).unwrap();
+    assert_eq!(ends(later.times()), [Some(year(4001)), None]);
+    let only = ServerTls::load_after(None, &expired, now_s).unwrap();
+    assert!(!only.is_valid(now_s));
+
+    let listening = listen(Entrance { tls: Some(Arc::new(kept)), sasl: None }).await;
+    let client = [pair("security.protocol", "SSL"), trusting(&authority)];
+    assert!(listening.knock(&settings(&client)).await.is_ok());
+}
+
 #[test]
 fn the_log_says_what_to_mend() {
     use rustls::{AlertDescription as Alert, CertificateError, Error};
@@ -291,7 +336,7 @@ fn the_log_says_what_to_mend() {
 /// Enters by a listener for users, whose other end is returned.
 fn enter() -> (BoxStream, JoinHandle<Result<(), Turned>>) {
     let (client, server) = tokio::io::duplex(1 << 16);
-    let entrance = Entrance { tls: None, sasl: Some(gate(None)) };
+    let entrance = Entrance { tls: None, sasl: Some(gate(&[])) };
     let peer = "127.0.0.1:1".parse().unwrap();
     let context = context(1, peer, "L".into(), Arc::default());
     let entering = tokio::spawn(async move {
@@ -329,11 +374,11 @@ async fn who_only_looks_if_the_port_is_open_is_not_logged_as_refused() {
     assert!(matches!(Ended::from(turned), Ended::NotAdmitted(_)));
 }
 
-fn gate(max_session: Option<Duration>) -> Arc<SaslGate> {
+fn gate(max_sessions: &[(Mechanism, Duration)]) -> Arc<SaslGate> {
     Arc::new(SaslGate {
         accounts: Arc::new(Ada),
         mechanisms: vec![Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512],
-        max_session,
+        max_sessions: max_sessions.iter().copied().collect(),
         clock: Arc::new(SystemClock::new()),
         random: Arc::new(SystemRandom),
     })
@@ -350,7 +395,7 @@ fn signing_in(mechanism: &str, password: &str) -> BTreeMap<String, String> {
 
 #[tokio::test]
 async fn users_sign_in() {
-    let listening = listen(Entrance { tls: None, sasl: Some(gate(None)) }).await;
+    let listening = listen(Entrance { tls: None, sasl: Some(gate(&[])) }).await;
     for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] {
         let told = listening.knock(&signing_in(mechanism, "right")).await;
         assert_eq!(told, Ok("User:ada".len() as i32), "{mechanism}");
@@ -363,8 +408,8 @@ async fn users_sign_in() {
 
 #[tokio::test]
 async fn a_session_that_is_over_ends_the_connection() {
-    let max_session = Some(Duration::ZERO);
-    let listening = listen(Entrance { tls: None, sasl: Some(gate(max_session)) }).await;
+    let at_once = [(Mechanism::Plain, Duration::ZERO)];
+    let listening = listen(Entrance { tls: None, sasl: Some(gate(&at_once)) }).await;
     let told = listening.knock(&signing_in("PLAIN", "right")).await.unwrap_err();
     assert!(told.contains("ended"), "{told}");
 }

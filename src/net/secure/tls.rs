@@ -14,7 +14,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::net::secure::trust::{ClientsJudge, ServersJudge, Trusted};
 use crate::net::transport::{BoxStream, HostPort};
-use crate::security::certificate;
+use crate::security::certificate::{self, Validity};
 use crate::security::keystore::{
     KeyEntry, KeyStoreError, StoreType, read_key_store, read_trust_store,
 };
@@ -46,7 +46,57 @@ pub struct ServerTls {
     mapping_rules: MappingRules,
     acceptor: TlsAcceptor,
     stores: Stores,
-    expires_at: Option<i64>,
+    own: Own,
+}
+
+/// When a listener's certificates are valid.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Times {
+    /// Those that clients are shown.
+    pub shown: Option<Validity>,
+    /// Those in the key store, if it has others: they were not valid when they were put there.
+    pub unused: Option<Validity>,
+}
+
+impl Times {
+    /// The second since 1970 in which the first certificate expires.
+    #[must_use]
+    pub fn expires_s(&self) -> Option<i64> {
+        self.shown.into_iter().chain(self.unused).map(|validity| validity.ends_s).min()
+    }
+
+    /// True if clients accept what they are shown.
+    #[must_use]
+    pub fn are_good(&self, now_s: i64) -> bool {
+        self.shown.is_none_or(|shown| shown.contains(now_s))
+    }
+}
+
+/// A key with its certificates.
+#[derive(Clone)]
+struct Own {
+    entry: KeyEntry,
+    times: Times,
+}
+
+impl Own {
+    /// Takes the key in a store, unless its certificates are not valid and the present ones are.
+    fn new(stored: KeyEntry, present: Option<&Own>, now_s: i64) -> Own {
+        let times = Times { shown: Validity::of_chain(&stored.chain), unused: None };
+        match present {
+            Some(present) if present.times.are_good(now_s) && !times.are_good(now_s) => {
+                let times = Times { shown: present.times.shown, unused: times.shown };
+                Own { entry: present.entry.clone(), times }
+            }
+            _ => Own { entry: stored, times },
+        }
+    }
+
+    /// True if it is time to take the key in the store after all.
+    fn is_outdated(&self, now_s: i64) -> bool {
+        let unused = self.times.unused;
+        unused.is_some_and(|unused| unused.contains(now_s) || !self.times.are_good(now_s))
+    }
 }
 
 /// The bytes of the stores that settings name. A store whose key comes from a password takes long to
@@ -77,8 +127,22 @@ impl ServerTls {
     /// # Errors
     /// A store cannot be used.
     pub fn load(settings: &TlsSettings) -> Result<ServerTls, TlsError> {
+        ServerTls::load_after(None, settings, 0)
+    }
+
+    /// Reads the stores. The present certificate stays in use while it is valid and the one in the
+    /// store is not.
+    ///
+    /// # Errors
+    /// A store cannot be used.
+    pub fn load_after(
+        present: Option<&ServerTls>,
+        settings: &TlsSettings,
+        now_s: i64,
+    ) -> Result<ServerTls, TlsError> {
         let stores = Stores::read(settings)?;
-        let entry = own_key(settings, &stores)?.ok_or(TlsError::NoKey)?;
+        let stored = own_key(settings, &stores)?.ok_or(TlsError::NoKey)?;
+        let own = Own::new(stored, present.map(|present| &present.own), now_s);
         let trusted = trusted(settings, &stores)?;
         let provider = provider(&settings.cipher_suites)?;
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
@@ -97,28 +161,32 @@ impl ServerTls {
                 builder.with_client_cert_verifier(Arc::new(judge))
             }
         };
-        let (chain, key) = certified(&entry);
+        let (chain, key) = certified(&own.entry);
         let config = builder.with_single_cert(chain, key)?;
-        let facts = entry.chain.iter().filter_map(|der| certificate::facts(der));
         Ok(ServerTls {
             mapping_rules: settings.mapping_rules.clone(),
             acceptor: TlsAcceptor::from(Arc::new(config)),
             stores,
-            expires_at: facts.map(|facts| facts.not_after).min(),
+            own,
         })
     }
 
-    /// True if the stores are as they were.
+    /// True if nothing would change if the stores were read again.
     ///
     /// # Errors
     /// A store cannot be read.
-    pub fn is_current(&self, settings: &TlsSettings) -> Result<bool, TlsError> {
-        Ok(self.stores == Stores::read(settings)?)
+    pub fn is_current(&self, settings: &TlsSettings, now_s: i64) -> Result<bool, TlsError> {
+        Ok(!self.own.is_outdated(now_s) && self.stores == Stores::read(settings)?)
     }
 
-    /// The second since 1970 in which the first certificate of the listener expires.
-    pub fn expires_at(&self) -> Option<i64> {
-        self.expires_at
+    pub fn times(&self) -> Times {
+        self.own.times
+    }
+
+    /// True if the listener's own certificate is valid, whatever else it shows.
+    pub fn is_valid(&self, now_s: i64) -> bool {
+        let own = self.own.entry.chain.get(..1).and_then(Validity::of_chain);
+        own.is_none_or(|own| own.contains(now_s))
     }
 
     pub fn mapping_rules(&self) -> &MappingRules {
@@ -158,6 +226,7 @@ fn asked_of_clients(client_auth: ClientAuth) -> Option<&'static str> {
 pub struct ClientTls {
     connector: TlsConnector,
     stores: Stores,
+    own: Option<Own>,
 }
 
 impl ClientTls {
@@ -167,14 +236,19 @@ impl ClientTls {
     /// The machine has none.
     pub fn of_machine() -> Result<ClientTls, TlsError> {
         let plain = TlsSettings::read(&|_| None).map_err(unusable)?;
-        ClientTls::load(&plain)
+        ClientTls::load_after(None, &plain, 0)
     }
 
-    /// Reads the stores. Without a trust store the machine's authorities are trusted.
+    /// Reads the stores. Without a trust store the machine's authorities are trusted. The present
+    /// certificate stays in use as in [`ServerTls::load_after`].
     ///
     /// # Errors
     /// A store cannot be used.
-    pub fn load(settings: &TlsSettings) -> Result<ClientTls, TlsError> {
+    pub fn load_after(
+        present: Option<&ClientTls>,
+        settings: &TlsSettings,
+        now_s: i64,
+    ) -> Result<ClientTls, TlsError> {
         let provider = provider(&settings.cipher_suites)?;
         let stores = Stores::read(settings)?;
         let trusted = trusted(settings, &stores)?;
@@ -190,22 +264,26 @@ impl ClientTls {
             .with_protocol_versions(&versions(settings))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(judge));
-        let config = match own_key(settings, &stores)? {
-            Some(entry) => {
-                let (chain, key) = certified(&entry);
+        let present = present.and_then(|present| present.own.as_ref());
+        let own = own_key(settings, &stores)?.map(|stored| Own::new(stored, present, now_s));
+        let config = match &own {
+            Some(own) => {
+                let (chain, key) = certified(&own.entry);
                 builder.with_client_auth_cert(chain, key)?
             }
             None => builder.with_no_client_auth(),
         };
-        Ok(ClientTls { connector: TlsConnector::from(Arc::new(config)), stores })
+        Ok(ClientTls { connector: TlsConnector::from(Arc::new(config)), stores, own })
     }
 
-    /// True if the stores are as they were. The machine's own authorities may always have changed.
+    /// True if nothing would change if the stores were read again. The machine's own authorities may
+    /// always have changed.
     ///
     /// # Errors
     /// A store cannot be read.
-    pub fn is_current(&self, settings: &TlsSettings) -> Result<bool, TlsError> {
-        Ok(settings.trust_store.is_some() && self.stores == Stores::read(settings)?)
+    pub fn is_current(&self, settings: &TlsSettings, now_s: i64) -> Result<bool, TlsError> {
+        let is_outdated = self.own.as_ref().is_some_and(|own| own.is_outdated(now_s));
+        Ok(!is_outdated && settings.trust_store.is_some() && self.stores == Stores::read(settings)?)
     }
 
     /// Speaks TLS with the server at `address`.

@@ -20,14 +20,20 @@ use crate::types::clock::SystemClock;
 /// The longest time that anything here may take.
 const SOON: Duration = Duration::from_secs(10);
 
+/// More than the kernel takes from a connection whose client reads nothing, and than the connection
+/// itself keeps ready.
+const LARGE_BYTES: usize = 16 << 20;
+
 /// Does what the first byte of the body says, and answers with the rest.
 #[derive(Default)]
 struct Echo {
     begun: AtomicUsize,
     /// The number of first phases completed.
     ended: AtomicUsize,
-    /// The gates of waiting answers (`w`) and waiting first phases (`p`), by answer.
+    /// The gates of waiting answers (`w`, `l`) and waiting first phases (`p`), by answer.
     gates: Mutex<HashMap<Bytes, oneshot::Receiver<()>>>,
+    /// What answers (`l`) hold until their gates open, and first phases (`k`) for a moment.
+    lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Echo {
@@ -53,17 +59,43 @@ impl Service for EchoService {
             assert!(["PLAINTEXT", "SECOND"].contains(&&*context.listener));
             let rest = body.slice(1..);
             let correlation_id = Bytes::copy_from_slice(&header.correlation_id.to_be_bytes());
-            let answer = Answer::Response(vec![correlation_id, rest.clone()]);
+            let answer = Answer::Response(vec![correlation_id.into(), rest.clone().into()]);
             let gate = echo.gates.lock().remove(&rest);
             let handled = match body[0] {
                 b'n' => Handled::Now(answer),
                 b'0' => Handled::Now(Answer::None),
                 b'c' => Handled::Now(Answer::Close("asked to".to_owned())),
-                b'b' => Handled::Now(Answer::Response(vec![vec![0; 4 << 20].into()])),
-                b'w' => Handled::Later(Box::pin(async move {
-                    let _ = gate.unwrap().await;
-                    answer
-                })),
+                b'b' => {
+                    Handled::Now(Answer::Response(vec![Bytes::from(vec![0; LARGE_BYTES]).into()]))
+                }
+                b'w' | b'W' => {
+                    let is_large = body[0] == b'W';
+                    let waits = async move {
+                        let _ = gate.unwrap().await;
+                        match is_large {
+                            true => {
+                                Answer::Response(vec![Bytes::from(vec![0; LARGE_BYTES]).into()])
+                            }
+                            false => answer,
+                        }
+                    };
+                    Handled::Later(Box::pin(waits), Begins::Soon)
+                }
+                b'l' => {
+                    let lock = Arc::clone(&echo.lock);
+                    let holds = async move {
+                        let _held = lock.lock().await;
+                        if let Some(gate) = gate {
+                            let _ = gate.await;
+                        }
+                        answer
+                    };
+                    Handled::Later(Box::pin(holds), Begins::Soon)
+                }
+                b'k' => {
+                    drop(echo.lock.lock().await);
+                    Handled::Now(answer)
+                }
                 b'p' => {
                     let _ = gate.unwrap().await;
                     Handled::Now(answer)
@@ -177,6 +209,47 @@ async fn answers_leave_in_request_order_while_waits_run_side_by_side() {
     for expected in [(1, "slower"), (2, "slow"), (3, "fast"), (5, "last")] {
         assert_eq!(client.receive().await, (expected.0, expected.1.to_owned()));
     }
+}
+
+/// One client has a large answer unread, or ready behind another one. What its other answers hold
+/// has to come free all the same.
+#[tokio::test]
+async fn no_answer_keeps_a_lock_because_its_client_takes_or_awaits_another() {
+    for large_comes_first in [true, false] {
+        let fixture = start(ServerLimits::default()).await;
+        let (first, holding) = (fixture.echo.gate("first"), fixture.echo.gate("holding"));
+        let (waiting, last): (&[u8], &[u8]) = match large_comes_first {
+            true => (b"Wfirst", b"nsmall"),
+            false => (b"wfirst", b"b"),
+        };
+        let mut client = fixture.connect().await;
+        client.send(&[request(1, waiting), request(2, b"lholding")].concat()).await;
+        until("the lock to be taken", || fixture.echo.lock.try_lock().is_err()).await;
+        client.send(&request(3, last)).await;
+        fixture.begun(3).await;
+        if large_comes_first {
+            first.send(()).unwrap();
+            timeout(SOON, client.0.read_i32()).await.expect("no large answer").unwrap();
+        }
+        holding.send(()).unwrap();
+        let mut other = fixture.connect().await;
+        other.send(&request(1, b"lother")).await;
+        assert_eq!(other.receive().await, (1, "other".to_owned()), "{large_comes_first}");
+    }
+}
+
+#[tokio::test]
+async fn a_first_phase_ends_though_it_waits_for_an_answer_that_is_given_up() {
+    let fixture = start(ServerLimits::default()).await;
+    let _never = fixture.echo.gate("holding");
+    let mut client = fixture.connect().await;
+    client.send(&request(1, b"lholding")).await;
+    until("the lock to be taken", || fixture.echo.lock.try_lock().is_err()).await;
+    client.send(&request(2, b"kphase")).await;
+    fixture.begun(2).await;
+    let stopping = fixture.server.shutdown(Duration::from_millis(20));
+    timeout(SOON, stopping).await.expect("the server did not stop");
+    assert_eq!(fixture.echo.ended.load(Ordering::SeqCst), 2);
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use crate::protocol::codec::reader::LengthForm;
-use crate::protocol::codec::{DecodeError, EncodeError, Reader, Str, Writer};
+use crate::protocol::codec::{DecodeError, EncodeError, Reader, Records, Str, Writer};
 
 /// The version in which a message is written, and whether it is flexible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +39,11 @@ pub trait Field: Sized {
 
     /// Appends the value.
     fn write(&self, writer: &mut Writer, form: Form) -> Result<(), EncodeError>;
+
+    /// Puts an error code into a message that has a field for it; false if it has none.
+    fn set_error_code(&mut self, _code: i16) -> bool {
+        false
+    }
 
     /// Returns a random value, for tests.
     #[doc(hidden)]
@@ -218,6 +223,10 @@ nullable! {
         read reader length form reader.take(length);
         write value writer form value.len(), { writer.put_bytes(value); Ok(()) };
         sample draw _form Bytes::from(vec![draw(256) as u8; draw(9000) as usize]);
+    [] Records, long, 1;
+        read reader length form reader.take(length).map(Records::from);
+        write value writer form value.len(), { value.put_into(writer); Ok(()) };
+        sample draw form <Bytes as Field>::sample(draw, form).into();
     [T: Field] Vec<T>, long, T::min_size(form);
         read reader length form read_elements(reader, length, form);
         write value writer form value.len(), value.iter().try_for_each(|item| item.write(writer, form));
@@ -252,6 +261,18 @@ pub fn write_present<T: Field>(
     match value {
         Some(value) => value.write(writer, form),
         None => Err(EncodeError::NullInVersion { field, version: form.version }),
+    }
+}
+
+/// Appends a value that can be null only in other versions; null becomes empty.
+pub fn write_emptied<T: Field + Default>(
+    value: &Option<T>,
+    writer: &mut Writer,
+    form: Form,
+) -> Result<(), EncodeError> {
+    match value {
+        Some(value) => value.write(writer, form),
+        None => T::default().write(writer, form),
     }
 }
 

@@ -4,7 +4,8 @@
 ///
 /// - its tag (KIP-482),
 /// - the versions in which it may be null (by default an `Option` may be null in all its versions),
-/// - `ignorable`, if its value may be dropped in a version that lacks the field,
+/// - `ignorable`, if its value may be dropped in a version that lacks the field, or `emptied`, if null becomes
+///   empty in a version that has no null,
 /// - its default.
 ///
 /// ```text
@@ -72,6 +73,12 @@ macro_rules! message {
                 $crate::protocol::codec::Field::read(reader, form)
             }
 
+            fn failure(code: i16) -> Option<Self> {
+                let mut message = Self::default();
+                let has_code = $crate::protocol::codec::Field::set_error_code(&mut message, code);
+                has_code.then_some(message)
+            }
+
             fn sample(draw: $crate::protocol::codec::Draw<'_>, version: i16) -> Self {
                 let form = $crate::protocol::codec::Form { version, flexible: version >= $flexible };
                 $crate::protocol::codec::Field::sample(draw, form)
@@ -133,7 +140,7 @@ macro_rules! message {
                 $(if ($versions).contains(&form.version) {
                     $crate::message!(@write self.$field, writer, form, tagged,
                         $crate::message!(@default $($default)?), $type
-                        $(, tag $tag)? $(, nullable $nullable)?);
+                        $(, tag $tag)? $(, nullable $nullable)? $(; $flag)?);
                     $crate::message!(@error writer, self.$field, $field);
                 } else {
                     $crate::message!(@dropped self.$field, form, stringify!($field),
@@ -143,6 +150,11 @@ macro_rules! message {
                     $crate::protocol::codec::write_tagged_fields(writer, tagged)?;
                 }
                 Ok(())
+            }
+
+            #[allow(unused_variables)]
+            fn set_error_code(&mut self, code: i16) -> bool {
+                [$($crate::message!(@set_error self.$field, code, $field),)*].contains(&true)
             }
 
             #[allow(unused_variables)]
@@ -237,7 +249,7 @@ macro_rules! message {
         }
     };
 
-    (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, tag $tag:literal) => {{
+    (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, tag $tag:literal $(; $flag:ident)?) => {{
         let default: $type = $default;
         if $place != default {
             let mut value = $crate::protocol::codec::Writer::new();
@@ -245,11 +257,18 @@ macro_rules! message {
             $tagged.push(($tag, value));
         }
     }};
-    (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty) => {
+    (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty $(; $flag:ident)?) => {
         $crate::protocol::codec::Field::write(&$place, $writer, $form)?;
     };
 
-    (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, nullable $nullable:expr) => {
+    (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, nullable $nullable:expr; emptied) => {
+        if ($nullable).contains(&$form.version) {
+            $crate::protocol::codec::Field::write(&$place, $writer, $form)?;
+        } else {
+            $crate::protocol::codec::write_emptied(&$place, $writer, $form)?;
+        }
+    };
+    (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, nullable $nullable:expr $(; $flag:ident)?) => {
         if ($nullable).contains(&$form.version) {
             $crate::protocol::codec::Field::write(&$place, $writer, $form)?;
         } else {
@@ -257,12 +276,22 @@ macro_rules! message {
         }
     };
 
-    // In all of Kafka's messages a field of this name holds an error code.
+    (@set_error $place:expr, $code:ident, error_code) => {{
+        $place = $code;
+        true
+    }};
+    (@set_error $place:expr, $code:ident, $other:ident) => { false };
+
+    // In all of Kafka's messages fields of these names hold error codes.
     (@error $writer:ident, $place:expr, error_code) => { $writer.note_error($place); };
+    (@error $writer:ident, $place:expr, partition_error_code) => { $writer.note_error($place); };
     (@error $writer:ident, $place:expr, throttle_time_ms) => { $writer.note_throttle_time(); };
     (@error $writer:ident, $place:expr, $other:ident) => {};
 
     (@dropped $place:expr, $form:ident, $name:expr, $default:expr, $type:ty, ignorable) => {};
+    (@dropped $place:expr, $form:ident, $name:expr, $default:expr, $type:ty, emptied) => {
+        $crate::message!(@dropped $place, $form, $name, $default, $type);
+    };
     (@dropped $place:expr, $form:ident, $name:expr, $default:expr, $type:ty) => {{
         let default: $type = $default;
         if $place != default {

@@ -2,6 +2,7 @@
 //!
 //! - `reader`: takes slices of a frame; checks every count against the remaining bytes
 //! - `writer`: builds a frame from parts; keeps large byte strings by reference
+//! - `records`: record batches, of which the most may still lie on a disk
 //! - `text`: [`Str`], a string that is a slice of its frame
 //! - `field`: the encoding of each type, compact (flexible versions, KIP-482) or not
 //! - `macros`: `message!`
@@ -9,6 +10,7 @@
 mod field;
 mod macros;
 mod reader;
+mod records;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -21,11 +23,12 @@ use bytes::Bytes;
 
 pub use field::{
     Draw, Field, Form, TaggedFields, read_present, read_tagged_fields, sample_present,
-    write_present, write_tagged_fields,
+    write_emptied, write_present, write_tagged_fields,
 };
 pub use reader::{DecodeError, Reader};
+pub use records::Records;
 pub use text::Str;
-pub use writer::{EncodeError, Writer};
+pub use writer::{EncodeError, Part, Writer};
 
 use crate::protocol::ApiKey;
 
@@ -54,6 +57,9 @@ pub trait Message: Sized + Default + Clone + Debug + PartialEq {
         reader.finish()?;
         Ok(message)
     }
+
+    /// Returns a message that says nothing but this error; none if it has no place for one.
+    fn failure(code: i16) -> Option<Self>;
 
     /// Returns a random message that is valid in `version`, for tests.
     #[doc(hidden)]

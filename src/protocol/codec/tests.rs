@@ -158,11 +158,12 @@ fn a_writer_keeps_the_order_of_what_it_copies_and_what_it_keeps() {
     writer.append(inner);
     assert_eq!(writer.len(), 1 + 4096 + 4095 + 1 + 4096);
     let parts = writer.into_parts();
-    let sizes: Vec<usize> = parts.iter().map(Bytes::len).collect();
+    let sizes: Vec<usize> = parts.iter().map(super::Part::len).collect();
     assert_eq!(sizes, [1, 4096, 4096, 4096]);
-    assert_eq!(parts[1].as_ptr(), large.as_ptr());
-    assert_eq!(parts[3].as_ptr(), large.as_ptr());
-    assert_eq!(parts[2][4095], 3);
+    let held = |index: usize| parts[index].held().unwrap();
+    assert_eq!(held(1).as_ptr(), large.as_ptr());
+    assert_eq!(held(3).as_ptr(), large.as_ptr());
+    assert_eq!(held(2)[4095], 3);
 }
 
 #[test]

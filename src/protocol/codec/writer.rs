@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::types::Unread;
+
 /// The reason why a message cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
@@ -31,10 +33,57 @@ pub enum EncodeError {
 /// Byte strings of at least this size become separate parts instead of being copied.
 const BY_REFERENCE: usize = 4 * 1024;
 
+/// A part of a frame.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Part {
+    Held(Bytes),
+    Unread(Unread),
+}
+
+impl Part {
+    pub fn len(&self) -> usize {
+        match self {
+            Part::Held(bytes) => bytes.len(),
+            Part::Unread(unread) => unread.len(),
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// The bytes, if they are held.
+    pub fn held(&self) -> Option<&Bytes> {
+        match self {
+            Part::Held(bytes) => Some(bytes),
+            Part::Unread(_) => None,
+        }
+    }
+
+    /// Returns all parts in one piece. They have to be held.
+    pub fn join(parts: &[Part]) -> Bytes {
+        if let [Part::Held(only)] = parts {
+            return only.clone();
+        }
+        let mut all = BytesMut::with_capacity(parts.iter().map(Part::len).sum());
+        for part in parts {
+            debug_assert!(part.held().is_some(), "a part is not held");
+            all.extend_from_slice(part.held().map_or(&[], |bytes| bytes));
+        }
+        all.freeze()
+    }
+}
+
+impl From<Bytes> for Part {
+    fn from(bytes: Bytes) -> Self {
+        Part::Held(bytes)
+    }
+}
+
 /// Collects a frame's bytes. Small pieces are copied together, large ones kept by reference.
 #[derive(Debug, Default)]
 pub struct Writer {
-    parts: Vec<Bytes>,
+    parts: Vec<Part>,
     tail: BytesMut,
     length: usize,
     errors: Vec<(i16, u64)>,
@@ -90,28 +139,20 @@ impl Writer {
     }
 
     /// Returns the parts, in order.
-    pub fn into_parts(mut self) -> Vec<Bytes> {
+    pub fn into_parts(mut self) -> Vec<Part> {
         self.seal();
         self.parts
     }
 
-    /// Returns the whole frame in one piece.
+    /// Returns the whole frame in one piece. All its parts have to be held.
     pub fn into_bytes(mut self) -> Bytes {
         self.seal();
-        match self.parts.len() {
-            0 => Bytes::new(),
-            1 => self.parts.swap_remove(0),
-            _ => {
-                let mut all = BytesMut::with_capacity(self.length);
-                self.parts.iter().for_each(|part| all.put_slice(part));
-                all.freeze()
-            }
-        }
+        Part::join(&self.parts)
     }
 
     fn seal(&mut self) {
         if !self.tail.is_empty() {
-            self.parts.push(self.tail.split().freeze());
+            self.parts.push(self.tail.split().freeze().into());
         }
     }
 
@@ -128,12 +169,24 @@ impl Writer {
         }
         self.seal();
         self.length += bytes.len();
-        self.parts.push(bytes.clone());
+        self.parts.push(bytes.clone().into());
+    }
+
+    /// Appends bytes that are read when they are sent.
+    pub fn put_unread(&mut self, unread: Unread) {
+        self.seal();
+        self.length += unread.len();
+        self.parts.push(Part::Unread(unread));
     }
 
     /// Appends the contents of `other`.
     pub fn append(&mut self, other: Writer) {
-        other.into_parts().iter().for_each(|part| self.put_bytes(part));
+        for part in other.into_parts() {
+            match part {
+                Part::Held(bytes) => self.put_bytes(&bytes),
+                Part::Unread(unread) => self.put_unread(unread),
+            }
+        }
     }
 
     /// Appends an unsigned number in seven-bit groups, the lowest first.

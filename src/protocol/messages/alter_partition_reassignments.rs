@@ -29,7 +29,7 @@ message! {
     /// The result for each partition.
     pub message AlterPartitionReassignmentsResponse (flexible 0) {
         throttle_time_ms: i32 [0..];
-        allow_replication_factor_change: bool [1..] = true;
+        allow_replication_factor_change: bool [1..; ignorable] = true;
         error_code: i16 [0..];
         error_message: Option<Str> [0..];
         responses: Vec<ReassignableTopicResponse> [0..];

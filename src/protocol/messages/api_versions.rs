@@ -29,6 +29,9 @@ message! {
         finalized_features: Vec<FinalizedFeatureKey> [3.., tag 2; ignorable];
         /// True if a migration from ZooKeeper is possible: always false here.
         zk_migration_ready: bool [3.., tag 3; ignorable];
+        /// Ottla's own: the age of what the broker knows of the cluster, if it has heard no active
+        /// controller for longer than a session.
+        metadata_age_ms: i64 [3.., tag 10_000; ignorable] = -1;
     }
 
     /// One API and its versions.

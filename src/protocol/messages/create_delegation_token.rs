@@ -27,8 +27,8 @@ message! {
         error_code: i16 [1..];
         principal_type: Str [1..];
         principal_name: Str [1..];
-        token_requester_principal_type: Str [3..];
-        token_requester_principal_name: Str [3..];
+        token_requester_principal_type: Str [3..; ignorable];
+        token_requester_principal_name: Str [3..; ignorable];
         issue_timestamp_ms: i64 [1..];
         expiry_timestamp_ms: i64 [1..];
         max_timestamp_ms: i64 [1..];

@@ -54,7 +54,7 @@ message! {
         topic_config_error_code: i16 [5.., tag 0; ignorable];
         num_partitions: i32 [5..; ignorable] = -1;
         replication_factor: i16 [5..; ignorable] = -1;
-        configs: Option<Vec<CreatableTopicConfigs>> [5..; ignorable];
+        configs: Option<Vec<CreatableTopicConfigs>> [5..; ignorable] = Some(Vec::new());
     }
 
     /// One configuration of the created topic.

@@ -28,7 +28,7 @@ message! {
 
     /// One topic's result.
     pub struct DeletableTopicResult {
-        name: Option<Str> [0.., nullable 6..];
+        name: Option<Str> [0.., nullable 6..; emptied];
         topic_id: Uuid [6..; ignorable];
         error_code: i16 [0..];
         error_message: Option<Str> [5..; ignorable];

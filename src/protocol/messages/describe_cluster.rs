@@ -18,7 +18,7 @@ message! {
         throttle_time_ms: i32 [0..];
         error_code: i16 [0..];
         error_message: Option<Str> [0..];
-        endpoint_type: i8 [1..] = 1;
+        endpoint_type: i8 [1..; ignorable] = 1;
         cluster_id: Str [0..];
         controller_id: i32 [0..] = -1;
         brokers: Vec<DescribeClusterBroker> [0..];

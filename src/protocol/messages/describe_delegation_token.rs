@@ -30,8 +30,8 @@ message! {
     pub struct DescribedDelegationToken {
         principal_type: Str [1..];
         principal_name: Str [1..];
-        token_requester_principal_type: Str [3..];
-        token_requester_principal_name: Str [3..];
+        token_requester_principal_type: Str [3..; ignorable];
+        token_requester_principal_name: Str [3..; ignorable];
         issue_timestamp: i64 [1..];
         expiry_timestamp: i64 [1..];
         max_timestamp: i64 [1..];

@@ -29,6 +29,8 @@ message! {
         error_message: Option<Str> [2..; ignorable];
         topics: Vec<TopicData> [0..];
         nodes: Vec<Node> [2..; ignorable];
+        /// Ottla's own: what keeps controllers from their work, as the broker that answers sees it.
+        troubles: Vec<Str> [0.., tag 10_000];
     }
 
     /// One topic's quorums.

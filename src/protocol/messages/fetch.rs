@@ -1,11 +1,10 @@
 //! Fetch (key 1), versions 4-18: reads record batches, for consumers and followers.
 
-use bytes::Bytes;
 use uuid::Uuid;
 
 use crate::message;
 use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
+use crate::protocol::codec::{Records, Str};
 
 message! {
     /// Reads record batches from partitions.
@@ -71,7 +70,7 @@ message! {
     pub message FetchResponse (flexible 12) {
         throttle_time_ms: i32 [1..; ignorable];
         error_code: i16 [7..; ignorable];
-        session_id: i32 [7..];
+        session_id: i32 [7..; ignorable];
         responses: Vec<FetchableTopicResponse> [0..];
         /// The addresses of the leaders in `current_leader` (KIP-951).
         node_endpoints: Vec<NodeEndpoint> [16.., tag 0; ignorable];
@@ -98,7 +97,7 @@ message! {
         aborted_transactions: Option<Vec<AbortedTransaction>> [4..; ignorable];
         preferred_read_replica: i32 [11..; ignorable] = -1;
         /// Record batches. Empty by default, not null: librdkafka rejects null.
-        records: Option<Bytes> [0..] = Some(Bytes::new());
+        records: Option<Records> [0..] = Some(Records::default());
     }
 
     /// An epoch and its end offset.

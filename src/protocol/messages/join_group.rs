@@ -36,10 +36,10 @@ message! {
         error_code: i16 [0..];
         generation_id: i32 [0..] = -1;
         protocol_type: Option<Str> [7.., nullable 7..; ignorable];
-        protocol_name: Option<Str> [0.., nullable 7..];
+        protocol_name: Option<Str> [0.., nullable 7..; emptied];
         leader: Str [0..];
         /// True if the leader need not assign partitions (KIP-814).
-        skip_assignment: bool [9..];
+        skip_assignment: bool [9..; ignorable];
         member_id: Str [0..];
         /// For the leader only.
         members: Vec<JoinGroupResponseMember> [0..];

@@ -45,7 +45,7 @@ message! {
     /// A topic.
     pub struct MetadataResponseTopic {
         error_code: i16 [0..];
-        name: Option<Str> [0.., nullable 12..];
+        name: Option<Str> [0.., nullable 12..; emptied];
         topic_id: Uuid [10..; ignorable];
         is_internal: bool [1..; ignorable];
         partitions: Vec<MetadataResponsePartition> [0..];

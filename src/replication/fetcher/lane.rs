@@ -2,14 +2,15 @@
 //! on the same connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 
 use super::Way;
 use super::request::{
-    OLDEST_FETCH, PartitionFetch, Portion, bounds_requests, fetch_request, listed_offset,
+    Limits, OLDEST_FETCH, PartitionFetch, Portion, bounds_requests, fetch_request, listed_offset,
 };
-use super::session::{Session, Terms};
+use super::session::Terms;
 use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
 use crate::types::{ErrorCode, Monotonic, NodeId, Offset};
@@ -64,8 +65,6 @@ pub(super) struct Returned {
 pub(super) struct Lane {
     connection: Option<Connection>,
     flight: Option<Flight>,
-    /// Only lanes that fetch the same partitions time and again have a session.
-    session: Option<Session>,
     pub(super) portion: Portion,
 }
 
@@ -73,18 +72,6 @@ impl Lane {
     /// A lane for replicas that catch up.
     pub(super) fn in_small_portions() -> Lane {
         Lane { portion: Portion::Small, ..Lane::default() }
-    }
-
-    /// A lane whose fetches name only new and changed partitions.
-    pub(super) fn with_session() -> Lane {
-        Lane { session: Some(Session::default()), ..Lane::default() }
-    }
-
-    /// Begins a new session, as the leader's state of the old one may be wrong.
-    pub(super) fn begin_session_anew(&mut self) {
-        if let Some(session) = &mut self.session {
-            session.begin_anew();
-        }
     }
 
     pub(super) fn is_free(&self) -> bool {
@@ -96,18 +83,28 @@ impl Lane {
         self.flight.as_ref().map(|flight| flight.since)
     }
 
-    /// Sends a fetch.
+    /// Sends a fetch of these partitions alone.
     pub(super) fn launch(&mut self, way: &Arc<Way>, leader: NodeId, asked: Vec<PartitionFetch>) {
-        let terms = match &mut self.session {
-            Some(session) => session.next(asked.iter().map(PartitionFetch::told)),
-            None => Terms::without_session(asked.len()),
-        };
+        let terms = Terms::without_session(asked.len());
+        let max_wait = self.portion.max_wait(&way.context.options);
+        self.launch_with(way, leader, asked, terms, max_wait);
+    }
+
+    /// Sends a fetch of a session.
+    pub(super) fn launch_with(
+        &mut self,
+        way: &Arc<Way>,
+        leader: NodeId,
+        asked: Vec<PartitionFetch>,
+        terms: Terms,
+        max_wait: Duration,
+    ) {
         let is_incremental = terms.is_incremental();
         let asked = Arc::new(asked);
         let connection = self.connection.take().filter(|connection| !connection.is_closed());
         let since = way.context.clock.monotonic();
-        let manner = (terms, self.portion);
-        let coming = fly(Arc::clone(way), leader, connection, Arc::clone(&asked), manner);
+        let limits = Limits { max_bytes: self.portion.max_bytes(&way.context.options), max_wait };
+        let coming = fly(Arc::clone(way), leader, connection, Arc::clone(&asked), (terms, limits));
         self.flight = Some(Flight { asked, since, is_incremental, coming: Box::pin(coming) });
     }
 
@@ -118,14 +115,6 @@ impl Lane {
         let (asked, is_incremental) = (Arc::clone(&flight.asked), flight.is_incremental);
         self.flight = None;
         self.connection = landed.connection;
-        if let Some(session) = &mut self.session {
-            match &landed.response {
-                Ok(response) if response.error_code == ErrorCode::None.code() => {
-                    session.answered(response.session_id);
-                }
-                Ok(_) | Err(_) => session.begin_anew(),
-            }
-        }
         Returned { asked, is_incremental, response: landed.response }
     }
 
@@ -133,7 +122,6 @@ impl Lane {
     /// too.
     pub(super) fn abandon(&mut self) {
         if let Some(flight) = self.flight.take() {
-            self.begin_session_anew();
             for asked in flight.asked.iter() {
                 asked.partition.fetch_lost(&asked.ask, false);
             }
@@ -164,7 +152,7 @@ async fn fly(
     leader: NodeId,
     connection: Option<Connection>,
     asked: Arc<Vec<PartitionFetch>>,
-    (terms, portion): (Terms, Portion),
+    (terms, limits): (Terms, Limits),
 ) -> Landed {
     let connection = match connection {
         Some(connection) => connection,
@@ -173,7 +161,7 @@ async fn fly(
             Err(error) => return Landed { connection: None, response: Err(error) },
         },
     };
-    let response = fetch(&way, &connection, &asked, (&terms, portion)).await;
+    let response = fetch(&way, &connection, &asked, (&terms, limits)).await;
     let connection = response.is_ok().then_some(connection);
     Landed { connection, response }
 }
@@ -194,12 +182,12 @@ async fn fetch(
     way: &Way,
     connection: &Connection,
     asked: &[PartitionFetch],
-    (terms, portion): (&Terms, Portion),
+    (terms, limits): (&Terms, Limits),
 ) -> Result<FetchResponse, FetchError> {
     let version = connection.version_of::<FetchRequest>()?;
     if version < OLDEST_FETCH {
         return Err(FetchError::TooOld(version));
     }
-    let request = fetch_request(&way.context, asked, terms, portion, version);
+    let request = fetch_request(&way.context, asked, terms, limits, version);
     Ok(connection.call_at(version, &request).await?)
 }

@@ -3,6 +3,7 @@
 //!
 //! - `target`: one leader node: the partitions to fetch from it, and the task that does so
 //! - `lane`: one fetch under way on a connection of its own
+//! - `quiet`: the lane of the partitions without new records
 //! - `session`: the follower's side of a fetch session, so that a fetch names only changes
 //! - `request`: makes requests, and matches responses with them
 //!
@@ -11,6 +12,7 @@
 //! [`FollowerState`]: super::follower::FollowerState
 
 mod lane;
+mod quiet;
 mod request;
 mod session;
 mod target;
@@ -25,6 +27,7 @@ use tokio::task::JoinSet;
 use self::target::Target;
 use super::options::NodeContext;
 use super::partition::Partition;
+use crate::log::LogDirectory;
 use crate::metadata::{Image, MetadataSource};
 use crate::net::{HostPort, Network};
 use crate::types::NodeId;
@@ -34,6 +37,7 @@ pub(super) struct Way {
     context: Arc<NodeContext>,
     network: Arc<dyn Network>,
     metadata: Arc<dyn MetadataSource>,
+    directories: Vec<Arc<LogDirectory>>,
 }
 
 impl Way {
@@ -41,8 +45,13 @@ impl Way {
         context: Arc<NodeContext>,
         network: Arc<dyn Network>,
         metadata: Arc<dyn MetadataSource>,
+        directories: Vec<Arc<LogDirectory>>,
     ) -> Arc<Self> {
-        Arc::new(Self { context, network, metadata })
+        Arc::new(Self { context, network, metadata, directories })
+    }
+
+    fn is_any_directory_full(&self) -> bool {
+        self.directories.iter().any(|directory| directory.is_full())
     }
 
     pub(super) fn node(&self) -> NodeId {

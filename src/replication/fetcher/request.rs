@@ -20,6 +20,7 @@ use crate::replication::partition::{FollowedRecords, ListOffset, Partition};
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId, TopicPartition};
 
 /// One partition of a fetch under way.
+#[derive(Clone)]
 pub(super) struct PartitionFetch {
     pub(super) partition: Arc<Partition>,
     pub(super) ask: FetchAsk,
@@ -60,7 +61,7 @@ impl Portion {
         }
     }
 
-    fn max_wait(self, options: &ReplicaOptions) -> Duration {
+    pub(super) fn max_wait(self, options: &ReplicaOptions) -> Duration {
         match self {
             Portion::Whole => options.fetch_wait_max,
             Portion::Small => Duration::ZERO,
@@ -68,12 +69,19 @@ impl Portion {
     }
 }
 
+/// The limits of one fetch.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) max_bytes: i32,
+    pub(super) max_wait: Duration,
+}
+
 /// Makes a fetch for all of `asked`, which names only the partitions that `terms` list.
 pub(super) fn fetch_request(
     context: &NodeContext,
     asked: &[PartitionFetch],
     terms: &Terms,
-    portion: Portion,
+    limits: Limits,
     version: i16,
 ) -> FetchRequest {
     let options = &context.options;
@@ -111,9 +119,9 @@ pub(super) fn fetch_request(
     FetchRequest {
         replica_id: replica.0,
         replica_state: replica.1,
-        max_wait_ms: i32::try_from(portion.max_wait(options).as_millis()).unwrap_or(i32::MAX),
+        max_wait_ms: i32::try_from(limits.max_wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: options.fetch_min_bytes,
-        max_bytes: portion.max_bytes(options),
+        max_bytes: limits.max_bytes,
         session_id: terms.session_id,
         session_epoch: terms.session_epoch,
         topics,
@@ -195,7 +203,7 @@ fn answer_of(data: PartitionData) -> FollowedRecords {
             log_start: Offset(data.log_start_offset),
             diverging: is_defined(diverging).then_some(diverging),
         },
-        records: data.records.unwrap_or_default(),
+        records: data.records.unwrap_or_default().held,
     }
 }
 

@@ -50,33 +50,30 @@ pub(super) struct Session {
     /// The epoch of the next fetch. With [`INITIAL_EPOCH`] it begins a new session in place of the
     /// old one.
     epoch: i32,
-    told: BTreeMap<TopicIdPartition, (TopicName, FetchAsk)>,
+    told: BTreeMap<TopicIdPartition, FetchAsk>,
 }
 
 impl Session {
-    /// Returns the session fields for a fetch of exactly these partitions.
+    /// True if the next fetch begins a session, and has to name every partition.
+    pub(super) fn is_new(&self) -> bool {
+        self.epoch == INITIAL_EPOCH
+    }
+
+    /// Returns the session fields for the next fetch. `asked` are the partitions that may be new or changed, `left` those
+    /// that are no longer wanted.
     pub(super) fn next<'a>(
         &mut self,
-        asked: impl Iterator<Item = (&'a TopicPartition, TopicId, FetchAsk)> + Clone,
+        asked: impl Iterator<Item = (&'a TopicPartition, TopicId, FetchAsk)>,
+        left: BTreeMap<TopicIdPartition, TopicName>,
     ) -> Terms {
-        let id = |place: &TopicPartition, topic_id| TopicIdPartition {
-            topic_id,
-            partition: place.partition,
-        };
-        let mut wanted: BTreeMap<_, _> = asked
-            .clone()
-            .map(|(place, topic_id, ask)| (id(place, topic_id), (place.topic.clone(), ask)))
-            .collect();
-        std::mem::swap(&mut self.told, &mut wanted);
-        let before = wanted;
-        let is_full = self.epoch == INITIAL_EPOCH;
-        let is_news = |(place, topic_id, ask): (&TopicPartition, TopicId, FetchAsk)| {
-            is_full || before.get(&id(place, topic_id)).is_none_or(|(_, told)| *told != ask)
-        };
-        let named = asked.enumerate().filter(|(_, it)| is_news(*it)).map(|(index, _)| index);
-        let named = named.collect();
-        let gone = before.iter().filter(|(id, _)| !is_full && !self.told.contains_key(id));
-        let forgotten = gone.map(|(id, (topic, _))| (*id, topic.clone())).collect();
+        let mut named = Vec::new();
+        for (index, (place, topic_id, ask)) in asked.enumerate() {
+            let id = TopicIdPartition { topic_id, partition: place.partition };
+            if self.told.insert(id, ask) != Some(ask) {
+                named.push(index);
+            }
+        }
+        let forgotten = left.into_iter().filter(|(id, _)| self.told.remove(id).is_some()).collect();
         Terms { session_id: self.id, session_epoch: self.epoch, named, forgotten }
     }
 
@@ -126,8 +123,11 @@ mod tests {
     fn next(session: &mut Session, asked: &[(i32, i64)]) -> (i32, i32, Vec<usize>, Vec<i32>) {
         let places: Vec<TopicPartition> =
             asked.iter().map(|(index, _)| TopicPartition::new("t", *index)).collect();
+        let mut left: BTreeMap<_, _> =
+            session.told.keys().map(|id| (*id, TopicName::new("t"))).collect();
+        left.retain(|id, _| places.iter().all(|place| place.partition != id.partition));
         let asked = places.iter().zip(asked).map(|(place, (_, at))| (place, TOPIC, ask(*at)));
-        let terms = session.next(asked);
+        let terms = session.next(asked, left);
         let forgotten = terms.forgotten.iter().map(|(id, _)| id.partition.0).collect();
         (terms.session_id, terms.session_epoch, terms.named, forgotten)
     }
@@ -176,8 +176,9 @@ mod tests {
         session.answered(9);
         let place = TopicPartition::new("t", 0);
         let other = TopicId(Uuid::from_u128(8));
-        let terms = session.next([(&place, other, ask(5))].into_iter());
         let old = TopicIdPartition { topic_id: TOPIC, partition: PartitionId(0) };
+        let left = BTreeMap::from([(old, place.topic.clone())]);
+        let terms = session.next([(&place, other, ask(5))].into_iter(), left);
         assert_eq!(terms.named, [0]);
         assert_eq!(terms.forgotten, [(old, place.topic)]);
     }

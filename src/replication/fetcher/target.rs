@@ -12,17 +12,23 @@ use tokio::sync::Notify;
 
 use super::Way;
 use super::lane::{FetchError, Lane, Returned};
+use super::quiet::QuietLane;
 use super::request::{Matched, PartitionFetch, match_answers};
 use crate::replication::partition::{Followed, FollowedRecords, Partition};
 use crate::types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition};
 
-/// Partitions without new records share the long poll of this lane, so that their number does not
-/// slow down a busy one.
-const QUIET_LANE: usize = 0;
-/// Partitions with new records use whichever of these lanes is free.
-const BUSY_LANES: [usize; 2] = [1, 2];
+/// Partitions with new records use whichever of these lanes is free. Those without share the long poll of a
+/// [`QuietLane`], so that their number does not slow down a busy one.
+const BUSY_LANES: [usize; 2] = [0, 1];
 /// Replicas that catch up have a lane of their own while others are in sync. Clients wait for these.
-const CATCH_UP_LANE: usize = 3;
+const CATCH_UP_LANE: usize = 2;
+
+/// The lane that brought an answer.
+#[derive(Clone, Copy)]
+enum From {
+    Quiet,
+    Lane(usize),
+}
 
 /// A partition without new records for this long is quiet.
 const QUIET_AFTER: Duration = Duration::from_secs(1);
@@ -41,12 +47,13 @@ const MUCH_BYTES: usize = 64 * 1024;
 pub(super) struct Target {
     leader: NodeId,
     clock: Arc<dyn Clock>,
+    /// All but those that wait in the quiet lane. Each turn looks at these.
     members: Mutex<BTreeMap<TopicPartition, Member>>,
     changed: Notify,
     try_again: AtomicBool,
 }
 
-struct Member {
+pub(super) struct Member {
     partition: Arc<Partition>,
     /// The time when it last had new records, or was added.
     active_at: Monotonic,
@@ -78,9 +85,18 @@ impl Target {
         self.changed.notify_one();
     }
 
+    /// Takes partitions back that have left the quiet lane.
+    fn take_back(&self, members: Vec<Member>) {
+        let mut all = self.members.lock();
+        for member in members {
+            // If there is another one, it was added since.
+            all.entry(member.partition.topic_partition().clone()).or_insert(member);
+        }
+    }
+
     /// Finds the partitions that could fetch now, busy and quiet ones, those that must be synced
-    /// first, and the end of the next pause. Drops partitions that follow another leader.
-    fn due(&self) -> Due {
+    /// first, and the end of the next pause. Drops partitions that follow another leader, or wait in the quiet lane.
+    fn due(&self, quiet: &mut QuietLane) -> Due {
         let mut due = Due::default();
         let now = self.clock.monotonic();
         self.members.lock().retain(|_, member| {
@@ -88,8 +104,13 @@ impl Target {
             if partition.followed_leader() != Some(self.leader) {
                 return false;
             }
+            if quiet.keeps(partition) {
+                return false;
+            }
             due.is_any_in_sync |= partition.is_in_sync();
+            let is_quiet = now.since(member.active_at) >= QUIET_AFTER;
             if !partition.may_ask() {
+                due.are_others_quiet |= is_quiet && partition.is_fetching();
                 let wait = partition.pause_left();
                 due.next_pause_end = earlier(due.next_pause_end, wait.map(|wait| now.plus(wait)));
             } else if let Some(rest) = partition.rests() {
@@ -98,7 +119,7 @@ impl Target {
                 due.unsynced.push(Arc::clone(partition));
             } else if member.catches_up && !partition.is_in_sync() {
                 due.behind.push(Arc::clone(partition));
-            } else if now.since(member.active_at) < QUIET_AFTER {
+            } else if !is_quiet {
                 due.busy.push(Arc::clone(partition));
             } else {
                 due.quiet.push(Arc::clone(partition));
@@ -118,6 +139,17 @@ impl Target {
         }
     }
 
+    /// Removes partitions that will wait in the quiet lane.
+    fn hand_over(&self, partitions: &[Arc<Partition>]) -> Vec<(PartitionFetch, Member)> {
+        let mut members = self.members.lock();
+        let handed = partitions.iter().filter_map(|partition| {
+            let ask = partition.ask(self.leader)?;
+            let member = members.remove(partition.topic_partition())?;
+            Some((PartitionFetch { partition: Arc::clone(partition), ask }, member))
+        });
+        handed.collect()
+    }
+
     fn note_active(&self, name: &TopicPartition) {
         if let Some(member) = self.members.lock().get_mut(name) {
             member.active_at = self.clock.monotonic();
@@ -132,6 +164,8 @@ struct Due {
     /// Those that catch up while others are in sync.
     behind: Vec<Arc<Partition>>,
     is_any_in_sync: bool,
+    /// True if there are quiet partitions in other lanes.
+    are_others_quiet: bool,
     unsynced: Vec<Arc<Partition>>,
     next_pause_end: Option<Monotonic>,
 }
@@ -148,8 +182,8 @@ pub(super) async fn run(target: Arc<Target>, way: Arc<Way>) {
     let mut fetching = Fetching {
         target,
         way,
-        // The quiet partitions are the same ones time and again.
-        lanes: [Lane::with_session(), Lane::default(), Lane::default(), Lane::in_small_portions()],
+        quiet: QuietLane::default(),
+        lanes: [Lane::default(), Lane::default(), Lane::in_small_portions()],
         syncing: BTreeSet::new(),
         syncs: FuturesUnordered::new(),
         failures: 0,
@@ -164,7 +198,8 @@ pub(super) async fn run(target: Arc<Target>, way: Arc<Way>) {
 struct Fetching {
     target: Arc<Target>,
     way: Arc<Way>,
-    lanes: [Lane; 4],
+    quiet: QuietLane,
+    lanes: [Lane; 3],
     syncing: BTreeSet<TopicPartition>,
     syncs: FuturesUnordered<BoxFuture<'static, TopicPartition>>,
     failures: u32,
@@ -178,13 +213,17 @@ impl Fetching {
         let wake_at = self.send_off();
         let target = Arc::clone(&self.target);
         let pause = sleep(wake_at.map(|wake_at| wake_at.since(self.now())));
-        let [quiet, first, second, behind] = &mut self.lanes;
-        let (lane, returned) = tokio::select! {
+        let [first, second, behind] = &mut self.lanes;
+        let (from, returned) = tokio::select! {
             biased;
-            landed = first.landing() => (BUSY_LANES[0], landed),
-            landed = second.landing() => (BUSY_LANES[1], landed),
-            landed = quiet.landing() => (QUIET_LANE, landed),
-            landed = behind.landing() => (CATCH_UP_LANE, landed),
+            landed = first.landing() => (From::Lane(BUSY_LANES[0]), landed),
+            landed = second.landing() => (From::Lane(BUSY_LANES[1]), landed),
+            (landed, members) = self.quiet.landing() => {
+                target.take_back(members);
+                target.take_back(self.quiet.check(&self.way));
+                (From::Quiet, landed)
+            }
+            landed = behind.landing() => (From::Lane(CATCH_UP_LANE), landed),
             Some(synced) = self.syncs.next() => {
                 self.syncing.remove(&synced);
                 return;
@@ -199,7 +238,7 @@ impl Fetching {
             () = pause => return,
         };
         match &returned.response {
-            Ok(_) => self.take(lane, returned).await,
+            Ok(_) => self.take(from, returned).await,
             Err(error) => self.unreachable(&returned.asked, error),
         }
     }
@@ -214,7 +253,7 @@ impl Fetching {
         if self.not_before.is_some_and(|until| until > now) {
             return self.not_before;
         }
-        let mut due = self.target.due();
+        let mut due = self.target.due(&mut self.quiet);
         for partition in due.unsynced.drain(..) {
             self.sync(partition);
         }
@@ -222,13 +261,16 @@ impl Fetching {
             self.launch(CATCH_UP_LANE, &due.behind);
         }
         let free = BUSY_LANES.into_iter().find(|lane| self.lanes[*lane].is_free());
-        let quiet_is_free = self.lanes[QUIET_LANE].is_free();
-        if free.is_none() || !quiet_is_free {
+        if self.quiet.is_free() {
+            if free.is_none() {
+                due.quiet.append(&mut due.busy);
+            }
+            let joining = self.target.hand_over(&due.quiet);
+            self.quiet.launch(&self.way, self.target.leader, joining, due.are_others_quiet);
+        } else if !self.quiet.lands_soon() {
             due.busy.append(&mut due.quiet);
-        } else if !due.quiet.is_empty() {
-            self.launch(QUIET_LANE, &due.quiet);
         }
-        match free.or(quiet_is_free.then_some(QUIET_LANE)) {
+        match free {
             _ if due.busy.is_empty() => due.next_pause_end,
             Some(lane) => {
                 self.launch(lane, &due.busy);
@@ -302,7 +344,14 @@ impl Fetching {
         }
     }
 
-    async fn take(&mut self, lane: usize, returned: Returned) {
+    fn lane(&mut self, from: From) -> &mut Lane {
+        match from {
+            From::Quiet => &mut self.quiet.lane,
+            From::Lane(lane) => &mut self.lanes[lane],
+        }
+    }
+
+    async fn take(&mut self, from: From, returned: Returned) {
         let Returned { asked, is_incremental, response: Ok(response) } = returned else { return };
         self.failures = 0;
         self.way.context.suspects.clear(self.target.leader);
@@ -323,7 +372,7 @@ impl Fetching {
         let mut size_bytes = 0;
         let Matched { answers, has_strangers } = match_answers(&asked, response);
         if has_strangers {
-            self.lanes[lane].begin_session_anew();
+            self.quiet.begin_session_anew();
         }
         for (asked, answer) in asked.iter().zip(answers) {
             let Some(answer) = answer else {
@@ -331,7 +380,7 @@ impl Fetching {
                 continue;
             };
             let length = answer.records.len();
-            self.take_one(lane, asked, answer).await;
+            self.take_one(from, asked, answer).await;
             if !asked.partition.is_in_sync() {
                 self.target.note_size(asked.partition.topic_partition(), length);
             }
@@ -340,14 +389,14 @@ impl Fetching {
                 tokio::task::yield_now().await;
             }
         }
-        let max_bytes = self.lanes[lane].portion.max_bytes(&self.way.context.options);
+        let max_bytes = self.lane(from).portion.max_bytes(&self.way.context.options);
         if size_bytes >= max_bytes as usize / 2 {
             // The response was full, so the next fetch begins with another partition.
             self.rotation = self.rotation.wrapping_add(1);
         }
     }
 
-    async fn take_one(&mut self, lane: usize, asked: &PartitionFetch, answer: FollowedRecords) {
+    async fn take_one(&mut self, from: From, asked: &PartitionFetch, answer: FollowedRecords) {
         let partition = &asked.partition;
         let mut next = partition.followed(&asked.ask, answer);
         loop {
@@ -359,7 +408,7 @@ impl Fetching {
                 Followed::AdvanceStart { appended, log_start } => {
                     if !partition.follow_log_start(log_start).await {
                         // In a new session the leader reports its log start again.
-                        self.lanes[lane].begin_session_anew();
+                        self.quiet.begin_session_anew();
                     }
                     next = Followed::Done { appended };
                 }
@@ -373,7 +422,7 @@ impl Fetching {
                 }
                 Followed::Locate => {
                     let node = self.way.context.node;
-                    let bounds = self.lanes[lane].locate(node, asked).await;
+                    let bounds = self.lane(from).locate(node, asked).await;
                     next = partition.located(asked.ask.leader_epoch, bounds);
                 }
             }

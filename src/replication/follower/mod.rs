@@ -159,6 +159,13 @@ impl FollowerState {
             && now >= self.not_before
     }
 
+    /// True if a fetch is under way that asks for just what the next one would ask for.
+    pub fn waits_for(&self, ask: &FetchAsk, log: LogView) -> bool {
+        self.in_flight.as_ref() == Some(ask)
+            && self.describes(ask, log)
+            && ask.log_start == log.start
+    }
+
     /// Handles a fetch that will not be answered, as its connection broke.
     pub fn lost(&mut self, ask: &FetchAsk, now: Monotonic) {
         if self.in_flight.as_ref() == Some(ask) {

@@ -445,6 +445,14 @@ impl LeaderState {
         up.map(|(_, progress)| progress.log_start()).fold(log_start, Offset::min)
     }
 
+    /// True if a follower is in sync for good: it has everything up to `log_end`, all of that is committed, and the ISR
+    /// is not about to change. So nothing is new for it until the log or the metadata changes.
+    pub fn has_nothing_for(&self, node: NodeId, log_end: Offset) -> bool {
+        let has_all = self.followers.get(&node).is_some_and(|it| it.log_end() == log_end);
+        let is_member = matches!(&self.isr, IsrState::Committed { isr } if isr.contains(&node));
+        has_all && is_member && self.high_watermark == log_end
+    }
+
     /// True once the high watermark has reached the start of the reign (rule `reading`). After an
     /// election it may lie below offsets that were committed. Until this is true, consumers do not
     /// learn the end of the log.

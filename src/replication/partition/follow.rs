@@ -83,6 +83,16 @@ impl Partition {
         !self.lacks_room() && self.with_follower(|state, _| state.may_ask(now)) == Some(true)
     }
 
+    /// True if a fetch is under way.
+    pub(in crate::replication) fn is_fetching(&self) -> bool {
+        self.with_follower(|state, _| state.is_in_flight()) == Some(true)
+    }
+
+    /// True if a fetch is under way that asks for just what the next one would ask for.
+    pub(in crate::replication) fn waits_for(&self, ask: &FetchAsk) -> bool {
+        self.with_follower(|state, log| state.waits_for(ask, log)) == Some(true)
+    }
+
     /// The rest of the pause after a failure, or the time until the next check for room.
     pub(in crate::replication) fn pause_left(&self) -> Option<Duration> {
         if self.lacks_room() {

@@ -14,7 +14,7 @@ use crate::replication::throttle::Side;
 use crate::replication::waiters::Interest;
 use crate::types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TimestampMs, TopicId,
-    TopicPartition,
+    TopicPartition, Unread,
 };
 
 /// A consumer's isolation level.
@@ -68,6 +68,8 @@ pub struct FetchedPartition {
     pub log_start_offset: Offset,
     /// Whole batches, as they are stored in the log.
     pub records: Bytes,
+    /// The batches after them, if there are more than are held.
+    pub unread: Option<Unread>,
     /// The point where the reader's log has diverged from ours (rule `divergence`).
     pub diverging_epoch: Option<EpochEnd>,
     /// The aborted transactions among the records, for readers of committed data only.
@@ -76,6 +78,9 @@ pub struct FetchedPartition {
     pub preferred_read_replica: Option<NodeId>,
     /// The present leader, if the error says that this node does not lead (KIP-951).
     pub current_leader: Option<CurrentLeader>,
+    /// True if the reader is an in-sync follower that has everything, and everything is committed. Nothing will be new
+    /// for it until the partition moves.
+    pub is_idle: bool,
 }
 
 impl FetchedPartition {
@@ -87,11 +92,18 @@ impl FetchedPartition {
             last_stable_offset: Offset::UNKNOWN,
             log_start_offset: Offset::UNKNOWN,
             records: Bytes::new(),
+            unread: None,
             diverging_epoch: None,
             aborted: None,
             preferred_read_replica: None,
             current_leader,
+            is_idle: false,
         }
+    }
+
+    /// The size of all its records.
+    pub fn size_bytes(&self) -> usize {
+        self.records.len() + self.unread.as_ref().map_or(0, Unread::len)
     }
 
     /// True if the answer should not wait for more records.
@@ -117,6 +129,22 @@ pub(in crate::replication) enum Reader {
 pub(in crate::replication) struct ReadLimits {
     pub(in crate::replication) max_bytes: usize,
     pub(in crate::replication) at_least_one: bool,
+    /// The most that is held in memory, except for one batch.
+    pub(in crate::replication) held_bytes: usize,
+}
+
+/// The records of a partition, and what is known of them.
+#[derive(Debug)]
+struct Read {
+    slice: Slice,
+    unread: Option<Unread>,
+}
+
+impl Read {
+    /// There are no records from `from` on.
+    fn nothing(from: Offset) -> Self {
+        Self { slice: Slice { records: Bytes::new(), next_offset: from }, unread: None }
+    }
 }
 
 /// The readable range at one moment under the role's lock.
@@ -124,6 +152,8 @@ struct Bounds {
     limit: Offset,
     high_watermark: Offset,
     preferred: Option<NodeId>,
+    /// See [`FetchedPartition::is_idle`].
+    is_idle: bool,
 }
 
 /// One partition's part of a ListOffsets request.
@@ -210,23 +240,26 @@ impl Partition {
         let diverging = self.check_position(wanted)?;
         if diverging.is_some() {
             let bounds = self.bounds(wanted, reader, false)?;
-            return Ok(self.fetched(wanted, reader, &bounds, Bytes::new(), diverging));
+            let nothing = Read::nothing(wanted.fetch_offset);
+            return Ok(self.fetched(wanted, reader, &bounds, nothing, diverging));
         }
         let bounds = self.bounds(wanted, reader, true)?;
         if bounds.preferred.is_some() || bounds.limit <= wanted.fetch_offset {
             if self.gets_nothing_more(reader) {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
-            return Ok(self.fetched(wanted, reader, &bounds, Bytes::new(), None));
+            let nothing = Read::nothing(wanted.fetch_offset);
+            return Ok(self.fetched(wanted, reader, &bounds, nothing, None));
         }
         if self.holds_back(reader) {
-            return Ok(self.fetched(wanted, reader, &bounds, Bytes::new(), None));
+            let nothing = Read::nothing(wanted.fetch_offset);
+            return Ok(self.fetched(wanted, reader, &bounds, nothing, None));
         }
-        let slice = self
+        let read = self
             .read_log(wanted.fetch_offset, bounds.limit, reader, limits)
-            .and_then(|slice| self.checked(slice, wanted.fetch_offset, reader))
+            .and_then(|read| self.checked(read, wanted.fetch_offset, reader))
             .map_err(|error| self.unreadable(&error))?;
-        Ok(self.fetched(wanted, reader, &bounds, slice.records, None))
+        Ok(self.fetched(wanted, reader, &bounds, read, None))
     }
 
     /// True if a replica that is behind gets nothing now, as this one is throttled.
@@ -262,29 +295,42 @@ impl Partition {
         limit: Offset,
         reader: &Reader,
         limits: ReadLimits,
-    ) -> Result<Slice, ReadError> {
+    ) -> Result<Read, ReadError> {
         let log = self.log();
-        let mut slice = log.read(from, limit, limits.max_bytes, limits.at_least_one)?;
-        if !matches!(reader, Reader::Consumer { every_batch: false, .. }) {
-            return Ok(slice);
-        }
-        while slice.has_no_record() && slice.next_offset < limit {
-            let next = log.read(slice.next_offset, limit, limits.max_bytes, limits.at_least_one)?;
+        let held_bytes = limits.max_bytes.min(limits.held_bytes);
+        let mut slice = log.read(from, limit, held_bytes, limits.at_least_one)?;
+        let skips = matches!(reader, Reader::Consumer { every_batch: false, .. });
+        while skips && slice.has_no_record() && slice.next_offset < limit {
+            let next = log.read(slice.next_offset, limit, held_bytes, limits.at_least_one)?;
             if next.records.is_empty() {
                 break;
             }
             slice = next;
         }
-        Ok(slice)
+        let room_bytes = limits.max_bytes.saturating_sub(slice.records.len());
+        if held_bytes == limits.max_bytes || room_bytes == 0 {
+            return Ok(Read { slice, unread: None });
+        }
+        let Some(more) = log.find(slice.next_offset, limit, room_bytes) else {
+            if slice.records.is_empty() {
+                // This tells what is wrong, if anything is, or returns batches without records.
+                slice = log.read(from, limit, limits.max_bytes, limits.at_least_one)?;
+            }
+            return Ok(Read { slice, unread: None });
+        };
+        slice.next_offset = more.next_offset;
+        Ok(Read { slice, unread: Some(more.records) })
     }
 
     /// Checks records before they are sent to another replica, so that no damage spreads.
-    fn checked(&self, slice: Slice, from: Offset, reader: &Reader) -> Result<Slice, ReadError> {
+    fn checked(&self, read: Read, from: Offset, reader: &Reader) -> Result<Read, ReadError> {
         match reader {
-            Reader::Follower { .. } => self.log().check_before_replication(from, &slice.records)?,
+            Reader::Follower { .. } => {
+                self.log().check_before_replication(from, &read.slice.records)?
+            }
             Reader::Consumer { .. } => {}
         }
-        Ok(slice)
+        Ok(read)
     }
 
     /// Reports damage that a reader has met. It is mended if another replica has the missing
@@ -353,14 +399,16 @@ impl Partition {
                         None
                     };
                     let start_moved = progress && known_start != Some(fetch.log_start);
-                    Ok((leader.high_watermark(), proposal, start_moved))
+                    let is_idle = progress && leader.has_nothing_for(*node, around.log_end);
+                    Ok((leader.high_watermark(), proposal, start_moved, is_idle))
                 })?;
-                let (high_watermark, proposal, start_moved) = progressed?;
+                let (high_watermark, proposal, start_moved, is_idle) = progressed?;
                 self.propose(proposal);
                 if start_moved {
                     self.waiters.wake(Interest::LowWatermark);
                 }
-                Ok(Bounds { limit: self.log().log_end_offset(), high_watermark, preferred: None })
+                let limit = self.log().log_end_offset();
+                Ok(Bounds { limit, high_watermark, preferred: None, is_idle })
             }
             Reader::Consumer { isolation, rack, .. } => {
                 let high_watermark = self.log().high_watermark();
@@ -370,7 +418,7 @@ impl Partition {
                 };
                 let preferred =
                     rack.as_deref().and_then(|rack| self.nearer_replica(rack, wanted.fetch_offset));
-                Ok(Bounds { limit, high_watermark, preferred })
+                Ok(Bounds { limit, high_watermark, preferred, is_idle: false })
             }
         }
     }
@@ -403,12 +451,14 @@ impl Partition {
         wanted: &FetchPartition,
         reader: &Reader,
         bounds: &Bounds,
-        records: Bytes,
+        read: Read,
         diverging_epoch: Option<EpochEnd>,
     ) -> FetchedPartition {
         let aborted = match reader {
             Reader::Consumer { isolation: Isolation::ReadCommitted, .. } => {
-                Some(self.log().aborted_transactions(wanted.fetch_offset, bounds.limit))
+                // The reader hears of later ones with their records.
+                let end = read.slice.next_offset;
+                Some(self.log().aborted_transactions(wanted.fetch_offset, end))
             }
             Reader::Consumer { isolation: Isolation::ReadUncommitted, .. }
             | Reader::Follower { .. } => None,
@@ -418,11 +468,13 @@ impl Partition {
             high_watermark: bounds.high_watermark,
             last_stable_offset: self.log().last_stable_offset(),
             log_start_offset: self.log().log_start_offset(),
-            records,
+            records: read.slice.records,
+            unread: read.unread,
             diverging_epoch,
             aborted,
             preferred_read_replica: bounds.preferred,
             current_leader: None,
+            is_idle: bounds.is_idle && wanted.log_start_offset >= self.log().log_start_offset(),
         }
     }
 

@@ -110,7 +110,7 @@ impl Source {
             .ok_or(SourceError::NoAnswer)?;
         refuse(answer.error_code)?;
         Ok(Given {
-            records: answer.records.unwrap_or_default(),
+            records: answer.records.unwrap_or_default().held,
             high_watermark: Offset(answer.high_watermark),
         })
     }

@@ -87,10 +87,20 @@ fn position_of_batch(cluster: &Cluster, node: i32, base: Offset, index: usize) -
 }
 
 async fn consume(cluster: &Cluster, node: i32, from: Offset) -> FetchedPartition {
-    let wanted = FetchPartition {
+    consume_from(cluster, node, &[from], usize::MAX).await.remove(0)
+}
+
+/// Reads from several offsets at once, and holds only `held_bytes` of the answer.
+async fn consume_from(
+    cluster: &Cluster,
+    node: i32,
+    offsets: &[Offset],
+    held_bytes: usize,
+) -> Vec<FetchedPartition> {
+    let wanted = |from: &Offset| FetchPartition {
         topic_partition: orders(),
         topic_id: TopicId::ZERO,
-        fetch_offset: from,
+        fetch_offset: *from,
         log_start_offset: Offset::UNKNOWN,
         last_fetched_epoch: LeaderEpoch::NONE,
         current_leader_epoch: LeaderEpoch::NONE,
@@ -101,12 +111,36 @@ async fn consume(cluster: &Cluster, node: i32, from: Offset) -> FetchedPartition
         max_wait: Duration::ZERO,
         min_bytes: 1,
         max_bytes: 1 << 20,
+        held_bytes,
         isolation: Isolation::ReadUncommitted,
         client_rack: Some(Arc::from("")),
         every_batch: false,
-        partitions: vec![wanted],
+        partitions: offsets.iter().map(wanted).collect(),
     };
-    cluster.node(node).replicas.fetch(spec).await.remove(0)
+    cluster.node(node).replicas.fetch(spec).await
+}
+
+#[tokio::test]
+async fn known_damage_is_not_sent_behind_what_is_held() {
+    let cluster = filled(&[1], small_segments(1)).await;
+    let base = second(&cluster);
+    let place = position_of_batch(&cluster, 1, base, 2);
+    rot(&cluster, 1, base, place + HEADER_BYTES + 4);
+    assert!(verify(&cluster, 1) > 0);
+    for held_bytes in [1, usize::MAX] {
+        let fetched = consume_from(&cluster, 1, &[base], held_bytes).await;
+        assert_eq!(fetched[0].size_bytes(), place, "with {held_bytes} bytes held");
+    }
+}
+
+#[tokio::test]
+async fn a_reader_hears_of_damage_in_records_that_would_not_be_held() {
+    let cluster = filled(&[1], small_segments(1)).await;
+    let base = second(&cluster);
+    rot(&cluster, 1, base, 3);
+    let fetched = consume_from(&cluster, 1, &[Offset(0), base], 1).await;
+    assert!(!fetched[0].records.is_empty());
+    assert_eq!(fetched[1].error, ErrorCode::KafkaStorageError);
 }
 
 #[tokio::test]

@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::cluster::{Cluster, FUTURE, batch, eventually, orders, settings};
 use crate::record::{BatchHeader, HEADER_BYTES, emptied};
 use crate::replication::{
-    Asker, FetchPartition, FetchSpec, FetchedPartition, Isolation, ListOffset, ReplicaOptions,
+    Asker, FetchPartition, FetchSpec, FetchedPartition, IdleWatch, Isolation, ListOffset,
+    ReplicaOptions,
 };
 use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId};
 
@@ -28,6 +29,7 @@ fn consumer(partition: FetchPartition, max_wait: Duration) -> FetchSpec {
         max_wait,
         min_bytes: 1,
         max_bytes: 1 << 20,
+        held_bytes: usize::MAX,
         isolation: Isolation::ReadUncommitted,
         client_rack: None,
         every_batch: false,
@@ -54,6 +56,36 @@ async fn a_long_poll_ends_with_the_first_committed_record() {
     assert_eq!(fetched[0].error, ErrorCode::None);
     assert!(!fetched[0].records.is_empty());
     assert_eq!(fetched[0].high_watermark, Offset(2));
+}
+
+#[tokio::test]
+async fn an_answer_holds_only_the_first_of_many_records() {
+    let cluster = Cluster::with_orders(1).await;
+    for _ in 0..20 {
+        cluster.produce(1, 5, -1).await.unwrap();
+    }
+    let whole = fetch_now(&cluster, 1, wanted(0)).await;
+    let one = whole.size_bytes() / 20;
+    for held_bytes in [0, one, 7 * one] {
+        let spec = FetchSpec {
+            held_bytes,
+            max_bytes: 15 * one,
+            partitions: vec![wanted(0), wanted(50)],
+            ..consumer(wanted(0), Duration::ZERO)
+        };
+        let fetched = cluster.node(1).replicas.fetch(spec).await;
+        let held: usize = fetched.iter().map(|it| it.records.len()).sum();
+        assert_eq!(held, held_bytes.max(one), "the first batch is held in any case");
+        let mut contents = Vec::new();
+        for FetchedPartition { records, unread, .. } in fetched {
+            contents.extend_from_slice(&records);
+            if let Some(mut unread) = unread {
+                contents.extend_from_slice(&unread.take(usize::MAX).await.unwrap());
+            }
+        }
+        assert_eq!(contents.len(), 15 * one);
+        assert!(contents == whole.records[..15 * one]);
+    }
 }
 
 #[tokio::test]
@@ -104,6 +136,38 @@ async fn consumers_see_what_is_committed_and_followers_everything() {
     };
     let seen = cluster.node(1).replicas.fetch(follower).await.remove(0);
     assert!(!seen.records.is_empty());
+}
+
+#[tokio::test]
+async fn a_followers_fetch_takes_in_an_idle_partition_once_it_moves() {
+    let cluster = Cluster::with_orders(1).await;
+    let replicas = &cluster.node(1).replicas;
+    let following = FetchPartition { current_leader_epoch: LeaderEpoch(0), ..wanted(0) };
+    let spec = |max_wait| FetchSpec {
+        replica: Some((NodeId(2), cluster.broker_epoch(2))),
+        partitions: Vec::new(),
+        ..consumer(following.clone(), max_wait)
+    };
+    let idle = IdleWatch::default();
+    assert!(!idle.watch(7, &cluster.orders_on(1)), "nothing was known of it before");
+    let nothing = spec(Duration::from_millis(30));
+    let fetched = replicas.fetch_beside_idle(nothing, &idle, |_| Vec::new()).await;
+    assert!(fetched.is_empty(), "{fetched:?}");
+    let mut joined = Vec::new();
+    let join = |moved: &[usize]| {
+        let is_first = joined.is_empty();
+        joined.extend_from_slice(moved);
+        if is_first { vec![following.clone()] } else { Vec::new() }
+    };
+    let long = Duration::from_secs(60);
+    let (fetched, produced) = tokio::join!(
+        replicas.fetch_beside_idle(spec(long), &idle, join),
+        cluster.produce(1, 2, -1)
+    );
+    produced.unwrap();
+    assert_eq!(fetched.len(), 1);
+    assert!(!fetched[0].records.is_empty());
+    assert_eq!(joined.first(), Some(&7));
 }
 
 #[tokio::test]

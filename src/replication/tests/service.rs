@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::net::server::{Answer, Handled, RequestContext, Service};
+use crate::net::server::{Answer, Begins, Handled, RequestContext, Service};
 use crate::protocol::ApiKey;
 use crate::protocol::codec::{Message, Reader, Request, Writer};
 use crate::protocol::header::{RequestHeader, encode_response_header};
@@ -52,9 +52,8 @@ impl Service for ReplicaService {
                 Some(ApiKey::Fetch) => {
                     let request = FetchRequest::decode(&mut reader, version).unwrap();
                     fetches.lock().push(request.clone());
-                    Handled::Later(Box::pin(async move {
-                        answer(&header, &fetch(&replicas, request).await)
-                    }))
+                    let fetched = async move { answer(&header, &fetch(&replicas, request).await) };
+                    Handled::Later(Box::pin(fetched), Begins::InTurn)
                 }
                 Some(ApiKey::ListOffsets) => {
                     let request = ListOffsetsRequest::decode(&mut reader, version).unwrap();
@@ -114,6 +113,7 @@ async fn fetch(replicas: &Replicas, request: FetchRequest) -> FetchResponse {
         max_wait: Duration::from_millis(request.max_wait_ms as u64),
         min_bytes: request.min_bytes as usize,
         max_bytes: request.max_bytes as usize,
+        held_bytes: usize::MAX,
         isolation: Isolation::ReadUncommitted,
         client_rack: (!is_replica).then(|| Arc::from(&*request.rack_id)),
         every_batch: request.cluster_id.is_some(),
@@ -139,7 +139,7 @@ fn partition_data(wanted: &FetchPartition, fetched: FetchedPartition) -> Partiti
         last_stable_offset: fetched.last_stable_offset.0,
         log_start_offset: fetched.log_start_offset.0,
         diverging_epoch,
-        records: Some(fetched.records),
+        records: Some(fetched.records.into()),
         ..PartitionData::default()
     }
 }

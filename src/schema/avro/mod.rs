@@ -36,7 +36,7 @@ use std::sync::Arc;
 use self::compare::Side;
 use self::types::{Kind, TypeId, Types};
 use self::write::Form;
-use super::{Difference, Invalid, Referenced, Roles};
+use super::{Difference, Invalid, Referenced, Roles, Rules};
 
 /// An Avro schema, ready for use. Copies share everything.
 #[derive(Debug, Clone)]
@@ -51,13 +51,22 @@ pub struct Schema {
 }
 
 impl Schema {
-    /// Parses a schema. `references` holds all schemas that it needs, directly or not, each behind
-    /// those that it needs itself.
+    /// Parses a new schema. `references` holds all schemas that it needs, directly or not, each
+    /// behind those that it needs itself.
     ///
     /// # Errors
     /// The text is no schema, or needs one that is not among the references.
     pub fn parse(text: &str, references: &[Referenced]) -> Result<Self, Invalid> {
-        let parse::Parsed { types, root, referenced } = parse::parse(text, references)?;
+        Self::parse_by(Rules::New, text, references)
+    }
+
+    /// As [`Schema::parse`], by the rules for new schemas or for those that are there already: the
+    /// latter may have defaults that do not fit, and namespaces such as `com.my-company`.
+    ///
+    /// # Errors
+    /// As [`Schema::parse`].
+    pub fn parse_by(rules: Rules, text: &str, references: &[Referenced]) -> Result<Self, Invalid> {
+        let parse::Parsed { types, root, referenced } = parse::parse(text, references, rules)?;
         let canonical = write::text(&types, root, &referenced, Form::Canonical).into();
         let normalized = write::text(&types, root, &referenced, Form::Normalized).into();
         let references = references.iter().map(|reference| reference.text.len());

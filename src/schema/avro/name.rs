@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::path::excerpt;
-use crate::schema::Invalid;
+use crate::schema::{Invalid, Rules};
 
 /// Words of the language. A type may have such a name, but then its namespace is always written.
 const TYPE_NAMES: [&str; 14] = [
@@ -57,15 +57,19 @@ impl Name {
     }
 
     /// # Errors
-    /// The name is too long, or a part of it has letters that names cannot have.
-    pub fn check(&self) -> Result<(), Invalid> {
+    /// The name is too long, or a part of it has characters that names cannot have.
+    pub fn check(&self, rules: Rules) -> Result<(), Invalid> {
         /// A text can mean a name by its last part alone. Its full length counts each time.
         const MAX_LETTERS: usize = 500;
         if self.0.len() > MAX_LETTERS {
             let name = excerpt(&self.0);
             return Err(Invalid(format!("the name {name} has more than {MAX_LETTERS} letters")));
         }
-        self.0.split('.').try_for_each(check_simple)
+        match rules {
+            Rules::New => self.0.split('.').try_for_each(check_simple),
+            // Older libraries took any namespace, such as `com.my-company`.
+            Rules::Registered => check_simple(self.simple()),
+        }
     }
 }
 
@@ -75,20 +79,21 @@ impl fmt::Display for Name {
     }
 }
 
-/// Checks the name of a field, a symbol, or a part of a type's name.
+/// Checks the name of a field, a symbol, or a part of a type's name. As in Avro's own library for
+/// Java, the letters may be those of any language.
 ///
 /// # Errors
-/// It has letters that names cannot have.
+/// It has characters that names cannot have.
 pub fn check_simple(name: &str) -> Result<(), Invalid> {
-    let is_letter = |letter: u8| letter.is_ascii_alphabetic() || letter == b'_';
-    let mut letters = name.bytes();
+    let is_letter = |letter: char| letter == '_' || letter.is_alphabetic();
+    let mut letters = name.chars();
     let is_valid = letters.next().is_some_and(is_letter)
-        && letters.all(|letter| is_letter(letter) || letter.is_ascii_digit());
+        && letters.all(|letter| is_letter(letter) || letter.is_numeric());
     if is_valid {
         return Ok(());
     }
     Err(Invalid(format!(
-        "{} is not a valid name: a name has the letters A to Z, digits and _, and begins with no digit",
+        "{} is not a valid name: a name has letters, digits and _, and begins with no digit",
         excerpt(name)
     )))
 }

@@ -12,7 +12,7 @@ use super::types::{
 };
 use super::write;
 use crate::schema::document::Document;
-use crate::schema::{Invalid, Referenced};
+use crate::schema::{Invalid, Referenced, Rules};
 
 /// A schema's types.
 #[derive(Debug)]
@@ -24,23 +24,25 @@ pub struct Parsed {
     pub referenced: BTreeSet<String>,
 }
 
-/// Parses the references in their order, and then the text.
-pub fn parse(text: &str, references: &[Referenced]) -> Result<Parsed, Invalid> {
+/// Parses the references in their order, and then the text. The references are registered.
+pub fn parse(text: &str, references: &[Referenced], rules: Rules) -> Result<Parsed, Invalid> {
     let mut known = Definitions { types: Types::new(), names: BTreeMap::new() };
     for reference in references {
-        parse_text(&reference.text, &mut known)
+        parse_text(&reference.text, &mut known, Rules::Registered)
             .map_err(|fault| Invalid(format!("reference `{}`: {fault}", reference.name)))?;
     }
     let referenced = known.names.keys().cloned().collect();
-    let root = parse_text(text, &mut known)?;
+    let root = parse_text(text, &mut known, rules)?;
     Ok(Parsed { types: known.types, root, referenced })
 }
 
-fn parse_text(text: &str, known: &mut Definitions) -> Result<TypeId, Invalid> {
+fn parse_text(text: &str, known: &mut Definitions, rules: Rules) -> Result<TypeId, Invalid> {
     let document = Document::parse(text)?;
     let count = known.types.count();
-    let root = Parser { known, path: Path::default(), open: vec![] }.any(&document, "")?;
-    defaults::check(&known.types, count)?;
+    let root = Parser { known, rules, path: Path::default(), open: vec![] }.any(&document, "")?;
+    if rules == Rules::New {
+        defaults::check(&known.types, count)?;
+    }
     Ok(root)
 }
 
@@ -52,6 +54,7 @@ struct Definitions {
 
 struct Parser<'a> {
     known: &'a mut Definitions,
+    rules: Rules,
     path: Path<'a>,
     /// The records around the present place.
     open: Vec<Name>,
@@ -250,7 +253,10 @@ impl<'a> Parser<'a> {
             }
         }
         let default = attributes::text(text, "default");
-        if let Some(symbol) = default.as_ref().filter(|symbol| !positions.contains_key(*symbol)) {
+        // Older libraries did not know this attribute.
+        let is_checked = self.rules == Rules::New;
+        let is_wrong = |symbol: &&String| is_checked && !positions.contains_key(*symbol);
+        if let Some(symbol) = default.as_ref().filter(is_wrong) {
             let symbol = excerpt(symbol);
             return Err(fault(Invalid(format!("the default {symbol} is none of the symbols"))));
         }
@@ -282,7 +288,7 @@ impl<'a> Parser<'a> {
         };
         let namespace = attributes::text(text, "namespace").unwrap_or_else(|| namespace.to_owned());
         let name = Name::new(name, &namespace);
-        name.check().map_err(|fault| self.path.fault(fault))?;
+        name.check(self.rules).map_err(|fault| self.path.fault(fault))?;
         if Primitive::from_name(name.full()).is_some() {
             return Err(self
                 .path

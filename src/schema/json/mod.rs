@@ -24,7 +24,7 @@ use std::sync::Arc;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::{Difference, Invalid, Referenced, Roles};
+use super::{Difference, Invalid, Referenced, Roles, Rules};
 use shape::Shapes;
 
 /// A parsed schema.
@@ -32,21 +32,36 @@ use shape::Shapes;
 pub struct Schema {
     text: Arc<str>,
     title: Option<Arc<str>>,
-    shapes: Arc<Shapes>,
-    validator: Arc<jsonschema::Validator>,
+    /// An error if the schema was registered elsewhere and cannot be compared here.
+    shapes: Result<Arc<Shapes>, Invalid>,
+    /// None if the schema was registered elsewhere and breaks a rule of its draft. Then its records
+    /// are not checked.
+    validator: Option<Arc<jsonschema::Validator>>,
 }
 
 impl Schema {
-    /// Parses a schema. A `$ref` is found among `references` by its name, or by the `$id` of the
+    /// Parses a new schema. A `$ref` is found among `references` by its name, or by the `$id` of the
     /// schema that it names.
     ///
     /// # Errors
     /// The text is no JSON or breaks the rules of its draft, or a reference leads nowhere.
     pub fn parse(text: &str, references: &[Referenced]) -> Result<Self, Invalid> {
+        Self::parse_by(Rules::New, text, references)
+    }
+
+    /// As [`Schema::parse`], by the rules for new schemas or for those that are there already: the
+    /// latter only have to be JSON, as other registries check less than the drafts demand.
+    ///
+    /// # Errors
+    /// As [`Schema::parse`].
+    pub fn parse_by(rules: Rules, text: &str, references: &[Referenced]) -> Result<Self, Invalid> {
         let contents: Value = serde_json::from_str(text).map_err(|error| no_json(&error))?;
         let title = contents.get("title").and_then(Value::as_str).map(Arc::from);
-        let (shapes, validator) = validation::compile(contents, references)?;
-        let (shapes, validator) = (Arc::new(shapes), Arc::new(validator));
+        let (shapes, validator) = match validation::compile(contents, references) {
+            Ok((_, Err(fault))) | Err(fault) if rules == Rules::New => return Err(fault),
+            Ok((shapes, validator)) => (Ok(Arc::new(shapes)), validator.ok().map(Arc::new)),
+            Err(fault) => (Err(fault), None),
+        };
         Ok(Self { text: text::compact(text).into(), title, shapes, validator })
     }
 
@@ -65,7 +80,16 @@ impl Schema {
     /// Why records of `writer` could not be read with this schema. At most 100 reasons are given.
     #[must_use]
     pub fn cannot_read(&self, writer: &Self, roles: Roles<'_>) -> Vec<Difference> {
-        compare::differences(&writer.shapes, &self.shapes, roles)
+        let unknown = |role: &str, fault: &Invalid| Difference {
+            kind: "COMPARISON_IMPOSSIBLE",
+            place: String::new(),
+            message: format!("{role} cannot be compared: {fault}"),
+        };
+        match (&writer.shapes, &self.shapes) {
+            (Ok(writer), Ok(reader)) => compare::differences(writer, reader, roles),
+            (Err(fault), _) => vec![unknown(roles.writer, fault)],
+            (_, Err(fault)) => vec![unknown(roles.reader, fault)],
+        }
     }
 
     /// A record as JSON text on one line.
@@ -86,7 +110,9 @@ impl Schema {
     /// The text is no JSON, or does not fit the schema. The error names the place of each fault.
     pub fn encode(&self, json: &str) -> Result<Vec<u8>, Invalid> {
         let record: Value = serde_json::from_str(json).map_err(|error| no_json(&error))?;
-        validation::check(&self.shapes, &self.validator, &record)?;
+        if let (Ok(shapes), Some(validator)) = (&self.shapes, &self.validator) {
+            validation::check(shapes, validator, &record)?;
+        }
         Ok(text::compact(json).into_bytes())
     }
 

@@ -17,11 +17,12 @@ const MOST_BACKTRACKING: usize = 50_000;
 
 const MOST_VISITS_FOR_ALL_FAULTS: usize = 100_000;
 
-/// Reads a schema once for comparisons and once for validation.
+/// Reads a schema once for comparisons and once for validation. The inner error is for a schema that
+/// can be compared, but breaks a rule of its draft.
 pub(super) fn compile(
     mut schema: Value,
     references: &[Referenced],
-) -> Result<(Shapes, Validator), Invalid> {
+) -> Result<(Shapes, Result<Validator, Invalid>), Invalid> {
     let draft = dialect::draft(&schema);
     dialect::forgive(&mut schema);
     let given = Given::parse(references)?;
@@ -41,7 +42,7 @@ pub(super) fn compile(
         .with_registry(&registry)
         .with_pattern_options(pattern_options)
         .offline();
-    let validator = options.build(&schema).map_err(|error| Invalid(tell(&error)))?;
+    let validator = options.build(&schema).map_err(|error| Invalid(tell(&error)));
     Ok((shapes, validator))
 }
 

@@ -9,7 +9,7 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use prost_reflect::{DescriptorPool, FileDescriptor};
 
 use super::print::{self, Places};
-use super::{known, limits, names, settle};
+use super::{known, limits, missing, names, settle};
 use crate::schema::Invalid;
 
 /// The name of the file that is no reference. Clients of other registries know it by this name.
@@ -101,27 +101,46 @@ impl Files {
         encoded: Option<&[u8]>,
     ) -> Result<FileDescriptor, Invalid> {
         limits::check_file(file)?;
-        file.dependency.iter().try_for_each(|import| self.import(import))?;
-        let added = match encoded {
-            Some(bytes) => self.pool.decode_file_descriptor_proto(bytes),
-            None => self.pool.add_file_descriptor_proto(file.clone()),
+        let mut missing = None;
+        for import in &file.dependency {
+            if let Err(error) = self.import(import)? {
+                missing.get_or_insert(error);
+            }
+        }
+        let added = match (encoded, &missing) {
+            (Some(_), Some(missing)) => return Err(missing.clone()),
+            (Some(bytes), None) => self.pool.decode_file_descriptor_proto(bytes),
+            (None, Some(_)) => {
+                let is_there = |import: &str| self.pool.get_file_by_name(import).is_some();
+                let file = missing::leave_out(file, &self.pool, is_there);
+                self.pool.add_file_descriptor_proto(file)
+            }
+            (None, None) => self.pool.add_file_descriptor_proto(file.clone()),
         };
-        added.map_err(|error| names::fault(file, &error))?;
+        added.map_err(|error| match (names::fault(file, &error), missing) {
+            (fault, None) => fault,
+            // What is not defined may well be there.
+            (fault, Some(missing)) => Invalid(format!("{missing}: {fault}")),
+        })?;
         let resolved = self.pool.get_file_by_name(file.name());
         let resolved = resolved.ok_or_else(|| Invalid::new("the schema has no name"))?;
         limits::check_maps(&resolved)?;
         Ok(resolved)
     }
 
-    /// Makes sure that a file is there that another one imports.
-    fn import(&mut self, name: &str) -> Result<(), Invalid> {
+    /// Makes sure that a file is there that another one imports. The inner error is for a file that
+    /// nobody knows.
+    fn import(&mut self, name: &str) -> Result<Result<(), Invalid>, Invalid> {
         if self.pool.get_file_by_name(name).is_some() {
-            return Ok(());
+            return Ok(Ok(()));
         }
-        let file = known::file(name).ok_or_else(|| {
-            Invalid(format!("it imports `{name}`, which is not among its references"))
-        })?;
-        self.resolve(&file, None).map(drop)
+        match known::file(name) {
+            Some(file) => self.resolve(&file, None).map(|_| Ok(())),
+            None => {
+                let message = format!("it imports `{name}`, which is not among its references");
+                Ok(Err(Invalid(message)))
+            }
+        }
     }
 
     /// Lets a file pass on everything that its public imports pass on: the descriptors below look

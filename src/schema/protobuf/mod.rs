@@ -2,6 +2,7 @@
 //!
 //! - [`files`]: a schema and its imports, read and resolved; [`known`]: imports that every client
 //!   has; [`limits`]: what is refused; [`names`]: where a fault is
+//! - [`missing`]: imports that are not there
 //! - [`print`]: a schema as text; [`settle`], [`normal`]: the same text for all that mean the same;
 //!   [`options`], [`constant`], [`text_format`]: options and their values
 //! - [`compare`]: whether records of one schema can be read with another one
@@ -12,6 +13,7 @@ mod constant;
 mod files;
 mod known;
 mod limits;
+mod missing;
 mod names;
 mod normal;
 mod options;

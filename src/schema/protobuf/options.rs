@@ -12,7 +12,10 @@ use super::constant::Constant;
 /// Something that options can be written to.
 pub(super) trait Optioned {
     fn options(&self) -> &[UninterpretedOption];
+    /// Replaces all options.
     fn set_options(&mut self, options: Vec<UninterpretedOption>);
+    /// Replaces the options that are not interpreted, and keeps the others.
+    fn set_uninterpreted(&mut self, options: Vec<UninterpretedOption>);
 }
 
 macro_rules! optioned {
@@ -27,6 +30,10 @@ macro_rules! optioned {
                 if !options.is_empty() {
                     self.options.get_or_insert_default().uninterpreted_option = options;
                 }
+            }
+
+            fn set_uninterpreted(&mut self, options: Vec<UninterpretedOption>) {
+                self.options.get_or_insert_default().uninterpreted_option = options;
             }
         }
     )*};

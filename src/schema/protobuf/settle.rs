@@ -12,6 +12,7 @@ use prost_reflect::{
 };
 
 use super::constant::Constant;
+use super::missing;
 use super::options::Optioned;
 use super::record::scalar::to_camel;
 
@@ -112,7 +113,14 @@ fn settle_service(service: &mut ServiceDescriptorProto, resolved: &ServiceDescri
 }
 
 fn write_options(of: &mut impl Optioned, options: &DynamicMessage) {
-    let mut written = Vec::new();
+    // Those of missing imports are not resolved: they stay as they are.
+    let is_resolved = |name: &str| {
+        options.extensions().any(|(extension, _)| missing::is_meant(extension.full_name(), name))
+    };
+    let unresolved = of.options().iter().filter(|option| {
+        option.name.first().is_some_and(|part| part.is_extension && !is_resolved(&part.name_part))
+    });
+    let mut written: Vec<_> = unresolved.cloned().collect();
     let mut write = |name: &str, is_extension, value: &Value, kind: &Kind| {
         let values = match value {
             Value::List(values) => &values[..],

@@ -11,7 +11,7 @@ use super::record::VersionKey;
 use super::subject::Subject;
 use super::terms::Version;
 use super::versions::Entry;
-use crate::schema::{Difference, Parsed, Roles};
+use crate::schema::{Difference, Parsed, Roles, Rules};
 
 /// How many reasons an answer gives.
 const MOST_REASONS: usize = 100;
@@ -52,9 +52,13 @@ impl Registry {
                 vec![stored.ok_or_else(|| RegistryError::version_not_found(version))?]
             }
         };
-        let reasons = self
-            .draft(&subject, schema, self.normalizes(&subject, normalize))
-            .and_then(|draft| self.misfits(&subject, &draft, earlier));
+        let normalize = self.normalizes(&subject, normalize);
+        let draft = self.draft(&subject, schema, normalize, Rules::New).or_else(|error| {
+            // What is registered already need not keep the rules for new schemas.
+            let known = self.draft(&subject, schema, normalize, Rules::Registered).ok();
+            known.filter(|it| self.registered(&subject, it, false).is_some()).ok_or(error)
+        });
+        let reasons = draft.and_then(|draft| self.misfits(&subject, &draft, earlier));
         match reasons {
             Ok(reasons) => Ok(answer(reasons, verbose)),
             Err(error) if verbose && error.code == 42201 => Ok(answer(vec![error.message], true)),

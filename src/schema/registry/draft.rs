@@ -8,7 +8,7 @@ use super::rules::check_rules;
 use super::subject::Subject;
 use super::versions::Entry;
 use crate::schema::document::Document;
-use crate::schema::{Parsed, Referenced, SchemaType};
+use crate::schema::{Parsed, Referenced, Rules, SchemaType};
 
 /// How long a schema may be.
 const LONGEST_TEXT: usize = 1 << 20;
@@ -29,6 +29,7 @@ impl Registry {
         subject: &Subject,
         schema: &NewSchema,
         normalize: bool,
+        rules: Rules,
     ) -> Result<Draft, RegistryError> {
         let text = schema.text().ok_or_else(|| RegistryError::invalid_schema("Empty schema"))?;
         let references = schema.references.as_deref().unwrap_or_default();
@@ -44,7 +45,7 @@ impl Registry {
         })?;
         let mut references = self.pinned(subject, references)?;
         let needed = self.needed(subject, schema.version, &references)?;
-        let parsed = parse(schema_type, text, &needed)?;
+        let parsed = parse(schema_type, text, &needed, rules)?;
         let text = if normalize {
             references.sort();
             references.dedup();
@@ -104,7 +105,7 @@ impl Registry {
         let needed = self.needed(subject, None, &content.references)?;
         let needed_bytes = needed.iter().map(|schema| schema.text.len()).sum::<usize>();
         *left_bytes = left_bytes.saturating_sub(content.schema.len() + needed_bytes);
-        parse(content.schema_type, &content.schema, &needed)
+        parse(content.schema_type, &content.schema, &needed, Rules::Registered)
     }
 
     /// Are schemas of this subject normalised?
@@ -131,8 +132,9 @@ fn parse(
     schema_type: SchemaType,
     text: &str,
     needed: &[Referenced],
+    rules: Rules,
 ) -> Result<Parsed, RegistryError> {
-    Parsed::parse(schema_type, text, needed).map_err(|fault| {
+    Parsed::parse(schema_type, text, needed, rules).map_err(|fault| {
         RegistryError::new(42201, format!("Invalid schema of type {schema_type}, details: {fault}"))
     })
 }

@@ -90,7 +90,7 @@ impl RegistryError {
              \"{subject}\", details: {}",
             reasons.join("; ")
         );
-        Self::new(409, message)
+        Self::new(40901, message)
     }
 
     pub(super) fn invalid_schema(message: impl std::fmt::Display) -> Self {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::clients::{Client, Clients};
+use super::clients::{Applying, Client, Clients};
 use super::patterns::Patterns;
 use super::{Acl, Operation, PatternType, Permission, ResourceType};
 
@@ -12,7 +12,8 @@ use super::{Acl, Operation, PatternType, Permission, ResourceType};
 pub struct Wish<'a> {
     /// For example `User:ada`.
     pub principal: &'a str,
-    /// The address of the client, written as in the rules.
+    /// The address of the client, written as in the rules. For a range, only those rules apply that
+    /// apply to all of it.
     pub host: &'a str,
     pub operation: Operation,
     pub resource_type: ResourceType,
@@ -58,6 +59,7 @@ impl AclIndex {
         }) {
             index.push_pattern(rules);
         }
+        index.clients.arrange();
         let numbered = index.rules.iter().enumerate();
         index.allowing = numbered
             .filter(|(_, (_, rule))| rule.permission == Permission::Allow)
@@ -88,7 +90,7 @@ impl AclIndex {
         let clients = self.clients.applying(wish.principal, wish.host);
         let mut ruling = Ruling::NoRules;
         for rules in patterns.applying(wish.name) {
-            match (self.decisive(rules, clients, wish.operation), ruling) {
+            match (self.decisive(rules, &clients, wish.operation), ruling) {
                 (Some(rule), _) if rule.permission == Permission::Deny => {
                     return Ruling::Denied(rule);
                 }
@@ -115,7 +117,7 @@ impl AclIndex {
         let Some(patterns) = self.patterns.get(&resource_type) else { return false };
         let clients = self.clients.applying(principal, host);
         let denies = |rules: &Range<usize>| {
-            self.decisive(rules, clients, operation)
+            self.decisive(rules, &clients, operation)
                 .is_some_and(|rule| rule.permission == Permission::Deny)
         };
         let is_dominated = |rule: &Acl| {
@@ -125,8 +127,7 @@ impl AclIndex {
         };
         !patterns.every.as_ref().is_some_and(denies)
             && clients
-                .into_iter()
-                .flatten()
+                .numbers()
                 .flat_map(|client| self.allowing(resource_type, client))
                 .filter(|rule| rule.covers(operation))
                 .any(|rule| rule.is_for_every_name() || !is_dominated(rule))
@@ -149,12 +150,12 @@ impl AclIndex {
     fn decisive(
         &self,
         rules: &Range<usize>,
-        clients: [Option<Client>; 4],
+        clients: &Applying<'_>,
         operation: Operation,
     ) -> Option<&Acl> {
         let rules = self.rules.get(rules.clone()).unwrap_or_default();
         let mut allowing = None;
-        for client in clients.into_iter().flatten() {
+        for client in clients.numbers() {
             let start = rules.partition_point(|(other, _)| *other < client);
             let of_client = rules.iter().skip(start).take_while(|(other, _)| *other == client);
             for (_, rule) in of_client.filter(|(_, rule)| rule.covers(operation)) {

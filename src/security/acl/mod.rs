@@ -3,6 +3,7 @@
 //! - `kinds`: the types of resources, patterns, operations and permissions, with Kafka's numbers
 //! - `rule`: one rule, and what makes it valid
 //! - `filter`: selects rules to list or to delete
+//! - `range`: ranges of addresses
 //! - `clients`: finds the rules that apply to a client
 //! - `patterns`: finds the patterns that apply to the name of a resource
 //! - `index`: rules on what a client wants to do
@@ -12,6 +13,7 @@ mod filter;
 mod index;
 mod kinds;
 mod patterns;
+mod range;
 mod rule;
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::range::AddressRange;
 use super::{Operation, PatternType, Permission, ResourceType};
 
 /// One rule: it allows or denies a principal an operation on the resources that a pattern names.
@@ -18,7 +19,7 @@ pub struct Acl {
     pub name: String,
     /// For example `User:ada`, or [`Acl::EVERYBODY`].
     pub principal: String,
-    /// The address of the client, or [`Acl::ANY`].
+    /// The address of the client, or a range such as `10.0.0.0/8`, or [`Acl::ANY`].
     pub host: String,
     pub operation: Operation,
     pub permission: Permission,
@@ -64,7 +65,22 @@ impl Acl {
                 self.principal,
             ));
         }
-        Ok(())
+        if self.host.is_empty() {
+            return Err("The host is empty. Any host is written *.".to_owned());
+        }
+        self.check_range()
+    }
+
+    /// Checks the range of addresses, if the host is one. Rules that were stored before ranges were
+    /// read may have one that is not valid: such a rule applies to nobody.
+    ///
+    /// # Errors
+    /// A sentence that says what is wrong.
+    pub fn check_range(&self) -> Result<(), String> {
+        match AddressRange::is_meant(&self.host) {
+            true => AddressRange::parse(&self.host).map(drop),
+            false => Ok(()),
+        }
     }
 
     /// True if the rule is about the operation. Only who is allowed more is allowed less:

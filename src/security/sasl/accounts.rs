@@ -34,6 +34,11 @@ pub trait Accounts: Send + Sync {
     /// users, so that nobody learns from the first answer who has an account.
     fn decoy(&self, mechanism: Mechanism, user: &str) -> ScramCredential;
 
+    /// True if the nodes of the cluster sign in as that user.
+    fn is_node(&self, _user: &str) -> bool {
+        false
+    }
+
     /// The stored form of a delegation token's password, and the user for whom its holder acts; none
     /// for an unknown token.
     fn delegated(&self, _: Mechanism, _id: &str) -> Option<(ScramCredential, Identity)> {

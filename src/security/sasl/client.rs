@@ -33,6 +33,17 @@ impl Credential {
             Self::Token(_) => Mechanism::OAuthBearer,
         }
     }
+
+    /// True if it can stand for the other when a client signs in again: neither the mechanism nor the
+    /// user may change then. Only the server knows the users of bearer tokens.
+    #[must_use]
+    pub fn may_replace(&self, other: &Self) -> bool {
+        let user = |credential: &Self| match credential {
+            Self::Password { user: name, .. } | Self::Delegated { id: name, .. } => name.clone(),
+            Self::Token(_) => String::new(),
+        };
+        self.mechanism() == other.mechanism() && user(self) == user(other)
+    }
 }
 
 impl fmt::Debug for Credential {

@@ -174,6 +174,12 @@ pub struct ScramServer {
 }
 
 impl ScramServer {
+    /// The stored form of the password that the client has to prove.
+    #[must_use]
+    pub fn credential(&self) -> &ScramCredential {
+        &self.credential
+    }
+
     /// Answers the client's first message. `nonce` is a random text.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 use crate::security::bearer;
 use crate::security::sasl::plain::PlainMessage;
 use crate::security::sasl::scram::ScramServer;
-use crate::security::sasl::{Accounts, Identity, Mechanism};
+use crate::security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
 
 /// A sign-in under way.
 pub struct Exchange {
@@ -47,6 +47,15 @@ impl Exchange {
     #[must_use]
     pub fn mechanism(&self) -> Mechanism {
         self.mechanism
+    }
+
+    /// The stored form of the password that the client's next message has to prove.
+    #[must_use]
+    pub fn to_prove(&self) -> Option<&ScramCredential> {
+        match &self.state {
+            State::Scram(server) => Some(server.credential()),
+            State::Begins | State::Refused(_) | State::Over => None,
+        }
     }
 
     /// Takes the client's next message. `nonce` is a random text.
@@ -139,7 +148,6 @@ fn token(message: &[u8], accounts: &dyn Accounts) -> Result<Identity, String> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::security::sasl::ScramCredential;
     use crate::security::sasl::client::{ClientExchange, Credential};
 
     /// Ada's password is `right`, and her token `good`.

@@ -153,6 +153,11 @@ impl MemoryDisk {
         self.state.lock().short_reads = short_reads;
     }
 
+    /// While `ignores_case` is true, names that differ only in case are the same, as on macOS.
+    pub fn set_ignores_case(&self, ignores_case: bool) {
+        self.state.lock().tree.ignores_case = ignores_case;
+    }
+
     /// While `read_only` is true, changes are refused, as on a file system mounted read-only.
     pub fn set_read_only(&self, read_only: bool) {
         self.state.lock().read_only = read_only;

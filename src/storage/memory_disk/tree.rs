@@ -31,6 +31,8 @@ pub struct Tree {
     durable: Directories,
     unsynced: Vec<Change>,
     last_id: NodeId,
+    /// True if upper and lower case are the same in names, as on macOS.
+    pub ignores_case: bool,
 }
 
 /// A change of names. The changes in one directory become durable in order.
@@ -57,7 +59,12 @@ impl Tree {
                 return Err(io::ErrorKind::NotADirectory.into());
             };
             let names = self.current.get(&id);
-            node = *names.and_then(|names| names.get(&*name)).ok_or(io::ErrorKind::NotFound)?;
+            let named = |names: &'_ Names| {
+                let is_alike = |known: &&String| known.eq_ignore_ascii_case(&name);
+                let known = names.keys().find(is_alike).filter(|_| self.ignores_case);
+                names.get(&*name).or_else(|| names.get(known?)).copied()
+            };
+            node = names.and_then(named).ok_or(io::ErrorKind::NotFound)?;
         }
         Ok(node)
     }

@@ -48,7 +48,7 @@ func main() {
 
 	broken := orderSchema(`"integer"`)
 	_, err = second.CreateSchema(ctx, "go/order", broken)
-	refused(err, 409, "note")
+	refused(err, 40901, "note")
 	answer := must(first.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), "go/order", -1, broken))
 	check(!answer.Is && strings.Contains(strings.Join(answer.Messages, " "), "note"), "reasons", answer)
 	users := must(first.SchemaReferences(ctx, "go/item", 1))

@@ -25,7 +25,7 @@ async function evolveAndBreak() {
   assert.equal((await second.getSchemaMetadata('js-evolved', 2)).version, 2);
   const broken = avro('Order', [id, { name: 'price', type: 'int' }]);
   assert.equal(await first.testSubjectCompatibility('js-evolved', broken), false);
-  await assert.rejects(second.register('js-evolved', broken), { errorCode: 409, message: /`price`/ });
+  await assert.rejects(second.register('js-evolved', broken), { errorCode: 40901, message: /`price`/ });
   assert.deepEqual(await first.getAllVersions('js-evolved'), [1, 2]);
 }
 
@@ -43,7 +43,7 @@ async function jsonSchema() {
   await first.register('js-json-value', json('integer'));
   const found = await roundTrip('js-json', registry.JsonSerializer, registry.JsonDeserializer, { id: 7 });
   assert.deepEqual(found, { id: 7 });
-  await assert.rejects(second.register('js-json-value', json('string')), { errorCode: 409, message: /id/ });
+  await assert.rejects(second.register('js-json-value', json('string')), { errorCode: 40901, message: /id/ });
 }
 
 async function protobuf() {

@@ -35,6 +35,8 @@ pub enum Kind {
     Rotten(i32, u64),
     /// Links (from, to) let nothing through, or nothing of that service. Everything arrives later.
     Cut(Vec<(String, String)>, Option<u16>),
+    /// The machine connects to others, but nobody can connect to it, or to that service of it.
+    Walled(i32, Option<u16>),
     /// Data on some connections is held back while others go on.
     Stalled(Stall),
     /// Every connection between the two ends, and the data under way on it.
@@ -94,6 +96,7 @@ impl Kind {
                 let longest = [5, 50, 400][below(3)];
                 Kind::SlowDisk(id, Duration::from_millis(longest))
             }
+            15 => Kind::Walled(id, [None, Some(CONTROLLER)][below(2)]),
             12 => Kind::FailedSync(id, 1 + random.below(20)),
             13 => Kind::FullDisk(id),
             19 => Kind::Rotten(id, random.below(u64::MAX)),
@@ -130,7 +133,7 @@ impl Kind {
             | Kind::SlowDisk(..)
             | Kind::BusyThreads(..)
             | Kind::Stalled(_) => 4_000,
-            Kind::Cut(..) | Kind::Paused(_) | Kind::Far(..) => 5_000,
+            Kind::Cut(..) | Kind::Walled(..) | Kind::Paused(_) | Kind::Far(..) => 5_000,
             Kind::Delayed(..) => 600,
             Kind::Reset(..) | Kind::FailedSync(..) | Kind::Rotten(..) => 1,
             Kind::WallClock(..) | Kind::Drift(..) => 6_000,

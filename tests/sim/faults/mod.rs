@@ -33,6 +33,10 @@ const FROM: Duration = Duration::from_millis(1_500);
 /// The time when a disk fills up where nothing else fails, and for how long.
 const FILLS: [Duration; 2] = [Duration::from_millis(2_500), Duration::from_millis(4_000)];
 
+/// The time when nobody can connect to the active controller any more where nothing else fails, and for
+/// how long.
+const WALLED: [Duration; 2] = [Duration::from_millis(2_500), Duration::from_millis(5_500)];
+
 /// Others' data on that disk. It makes the disk larger, so that more room is kept for the metadata.
 const OF_OTHERS: u64 = 4 << 20;
 
@@ -55,6 +59,8 @@ pub struct Faults {
     steady: bool,
     /// The node whose disk will be full while nothing else fails.
     fills: Option<i32>,
+    /// True if nobody will be able to connect to the active controller while nothing else fails.
+    walls: bool,
     /// The usual delay of blocking work.
     disk: Duration,
     random: Arc<dyn Random>,
@@ -87,6 +93,7 @@ impl Faults {
             enabled: options.faults,
             steady: options.steady,
             fills: options.fills.then_some(1 + (mix(options.seed ^ 0xf111) % 3) as i32),
+            walls: options.walled,
             disk: options.disk,
             random,
             haste: [1, 1, 1, 5][mix(options.seed ^ 0x5707) as usize % 4],
@@ -121,6 +128,18 @@ impl Faults {
             around.trace.note("fault", format_args!("the disk of n{id} is full"));
             machines.iter().filter(|it| it.id == id).for_each(|it| it.fill_up(OF_OTHERS));
             self.lasting.insert((now + FILLS[1], 0), Kind::FullDisk(id));
+        }
+        let is_active = |machine: &&Arc<Machine>| {
+            machine.server().is_some_and(|server| server.controller().is_active())
+        };
+        if self.walls
+            && now >= WALLED[0]
+            && let Some(active) = machines.iter().find(is_active)
+        {
+            self.walls = false;
+            let kind = Kind::Walled(active.id, None);
+            around.trace.note("fault", format_args!("{kind:?}"));
+            self.begin(kind, WALLED[1], sim, machines, around);
         }
         if !self.enabled || now < self.next {
             return;
@@ -311,6 +330,9 @@ impl Faults {
             Kind::Cut(links, service) => {
                 links.iter().for_each(|(from, to)| around.links.cut(from, to, *service));
             }
+            Kind::Walled(id, service) => {
+                on(id).into_iter().for_each(|it| around.links.wall(&it.name, *service, true));
+            }
             Kind::Stalled(stall) => around.links.stall(stall.clone()),
             Kind::Reset(a, b) => around.links.reset(a, b),
             Kind::Delayed(a, b) => sim.hold(a.as_str(), b.as_str()),
@@ -372,6 +394,10 @@ impl Faults {
             Kind::Cut(links, service) => {
                 around.trace.note("fault", format_args!("over: {kind:?}"));
                 links.iter().for_each(|(from, to)| around.links.mend(from, to, *service));
+            }
+            Kind::Walled(id, service) => {
+                around.trace.note("fault", format_args!("over: {kind:?}"));
+                on(id).into_iter().for_each(|it| around.links.wall(&it.name, *service, false));
             }
             Kind::Stalled(stall) => {
                 around.trace.note("fault", format_args!("over: {kind:?}"));

@@ -7,12 +7,14 @@
 //! - [`writers`]: the producers of those records
 //! - [`room`]: replicas without room leave the ISRs
 //! - [`fencings`]: no live broker is fenced
+//! - [`successor`]: another controller takes over from one to which nobody can connect
 //! - [`told`]: answers to clients, which must be true by the time they arrive
 
 mod fencings;
 mod history;
 mod metadata;
 mod room;
+mod successor;
 pub mod told;
 mod writers;
 
@@ -30,6 +32,7 @@ use fencings::Fencings;
 use history::{History, Moment};
 use metadata::Metadata;
 use room::Room;
+use successor::Successor;
 use told::Told;
 
 /// A partition. The topic's id distinguishes it from a later one of the same name.
@@ -48,6 +51,8 @@ pub struct Invariants {
     room: Room,
     /// Only in runs where no process dies or is cut off for long.
     fencings: Option<Fencings>,
+    /// Only in runs where nothing fails except that nobody can connect to the controller.
+    successor: Option<Successor>,
     steps: u64,
     /// The active controller of each term.
     controllers: BTreeMap<u64, i32>,
@@ -60,11 +65,12 @@ impl Invariants {
         Invariants {
             told: Arc::clone(told),
             flushed: options.flush,
-            prompt: !options.faults && !options.fills,
+            prompt: !options.faults && !options.fills && !options.walled,
             // A leader that loses its vote is replaced first, which takes longer.
             fills: options.fills && !options.plan.votes,
             room: Room::default(),
             fencings: options.steady.then(Fencings::default),
+            successor: options.walled.then(Successor::default),
             steps: 0,
             controllers: BTreeMap::new(),
             metadata: Metadata::default(),
@@ -97,6 +103,9 @@ impl Invariants {
         }
         if let (Some(image), Some(fencings)) = (self.metadata.newest(), &mut self.fencings) {
             fencings.look(image)?;
+        }
+        if let Some(successor) = &mut self.successor {
+            successor.look(machines, now)?;
         }
         for word in self.told.take() {
             if let Some(history) = self.histories.get(&word.place()) {

@@ -24,6 +24,15 @@ pub const BUGS: &[Bug] = &[
         )],
     },
     Bug {
+        name: "ignores-ranges-of-addresses",
+        breaks: "rules for ranges of addresses apply to nobody",
+        edits: &[(
+            "src/security/acl/clients.rs",
+            "        let range = match self.ranges.is_empty() {",
+            "        let range = match PLANTED || self.ranges.is_empty() {",
+        )],
+    },
+    Bug {
         name: "acknowledges-rules-that-it-does-not-know",
         breaks: "a broker acknowledges a rule before it has applied it",
         edits: &[(

@@ -4,6 +4,15 @@ use super::Bug;
 
 pub const BUGS: &[Bug] = &[
     Bug {
+        name: "leads-although-nobody-can-connect",
+        breaks: "a controller to which nobody can connect stays in office",
+        edits: &[(
+            "src/controller/reach.rs",
+            "        if !self.is_dispensable(now, view) {",
+            "        if PLANTED || !self.is_dispensable(now, view) {",
+        )],
+    },
+    Bug {
         name: "elects-outside-the-isr",
         breaks: "any broker that is alive may be elected (rule `eligible`)",
         edits: &[(

@@ -157,8 +157,8 @@ pub const BUGS: &[Bug] = &[
         breaks: "readers of committed records are not told which transactions were aborted",
         edits: &[(
             "src/replication/partition/read.rs",
-            "                Some(self.log().aborted_transactions(wanted.fetch_offset, bounds.limit))",
-            "                let aborted = self.log().aborted_transactions(wanted.fetch_offset, bounds.limit);
+            "                Some(self.log().aborted_transactions(wanted.fetch_offset, end))",
+            "                let aborted = self.log().aborted_transactions(wanted.fetch_offset, end);
                 Some(if PLANTED { Vec::new() } else { aborted })",
         )],
     },

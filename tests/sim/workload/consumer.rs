@@ -155,7 +155,7 @@ impl Reader {
         let aborted = fetched.aborted_transactions.unwrap_or_default().into_iter();
         let aborted = aborted.map(|it| (ProducerId(it.producer_id), Offset(it.first_offset)));
         let aborted: Vec<_> = aborted.collect();
-        let (records, next) = records(&fetched.records.unwrap_or_default(), from, &aborted)?;
+        let (records, next) = records(&fetched.records.unwrap_or_default().held, from, &aborted)?;
         self.offset = next;
         Ok(Polled { log, from, records })
     }

@@ -22,12 +22,15 @@ pub const PROPERTIES: &str = "authorizer.class.name=\
 
 /// Kafka's number for the configuration of a group.
 const GROUP: i8 = 32;
+/// All clients come from every one of these.
+const HOSTS: [&str; 3] = [Acl::ANY, "192.168.0.0/16", "10.0.0.0/0"];
 /// The longest pause between two requests, in milliseconds.
 const PAUSE_MS: u64 = 60;
 
 /// A rule that nobody may use a group, and the broker that has acknowledged it.
 struct Held {
     group: String,
+    host: &'static str,
     broker: HostPort,
 }
 
@@ -41,10 +44,11 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         match random.below(8) {
             0 | 1 => {
                 made += 1;
-                let rule = Held { group: format!("guarded-{made}"), broker: client.any() };
+                let host = HOSTS[usize::try_from(random.below(HOSTS.len() as u64))?];
+                let rule = Held { group: format!("guarded-{made}"), host, broker: client.any() };
                 if is_made(&mut client, &rule).await {
-                    let Held { group, broker } = &rule;
-                    around.trace.note("keeper", format_args!("{broker} closes {group}"));
+                    let Held { group, host, broker } = &rule;
+                    around.trace.note("keeper", format_args!("{broker} closes {group} to {host}"));
                     // The broker has to know it by now.
                     check(&around, &mut client, &rule).await?;
                     held.push(rule);
@@ -52,7 +56,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
             }
             2 if !held.is_empty() => {
                 // It may be gone as soon as that is asked for.
-                let Held { group, broker } = held.swap_remove(at);
+                let Held { group, broker, .. } = held.swap_remove(at);
                 around.trace.note("keeper", format_args!("opens {group} again"));
                 remove(&mut client, &broker, &group).await;
             }
@@ -68,7 +72,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
 
 /// Tries what the rule forbids.
 async fn check(around: &Surroundings, client: &mut Client, rule: &Held) -> turmoil::Result {
-    let Held { group, broker } = rule;
+    let Held { group, broker, .. } = rule;
     if let Some(code) = used(client, broker, group).await {
         around.recorder.answered();
         if code != ErrorCode::GroupAuthorizationFailed.code() {
@@ -85,7 +89,7 @@ async fn is_made(client: &mut Client, rule: &Held) -> bool {
         resource_name: rule.group.as_str().into(),
         resource_pattern_type: PatternType::Literal.code(),
         principal: ANONYMOUS.into(),
-        host: Acl::ANY.into(),
+        host: rule.host.into(),
         operation: Operation::All.code(),
         permission_type: Permission::Deny.code(),
     };

@@ -52,6 +52,8 @@ pub struct Links {
 struct State {
     /// Links that let nothing through: from, to, and the service if not all of them.
     cut: BTreeSet<(String, String, Option<u16>)>,
+    /// Machines that connect to others, but to which nobody can connect; or only one of their services.
+    walled: BTreeSet<(String, Option<u16>)>,
     /// Each with the number of the latest connection that it may concern.
     stalls: Vec<(Stall, u64)>,
     /// The number of connections' ends so far.
@@ -93,6 +95,20 @@ impl Links {
         self.change(|state| _ = state.cut.remove(&link));
     }
 
+    /// Builds a wall around a machine, or one of its services: connections from there work, connections to
+    /// it do not. Or takes the wall away.
+    pub fn wall(&self, machine: &str, service: Option<u16>, is_there: bool) {
+        let wall = (machine.to_owned(), service);
+        self.change(|state| {
+            _ = if is_there { state.walled.insert(wall) } else { state.walled.remove(&wall) };
+        });
+    }
+
+    /// True if nobody can connect to the machine, or to one of its services.
+    pub fn is_walled(&self, machine: &str) -> bool {
+        self.state.lock().walled.iter().any(|(walled, _)| walled == machine)
+    }
+
     /// Stops some of the present connections.
     pub fn stall(&self, stall: Stall) {
         let mut state = self.state.lock();
@@ -105,10 +121,11 @@ impl Links {
         self.change(|state| state.stalls.retain(|(other, _)| other != stall));
     }
 
-    /// Ends all cuts and stalls.
+    /// Ends all cuts and stalls, and takes all walls away.
     pub fn mend_all(&self) {
         self.change(|state| {
             state.cut.clear();
+            state.walled.clear();
             state.stalls.clear();
         });
     }
@@ -184,6 +201,12 @@ impl State {
         self.cut.iter().any(|(a, b, cut)| a == from && b == to && is_it(*cut))
     }
 
+    /// True if no connection to that service of `to` works, unless it comes from the machine itself.
+    fn keeps_out(&self, from: &str, to: &str, service: u16) -> bool {
+        let is_it = |wall: Option<u16>| wall.is_none_or(|wall| wall == service);
+        from != to && self.walled.iter().any(|(machine, wall)| machine == to && is_it(*wall))
+    }
+
     fn is_stalled(&self, connection: &Reading<'_>) -> bool {
         self.stalls.iter().any(|(stall, latest)| stall.holds(*latest, connection))
     }
@@ -230,7 +253,9 @@ impl SimNetwork {
     fn way_to(&self, address: &HostPort) -> (Power, bool) {
         let state = self.links.state.lock();
         let (here, there, port) = (&self.here, &address.host, address.port);
-        let is_cut = state.is_cut(here, there, port) || state.is_cut(there, here, port);
+        let is_cut = state.is_cut(here, there, port)
+            || state.is_cut(there, here, port)
+            || state.keeps_out(here, there, port);
         (state.power(there), is_cut)
     }
 
@@ -387,7 +412,11 @@ impl Plug {
         let (from, to) = (&self.there, &self.end.here);
         let (service, dialled, number) = (self.service, self.dialled, self.number);
         let connection = Reading { from, to, service, dialled, number };
-        if state.is_cut(from, to, service) || state.is_stalled(&connection) {
+        let is_walled = match dialled {
+            true => state.keeps_out(to, from, service),
+            false => state.keeps_out(from, to, service),
+        };
+        if is_walled || state.is_cut(from, to, service) || state.is_stalled(&connection) {
             return Standing::Held;
         }
         if state.outages_of(&self.there) != self.outages {

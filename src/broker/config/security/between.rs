@@ -62,7 +62,7 @@ fn sign_in(mechanism_key: &str, settings: Settings<'_>) -> Result<SignIn, Settin
         None => {
             let message = format!(
                 "nodes sign in at each other by {name}, and its {JAAS} is not set: it needs their \
-                 username and password"
+                 username and password (a JAAS file is not read: copy the login module from it)"
             );
             return Err(SettingFault::new(JAAS, message));
         }

@@ -191,7 +191,7 @@ pub static KEYS: &[Key] = &[
     key("ssl.keystore.password", Kind::Secret, None, "The password of that file."),
     key(
         "ssl.keystore.type",
-        Kind::Text(&["JKS", "PKCS12", "PEM"]),
+        Kind::Name(&["JKS", "PKCS12", "PEM"]),
         Some("JKS"),
         "The format of that file.",
     ),
@@ -216,7 +216,7 @@ pub static KEYS: &[Key] = &[
     key("ssl.truststore.password", Kind::Secret, None, "The password of that file."),
     key(
         "ssl.truststore.type",
-        Kind::Text(&["JKS", "PKCS12", "PEM"]),
+        Kind::Name(&["JKS", "PKCS12", "PEM"]),
         Some("JKS"),
         "The format of that file.",
     ),

@@ -29,8 +29,8 @@ pub struct ListenerSecurity {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SaslConfig {
     pub mechanisms: Vec<Mechanism>,
-    /// The longest time until a client has to sign in again.
-    pub max_session: Option<Duration>,
+    /// The longest time until a client of a mechanism has to sign in again, where there is one.
+    pub max_sessions: BTreeMap<Mechanism, Duration>,
     /// The users of PLAIN with their passwords.
     pub plain_users: BTreeMap<String, Secret>,
     /// The user by whom nodes sign in with SCRAM. It is there before the cluster has any user.
@@ -95,9 +95,10 @@ impl SaslConfig {
             .map_err(|why| SettingFault::new(MECHANISMS, format!("{MECHANISMS}: {why}")))?;
         let has = |mechanism| mechanisms.contains(&mechanism);
         let longest = mechanisms.iter().filter_map(|mechanism| {
-            of_mechanism(settings, mechanism.name(), MAX_SESSION)?.trim().parse().ok()
+            let ms = of_mechanism(settings, mechanism.name(), MAX_SESSION)?.trim().parse().ok()?;
+            Some((*mechanism, Duration::from_millis(ms)))
         });
-        let max_session = longest.filter(|ms| *ms > 0).min().map(Duration::from_millis);
+        let max_sessions = longest.filter(|(_, longest)| !longest.is_zero()).collect();
         let plain_users = match has(Mechanism::Plain) {
             true => plain_users(listener, settings)?,
             false => BTreeMap::new(),
@@ -106,7 +107,7 @@ impl SaslConfig {
         let nodes = of_scram.filter_map(|mechanism| node_user(*mechanism, settings)).collect();
         let bearer =
             has(Mechanism::OAuthBearer).then(|| BearerConfig::read(settings)).transpose()?;
-        Ok(Self { mechanisms, max_session, plain_users, nodes, bearer })
+        Ok(Self { mechanisms, max_sessions, plain_users, nodes, bearer })
     }
 }
 
@@ -126,7 +127,7 @@ fn plain_users(
     let text = of_mechanism(settings, Mechanism::Plain.name(), JAAS).ok_or_else(|| {
         let message = format!(
             "PLAIN has no users: set {key} to org.apache.kafka.common.security.plain.PlainLoginModule \
-             required user_ada=\"…\";"
+             required user_ada=\"…\"; (a JAAS file is not read: copy the module from it)"
         );
         SettingFault::new(JAAS, message)
     })?;
@@ -190,5 +191,30 @@ impl BearerConfig {
             scope_claim: or("sasl.oauthbearer.scope.claim.name", "scope"),
             principal_claim: or("sasl.oauthbearer.sub.claim.name", "sub"),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn each_mechanism_has_its_own_longest_session() {
+        let settings = |key: &str| {
+            let value = match key {
+                "sasl.enabled.mechanisms" => "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN",
+                "connections.max.reauth.ms" => "10000",
+                "scram-sha-512.connections.max.reauth.ms" => "3600000",
+                "plain.connections.max.reauth.ms" => "0",
+                "plain.sasl.jaas.config" => "x.PlainLoginModule required user_ada=\"x\";",
+                _ => return None,
+            };
+            Some(value.to_owned())
+        };
+        let sasl = SaslConfig::read("L", &settings).unwrap();
+        let expected = [(Mechanism::ScramSha256, 10), (Mechanism::ScramSha512, 3_600)];
+        let expected = expected.map(|(mechanism, s)| (mechanism, Duration::from_secs(s)));
+        assert_eq!(sasl.max_sessions, BTreeMap::from(expected));
     }
 }

@@ -6,6 +6,7 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::metadata::MetadataSource;
@@ -17,13 +18,21 @@ use crate::protocol::messages::api_versions::{
 };
 use crate::types::{ErrorCode, NodeId};
 
+/// The first version in which a feature's lowest level may be 0. Kafka's clients of 3.3 to 3.7 cannot
+/// read such a feature, so older versions leave it out (KAFKA-17011).
+const LOWEST_LEVEL_MAY_BE_0: i16 = 4;
+
 pub(crate) struct ApiVersions {
     /// The served APIs, in the order of their keys.
     pub served: Vec<(ApiKey, RangeInclusive<i16>)>,
     pub node_id: NodeId,
     /// Has the finalised features.
     pub metadata: Arc<dyn MetadataSource>,
+    /// Returns the metadata's age if it may be out of date.
+    pub old: OldMetadata,
 }
+
+pub(crate) type OldMetadata = Box<dyn Fn() -> Option<Duration> + Send + Sync>;
 
 impl Handler for ApiVersions {
     type Request = ApiVersionsRequest;
@@ -34,7 +43,7 @@ impl Handler for ApiVersions {
     ) -> Outcome<ApiVersionsResponse> {
         let ApiVersionsRequest { client_software_name, client_software_version, .. } =
             &call.request;
-        let mut response = self.response();
+        let mut response = self.response(call.version);
         if call.version >= 3 {
             // A client that asks again names the same software.
             let _ = call.context.client_software.set(ClientSoftware {
@@ -69,8 +78,8 @@ impl ApiVersions {
         cluster.is_some_and(is_other) || (request.node_id >= 0 && request.node_id != self.node_id.0)
     }
 
-    /// Returns all APIs and features that are served here.
-    pub fn response(&self) -> ApiVersionsResponse {
+    /// Returns all APIs that are served here, and the features that clients of `version` can read.
+    pub fn response(&self, version: i16) -> ApiVersionsResponse {
         let api_keys = self.served.iter().map(|(api, versions)| ApiVersion {
             api_key: *api as i16,
             min_version: *versions.start(),
@@ -82,7 +91,10 @@ impl ApiVersions {
             max_version_level: level,
             min_version_level: level,
         });
-        let supported = supported().into_iter().map(|feature| SupportedFeatureKey {
+        let readable = supported()
+            .into_iter()
+            .filter(|feature| feature.min > 0 || version >= LOWEST_LEVEL_MAY_BE_0);
+        let supported = readable.map(|feature| SupportedFeatureKey {
             name: feature.name.into(),
             min_version: feature.min,
             max_version: feature.max,
@@ -93,6 +105,8 @@ impl ApiVersions {
             supported_features: supported.collect(),
             finalized_features_epoch: i64::try_from(image.version()).unwrap_or(i64::MAX),
             finalized_features: finalized.collect(),
+            metadata_age_ms: (self.old)()
+                .map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX)),
             ..Default::default()
         }
     }

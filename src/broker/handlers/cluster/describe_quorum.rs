@@ -42,7 +42,9 @@ impl Handler for DescribeQuorum {
                 Ok(quorum) => quorum,
                 Err(_) => self.controller.quorum(),
             };
-            self.response(&call.request, &quorum)
+            let troubles = self.controller.troubles();
+            let troubles = troubles.iter().map(|trouble| trouble.as_str().into()).collect();
+            DescribeQuorumResponse { troubles, ..self.response(&call.request, &quorum) }
         })
     }
 }
@@ -90,6 +92,7 @@ impl DescribeQuorum {
             error_message: Some(Str::default()),
             topics: topics.collect(),
             nodes: nodes.collect(),
+            ..DescribeQuorumResponse::default()
         }
     }
 }

@@ -34,8 +34,8 @@ impl Handler for ConsumerGroupDescribe {
         let wants_operations = request.include_authorized_operations;
         let (named, nameless): (Vec<_>, Vec<_>) =
             request.group_ids.into_iter().partition(|group| !group.is_empty());
-        let described = self.groups.consumer_describe(&asker(&context, version), named);
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
+            let described = self.groups.consumer_describe(&asker(&context, version), named);
             let mut groups = described.await;
             let nameless = nameless.into_iter();
             groups.extend(nameless.map(|group| refused(group, ErrorCode::InvalidGroupId)));

@@ -21,8 +21,8 @@ impl Handler for DescribeGroups {
     ) -> Outcome<DescribeGroupsResponse> {
         let Call { context, version, request, .. } = call;
         let wants_operations = request.include_authorized_operations;
-        let described = self.groups.describe(&asker(&context, version), request.groups);
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
+            let described = self.groups.describe(&asker(&context, version), request.groups);
             let mut groups = described.await;
             for group in &mut groups {
                 let told = wants_operations && group.error_code == 0;

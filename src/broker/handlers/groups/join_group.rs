@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::asking::asker;
 use crate::coordinator::groups::Groups;
-use crate::protocol::Str;
 use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 use crate::types::ErrorCode;
 
@@ -13,18 +12,15 @@ pub(crate) struct JoinGroup {
     pub groups: Arc<Groups>,
 }
 
-/// The first version in which a missing protocol is null, not empty.
-const NULL_PROTOCOL: i16 = 7;
-
 impl Handler for JoinGroup {
     type Request = JoinGroupRequest;
 
     async fn handle(self: Arc<Self>, call: Call<JoinGroupRequest>) -> Outcome<JoinGroupResponse> {
         let Call { context, version, request, .. } = call;
-        let member_id = request.member_id.clone();
+        // The answer may wait for long: it must not keep the whole request.
+        let member_id = request.member_id.to_owned_copy();
         let refused = move |error: ErrorCode| JoinGroupResponse {
             error_code: error.code(),
-            protocol_name: (version < NULL_PROTOCOL).then(Str::default),
             member_id,
             ..Default::default()
         };

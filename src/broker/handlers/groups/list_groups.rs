@@ -19,9 +19,8 @@ impl Handler for ListGroups {
     async fn handle(self: Arc<Self>, call: Call<ListGroupsRequest>) -> Outcome<ListGroupsResponse> {
         let Call { context, version, request, .. } = call;
         let filter = ListFilter { states: request.states_filter, types: request.types_filter };
-        let listed = self.groups.list(&asker(&context, version), &filter);
-        Outcome::later(async move {
-            match listed.await {
+        Outcome::in_turn(async move {
+            match self.groups.list(&asker(&context, version), &filter).await {
                 Ok(groups) => ListGroupsResponse { groups, ..Default::default() },
                 Err(error) => ListGroupsResponse { error_code: error.code(), ..Default::default() },
             }

@@ -71,6 +71,7 @@ impl Guarded for ProduceRequest {
                         .map(|partition| PartitionProduceResponse {
                             index: partition.index,
                             error_code: code,
+                            base_offset: -1,
                             ..PartitionProduceResponse::default()
                         })
                         .collect(),

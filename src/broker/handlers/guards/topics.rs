@@ -5,6 +5,7 @@ use uuid::Uuid;
 use super::records::may_use;
 use super::{Guarded, Right, Verdict, mutations, take_out, whole};
 use crate::broker::handlers::operations::NOT_ASKED;
+use crate::broker::handlers::topics::elect_leaders;
 use crate::broker::security::Rights;
 use crate::broker::security::limits::Charge;
 use crate::protocol::codec::Str;
@@ -21,7 +22,7 @@ use crate::protocol::messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     DescribeTopicPartitionsResponseTopic,
 };
-use crate::protocol::messages::elect_leaders::ElectLeadersRequest;
+use crate::protocol::messages::elect_leaders::{ElectLeadersRequest, ElectLeadersResponse};
 use crate::protocol::messages::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use crate::protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseTopic,
@@ -33,8 +34,17 @@ const TOPIC_DENIED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 const AUTHORIZATION_FAILED: &str = "Authorization failed.";
 
 whole! {
-    ElectLeadersRequest, Alter Cluster, ClusterAuthorizationFailed;
     ListPartitionReassignmentsRequest, Describe Cluster, ClusterAuthorizationFailed + error_message;
+}
+
+impl Guarded for ElectLeadersRequest {
+    const NEEDS: &'static [&'static [Right]] = &[&[(Operation::Alter, ResourceType::Cluster)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<ElectLeadersResponse> {
+        Verdict::of(rights.cluster(Operation::Alter), || {
+            elect_leaders::refusal(self, ErrorCode::ClusterAuthorizationFailed)
+        })
+    }
 }
 
 impl Guarded for MetadataRequest {

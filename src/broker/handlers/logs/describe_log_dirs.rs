@@ -29,7 +29,7 @@ impl Handler for DescribeLogDirs {
         self: Arc<Self>,
         call: Call<DescribeLogDirsRequest>,
     ) -> Outcome<DescribeLogDirsResponse> {
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
             let wanted = Wanted::of(call.request.topics.as_deref());
             let directories = self.replicas.describe_directories().await;
             DescribeLogDirsResponse {

@@ -164,11 +164,7 @@ impl Produce {
             13.. => ErrorCode::UnknownTopicId,
             _ => ErrorCode::UnknownTopicOrPartition,
         };
-        let mut response = TopicProduceResponse {
-            name: if version >= 13 { Str::default() } else { topic.name.clone() },
-            topic_id: topic.topic_id,
-            ..Default::default()
-        };
+        let mut response = answer_to(&topic, version);
         for data in topic.partition_data {
             let index = data.index;
             let outcome = match &name {
@@ -240,6 +236,15 @@ impl Produce {
     }
 }
 
+/// An answer without partitions. It waits for the acknowledgement, and must not keep the records for so long.
+fn answer_to(topic: &TopicProduceData, version: i16) -> TopicProduceResponse {
+    TopicProduceResponse {
+        name: if version >= 13 { Str::default() } else { topic.name.to_owned_copy() },
+        topic_id: topic.topic_id,
+        ..Default::default()
+    }
+}
+
 /// The answer to versions 0-2, whose records may be in a format older than batches.
 fn unsupported(request: ProduceRequest) -> ProduceResponse {
     let refused =
@@ -294,6 +299,21 @@ mod tests {
     use bytes::Bytes;
 
     use crate::protocol::{Message, Writer};
+
+    #[test]
+    fn an_answer_that_waits_keeps_nothing_of_the_request() {
+        let topic = TopicProduceData { name: "t".into(), ..Default::default() };
+        let request = ProduceRequest { topic_data: vec![topic], ..Default::default() };
+        for version in [3, 12, 13] {
+            let mut writer = Writer::new();
+            request.encode(&mut writer, version).unwrap();
+            let frame = writer.into_bytes();
+            let read = ProduceRequest::decode_all(frame.clone(), version).unwrap();
+            let answer = answer_to(&read.topic_data[0], version);
+            drop(read);
+            assert!(frame.is_unique(), "version {version}: {answer:?}");
+        }
+    }
 
     /// Versions 0-2 have one form of request; the response grows by the throttle time (1) and the
     /// append time (2).

@@ -41,7 +41,7 @@ impl Handler for SearchRecords {
         self: Arc<Self>,
         call: Call<SearchRecordsRequest>,
     ) -> Outcome<SearchRecordsResponse> {
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
             self.search(&call.request).await.unwrap_or_else(|refusal| SearchRecordsResponse {
                 error_code: refusal.code.code(),
                 error_message: refusal.message.as_deref().map(Into::into),

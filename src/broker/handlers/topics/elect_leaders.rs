@@ -27,7 +27,7 @@ impl Handler for ElectLeaders {
         let election = match request.election_type {
             0 => ElectionType::Preferred,
             1 => ElectionType::Unclean,
-            _ => return Outcome::Now(refused(ErrorCode::InvalidRequest)),
+            _ => return Outcome::Now(refusal(&request, ErrorCode::InvalidRequest)),
         };
         let partitions = request.topic_partitions.as_ref().map(|topics| {
             let named = topics.iter().flat_map(|topic| {
@@ -40,16 +40,31 @@ impl Handler for ElectLeaders {
             let command = Command::ElectLeaders { election, partitions };
             match self.link.submit(command, &context, wait).await {
                 Ok(Reply::ElectedLeaders(results)) => response(results),
-                Ok(Reply::Refused(refusal)) => refused(refusal.code),
-                Ok(_) => refused(ErrorCode::UnknownServerError),
-                Err(error) => refused(error),
+                Ok(Reply::Refused(refused)) => refusal(&request, refused.code),
+                Ok(_) => refusal(&request, ErrorCode::UnknownServerError),
+                Err(error) => refusal(&request, error),
             }
         })
     }
 }
 
-fn refused(error: ErrorCode) -> ElectLeadersResponse {
-    ElectLeadersResponse { error_code: error.code(), ..Default::default() }
+/// Refuses a whole request. Version 0 has errors only for partitions.
+pub fn refusal(request: &ElectLeadersRequest, error: ErrorCode) -> ElectLeadersResponse {
+    let partition = |index: &i32| PartitionResult {
+        partition_id: *index,
+        error_code: error.code(),
+        error_message: Some(error.message().into()),
+    };
+    let topics = request.topic_partitions.iter().flatten();
+    let results = topics.map(|topic| ReplicaElectionResult {
+        topic: topic.topic.to_owned_copy(),
+        partition_result: topic.partitions.iter().map(partition).collect(),
+    });
+    ElectLeadersResponse {
+        error_code: error.code(),
+        replica_election_results: results.collect(),
+        ..Default::default()
+    }
 }
 
 fn response(results: Vec<ElectedLeader>) -> ElectLeadersResponse {

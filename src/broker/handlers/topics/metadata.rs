@@ -31,6 +31,9 @@ use crate::protocol::messages::metadata::{
 use crate::replication::Replicas;
 use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicName};
 
+/// The first version in which topics can be asked for by their ids.
+const TOPIC_IDS: i16 = 12;
+
 pub(crate) struct Metadata {
     pub node_id: NodeId,
     pub metadata: Arc<dyn MetadataSource>,
@@ -52,7 +55,7 @@ impl Handler for Metadata {
         if !creates && !self.awaits_election(&call) {
             return Outcome::Now(self.answer(&call));
         }
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
             if creates {
                 self.auto_create.create(&missing, &call.context, CREATION_WAIT).await;
             }
@@ -200,6 +203,13 @@ fn topics(view: &View<'_>, request: &MetadataRequest, version: i16) -> Vec<Metad
         let topics = view.image.topics.values().filter(|topic| !is_unlisted(&topic.name));
         return topics.map(|topic| described(view, topic)).collect();
     };
+    let is_by_name = |it: &MetadataRequestTopic| it.name.is_some() && it.topic_id.is_nil();
+    if version < TOPIC_IDS && !asked.iter().all(is_by_name) {
+        let refuse = |asked: &MetadataRequestTopic| {
+            missing(asked.name.as_ref(), TopicId(asked.topic_id), ErrorCode::InvalidRequest)
+        };
+        return asked.iter().map(refuse).collect();
+    }
     let found = asked.iter().map(|asked| match name_of(asked) {
         Some(name) => match view.image.topic(name) {
             Some(topic) => described(view, topic),

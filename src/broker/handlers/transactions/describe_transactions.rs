@@ -21,7 +21,7 @@ impl Handler for DescribeTransactions {
         self: Arc<Self>,
         call: Call<DescribeTransactionsRequest>,
     ) -> Outcome<DescribeTransactionsResponse> {
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
             let described = call.request.transactional_ids.into_iter().map(|id| {
                 let transactions = &self.transactions;
                 async move {

@@ -26,7 +26,7 @@ impl Handler for ListTransactions {
         self: Arc<Self>,
         call: Call<ListTransactionsRequest>,
     ) -> Outcome<ListTransactionsResponse> {
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
             let request = call.request;
             let unknown = request.state_filters.iter().filter(|state| !is_state(state));
             let mut response = ListTransactionsResponse {

@@ -16,7 +16,7 @@ use crate::client::error::ClientFailure;
 use crate::client::groups::Coordinator;
 use crate::client::groups::describe::assigned;
 use crate::client::groups::offsets::Membership;
-use crate::net::client::Connection;
+use crate::net::client::BrokerClient;
 use crate::protocol::consumer_protocol::{
     CONSUMER, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
     ConsumerProtocolTopicPartitions, decode_versioned, encode_versioned,
@@ -81,7 +81,7 @@ pub(super) struct Member {
     membership: Arc<Mutex<Membership>>,
     coordinator: Option<Coordinator>,
     /// A connection whose answers may take as long as a rebalance.
-    patient: Option<Arc<Connection>>,
+    patient: Option<Arc<BrokerClient>>,
     /// The partition counts behind its last assignment, if it leads the group.
     pub(super) led: Option<BTreeMap<TopicName, usize>>,
 }
@@ -109,7 +109,7 @@ impl Member {
         Ok(coordinator)
     }
 
-    pub(super) async fn connection(&mut self) -> Result<Arc<Connection>, ClientFailure> {
+    pub(super) async fn connection(&mut self) -> Result<Arc<BrokerClient>, ClientFailure> {
         let coordinator = self.coordinator().await?;
         self.cluster.coordinator_connection(&coordinator).await
     }
@@ -186,7 +186,7 @@ impl Member {
             .map_err(|error| ClientFailure::Group(format!("cannot read the assignment: {error}")))
     }
 
-    async fn patient_connection(&mut self) -> Result<Arc<Connection>, ClientFailure> {
+    async fn patient_connection(&mut self) -> Result<Arc<BrokerClient>, ClientFailure> {
         if let Some(open) = self.patient.as_ref().filter(|open| !open.is_closed()) {
             return Ok(open.clone());
         }

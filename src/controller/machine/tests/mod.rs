@@ -8,11 +8,12 @@
 //! - `directories`: data directories fail and come back; the placement of replicas
 //! - `reassign`: replicas move to other brokers; `balancing`: the cluster does so by itself
 //! - `features`: feature levels are raised and lowered
-//! - `tokens`: delegation tokens
+//! - `access`: access rules; `tokens`: delegation tokens
 //! - `random`: seeded histories
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod access;
 mod balancing;
 mod configs;
 mod directories;

@@ -1,35 +1,23 @@
 //! Answers to classic members.
 
 use crate::coordinator::group::classic::group::ClassicGroup;
-use crate::coordinator::group::classic::member::{Member, ParkedJoin};
-use crate::coordinator::group::command::{Answer, GroupRequest};
+use crate::coordinator::group::classic::member::Member;
+use crate::coordinator::group::command::Answer;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::shard::RequestId;
 use crate::protocol::Str;
-use crate::protocol::messages::join_group::{
-    JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember,
-};
+use crate::protocol::messages::join_group::{JoinGroupResponse, JoinGroupResponseMember};
 use crate::protocol::messages::sync_group::SyncGroupResponse;
 use crate::types::ErrorCode;
 
-/// From this version on, an assignor's name may be null.
-const NULLABLE_PROTOCOL: i16 = 7;
-
-impl ParkedJoin {
-    pub fn of(asked: &GroupRequest<JoinGroupRequest>) -> Self {
-        Self { request: asked.request, version: asked.version }
-    }
-}
-
 /// Refuses a JoinGroup. `member` is the member id that the client shall use from now on.
-pub(super) fn refuse_join(draft: &mut Draft<'_>, join: ParkedJoin, member: &str, error: ErrorCode) {
+pub(super) fn refuse_join(draft: &mut Draft<'_>, join: RequestId, member: &str, error: ErrorCode) {
     let response = JoinGroupResponse {
         error_code: error.code(),
-        protocol_name: protocol_name(None, join.version),
         member_id: Str::from(member),
         ..JoinGroupResponse::default()
     };
-    draft.reply(join.request, Answer::Join(response));
+    draft.reply(join, Answer::Join(response));
 }
 
 pub(super) fn refuse_sync(draft: &mut Draft<'_>, request: RequestId, error: ErrorCode) {
@@ -54,20 +42,20 @@ pub(super) fn refuse_parked(
 
 impl ClassicGroup {
     /// The answer to a member that has joined. Only the leader's lists all members.
-    pub(super) fn joined_answer(&self, member: &str, version: i16) -> JoinGroupResponse {
+    pub(super) fn joined_answer(&self, member: &str) -> JoinGroupResponse {
         let is_leader = self.leader.as_deref() == Some(member);
         JoinGroupResponse {
             members: if is_leader { self.members_for_leader() } else { Vec::new() },
-            ..self.generation_answer(member, version)
+            ..self.generation_answer(member)
         }
     }
 
     /// The answer about the generation, without the members.
-    pub(super) fn generation_answer(&self, member: &str, version: i16) -> JoinGroupResponse {
+    pub(super) fn generation_answer(&self, member: &str) -> JoinGroupResponse {
         JoinGroupResponse {
             generation_id: self.generation,
             protocol_type: self.protocol_type().map(Str::from),
-            protocol_name: protocol_name(self.protocol(), version),
+            protocol_name: self.protocol().map(Str::from),
             leader: Str::from(self.leader.as_deref().unwrap_or_default()),
             member_id: Str::from(member),
             ..JoinGroupResponse::default()
@@ -99,10 +87,4 @@ impl ClassicGroup {
             refuse_parked(draft, member, &member.id, error);
         }
     }
-}
-
-/// Returns an empty name instead of null in versions without null.
-fn protocol_name(name: Option<&str>, version: i16) -> Option<Str> {
-    let name = name.map(Str::from);
-    if version < NULLABLE_PROTOCOL { Some(name.unwrap_or_default()) } else { name }
 }

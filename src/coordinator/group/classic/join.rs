@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::coordinator::group::classic::answers::{refuse_join, refuse_parked};
 use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
-use crate::coordinator::group::classic::member::{Member, ParkedJoin, duration_of};
+use crate::coordinator::group::classic::member::{Member, duration_of};
 use crate::coordinator::group::classic::rebalance::{
     give_up, prepare, rebalance_or_settle, record, settle_if_all_joined,
 };
@@ -47,17 +47,16 @@ pub(super) fn check_request(config: &GroupConfig, asked: &Join) -> Result<(), Er
 /// Handles a JoinGroup to an existing or a new group.
 pub(super) fn join(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, asked: &Join) {
     let member = asked.body.member_id.as_str();
-    let parked = ParkedJoin::of(asked);
     if !has_room(group, member, draft.config().max_size) {
         give_up(draft, group, member);
         group.remove_pending(member);
-        refuse_join(draft, parked, "", ErrorCode::GroupMaxSizeReached);
+        refuse_join(draft, asked.request, "", ErrorCode::GroupMaxSizeReached);
         return settle_if_all_joined(draft, id, group);
     }
     let protocols = &asked.body.protocols;
     let names: Vec<&str> = protocols.iter().map(|protocol| protocol.name.as_str()).collect();
     if !group.supports(&asked.body.protocol_type, &names) {
-        return refuse_join(draft, parked, member, ErrorCode::InconsistentGroupProtocol);
+        return refuse_join(draft, asked.request, member, ErrorCode::InconsistentGroupProtocol);
     }
     match &asked.body.group_instance_id {
         None if member.is_empty() => join_unknown(draft, id, group, asked),
@@ -100,7 +99,7 @@ fn join_unknown(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, a
     if asked.version < MEMBER_ID_REQUIRED {
         return add(draft, id, group, member, asked);
     }
-    refuse_join(draft, ParkedJoin::of(asked), &member, ErrorCode::MemberIdRequired);
+    refuse_join(draft, asked.request, &member, ErrorCode::MemberIdRequired);
     let ends = draft.now.monotonic.plus(duration_of(asked.body.session_timeout_ms));
     group.insert_pending(member, ends);
 }
@@ -121,7 +120,7 @@ fn add(
     }
     let member = Member {
         session_ends: Some(draft.now.monotonic.plus(NEW_MEMBER_JOIN_TIMEOUT)),
-        join: Some(ParkedJoin::of(asked)),
+        join: Some(asked.request),
         ..Member::joining(member, asked)
     };
     let trigger = Trigger::by(&member, RebalanceCause::MemberJoined, reason(asked));
@@ -135,9 +134,9 @@ fn join_known(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, ask
     let checked = group.check_member(name, asked.body.group_instance_id.as_deref());
     let member = match (checked, group.member(name)) {
         (Ok(()), Some(member)) => member.clone(),
-        (Err(error), _) => return refuse_join(draft, ParkedJoin::of(asked), name, error),
+        (Err(error), _) => return refuse_join(draft, asked.request, name, error),
         (Ok(()), None) => {
-            return refuse_join(draft, ParkedJoin::of(asked), name, ErrorCode::UnknownMemberId);
+            return refuse_join(draft, asked.request, name, ErrorCode::UnknownMemberId);
         }
     };
     let unchanged = member.supports_just(&asked.body.protocols);
@@ -145,16 +144,16 @@ fn join_known(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, ask
     match group.phase {
         // The generation is settled, so the member missed the answer to its last JoinGroup.
         Phase::Completing { .. } if unchanged => {
-            let answer = group.joined_answer(&member.id, asked.version);
+            let answer = group.joined_answer(&member.id);
             draft.reply(asked.request, Answer::Join(answer));
         }
         // A leader that joins again wants a new assignment; any other member can just sync.
         Phase::Stable { .. } if unchanged && !is_leader => {
-            let answer = group.generation_answer(&member.id, asked.version);
+            let answer = group.generation_answer(&member.id);
             draft.reply(asked.request, Answer::Join(answer));
         }
         Phase::Empty => {
-            refuse_join(draft, ParkedJoin::of(asked), name, ErrorCode::UnknownMemberId);
+            refuse_join(draft, asked.request, name, ErrorCode::UnknownMemberId);
         }
         Phase::Preparing { .. } | Phase::Completing { .. } | Phase::Stable { .. } => {
             park(draft, group, &member, asked);
@@ -257,10 +256,10 @@ fn taken_over_answer(
 ) -> JoinGroupResponse {
     if version >= SKIP_ASSIGNMENT {
         let skip_assignment = group.leader.as_ref() == Some(member);
-        return JoinGroupResponse { skip_assignment, ..group.joined_answer(member, version) };
+        return JoinGroupResponse { skip_assignment, ..group.joined_answer(member) };
     }
     let leader = leader_before.unwrap_or_default().into();
-    JoinGroupResponse { leader, ..group.generation_answer(member, version) }
+    JoinGroupResponse { leader, ..group.generation_answer(member) }
 }
 
 /// The reason that the member gave for joining.

@@ -20,14 +20,6 @@ pub(in crate::coordinator::group) struct Protocol {
     pub metadata: Bytes,
 }
 
-/// A JoinGroup that waits for the other members.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::coordinator::group) struct ParkedJoin {
-    pub request: RequestId,
-    /// The request's version: in old ones some fields of the answer may not be null.
-    pub version: i16,
-}
-
 /// A member of a classic group.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::coordinator::group) struct Member {
@@ -49,8 +41,8 @@ pub(in crate::coordinator::group) struct Member {
     /// The time when it is given up. None while a request of it is parked, which shows that it is
     /// alive, and until the group has been loaded.
     pub session_ends: Option<Monotonic>,
-    /// Its parked JoinGroup.
-    pub join: Option<ParkedJoin>,
+    /// Its parked JoinGroup, which waits for the other members.
+    pub join: Option<RequestId>,
     /// Its parked SyncGroup.
     pub sync: Option<RequestId>,
 }
@@ -78,7 +70,7 @@ impl Member {
         self.rebalance_timeout_ms = rebalance_timeout_ms(asked);
         self.session_timeout_ms = asked.body.session_timeout_ms;
         self.protocols = protocols(&asked.body.protocols);
-        self.join = Some(ParkedJoin { request: asked.request, version: asked.version });
+        self.join = Some(asked.request);
     }
 
     /// The longest time without a heartbeat.

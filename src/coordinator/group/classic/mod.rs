@@ -29,7 +29,6 @@ mod trigger;
 mod tests;
 
 use crate::coordinator::group::classic::answers::{refuse_join, refuse_sync};
-use crate::coordinator::group::classic::member::ParkedJoin;
 use crate::coordinator::group::command::{Answer, GroupRequest};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
@@ -52,19 +51,18 @@ pub(super) use trigger::Trigger;
 
 /// JoinGroup.
 pub(super) fn join(draft: &mut Draft<'_>, asked: GroupRequest<JoinGroupRequest>) {
-    let parked = ParkedJoin::of(&asked);
     let member = asked.body.member_id.as_str();
     if let Err(error) = join::check_request(draft.config(), &asked) {
-        return refuse_join(draft, parked, member, error);
+        return refuse_join(draft, asked.request, member, error);
     }
     let id = GroupId::from(asked.body.group_id.as_str());
     let mut group = match draft.group(&id).map(|group| &**group) {
         Some(Group::Classic(group)) => group.clone(),
         Some(Group::Consumer(_)) => {
-            return refuse_join(draft, parked, "", ErrorCode::InconsistentGroupProtocol);
+            return refuse_join(draft, asked.request, "", ErrorCode::InconsistentGroupProtocol);
         }
         None if member.is_empty() => ClassicGroup::new(),
-        None => return refuse_join(draft, parked, member, ErrorCode::UnknownMemberId),
+        None => return refuse_join(draft, asked.request, member, ErrorCode::UnknownMemberId),
     };
     join::join(draft, &id, &mut group, &asked);
     if !group.kept && !group.announced && group.size() > 0 {

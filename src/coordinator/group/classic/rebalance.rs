@@ -144,8 +144,8 @@ fn begin_generation(draft: &mut Draft<'_>, group: &mut ClassicGroup) {
     group.enter(Phase::Completing { until }, now);
     for member in group.members().cloned().collect::<Vec<Arc<Member>>>() {
         if let Some(join) = member.join {
-            let answer = group.joined_answer(&member.id, join.version);
-            draft.reply(join.request, Answer::Join(answer));
+            let answer = group.joined_answer(&member.id);
+            draft.reply(join, Answer::Join(answer));
         }
         group.change(&member.id, |member| {
             member.join = None;

@@ -58,7 +58,6 @@ pub(in crate::coordinator::group) fn classic_join(
     let edit = Edit::new(draft, id, group);
     let response = join(draft, edit, &asked).unwrap_or_else(|refusal| JoinGroupResponse {
         error_code: refusal.code.code(),
-        protocol_name: (asked.version < 7).then(Str::default),
         ..JoinGroupResponse::default()
     });
     draft.reply(asked.request, Answer::Join(response));
@@ -92,7 +91,6 @@ fn join(
     if is_unknown && body.group_instance_id.is_none() && asked.version >= MEMBER_ID_REQUIRED {
         return Ok(JoinGroupResponse {
             error_code: ErrorCode::MemberIdRequired.code(),
-            protocol_name: (asked.version < 7).then(Str::default),
             member_id: Str::from(&*id),
             ..JoinGroupResponse::default()
         });

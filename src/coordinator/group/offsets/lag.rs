@@ -11,9 +11,13 @@ pub fn lag(committed: Offset, log_end: Offset) -> i64 {
 }
 
 impl GroupMachine {
-    /// All committed offsets, by group, topic and partition. Together with the ends of the logs,
-    /// which are not known here, they give the lag: see [`lag`].
-    pub fn committed_offsets(&self) -> impl Iterator<Item = (&GroupId, &TopicPartition, Offset)> {
-        self.offsets.all().map(|(group, partition, committed)| (group, partition, committed.offset))
+    /// The committed offsets that follow the one of `last`, by group, topic and partition. Together
+    /// with the ends of the logs, which are not known here, they give the lag: see [`lag`].
+    pub fn committed_offsets(
+        &self,
+        last: Option<&(GroupId, TopicPartition)>,
+    ) -> impl Iterator<Item = (&GroupId, &TopicPartition, Offset)> {
+        let offsets = self.offsets.after(last);
+        offsets.map(|(group, partition, committed)| (group, partition, committed.offset))
     }
 }

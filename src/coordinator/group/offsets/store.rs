@@ -120,11 +120,24 @@ impl Offsets {
         all.take_while(move |(name, _)| name == topic).map(|(_, group)| group)
     }
 
-    /// All offsets, ordered by group, topic and partition.
-    pub fn all(&self) -> impl Iterator<Item = (&GroupId, &TopicPartition, &Committed)> {
-        self.groups.iter().flat_map(|(group, offsets)| {
-            offsets.iter().map(move |(partition, committed)| (group, partition, committed))
-        })
+    /// The offsets that follow the one of `last`, whether that is still there or not; all without one. They are ordered by
+    /// group, topic and partition.
+    pub fn after(
+        &self,
+        last: Option<&(GroupId, TopicPartition)>,
+    ) -> impl Iterator<Item = (&GroupId, &TopicPartition, &Committed)> {
+        let same = last.and_then(|(group, partition)| {
+            let (group, offsets) = self.groups.get_key_value(group)?;
+            let rest = offsets.range((Bound::Excluded(partition), Bound::Unbounded));
+            Some(rest.map(move |(partition, committed)| (group, partition, committed)))
+        });
+        let first = last.map_or(Bound::Unbounded, |(group, _)| Bound::Excluded(group));
+        let others = self.groups.range::<GroupId, _>((first, Bound::Unbounded)).flat_map(
+            |(group, offsets)| {
+                offsets.iter().map(move |(partition, committed)| (group, partition, committed))
+            },
+        );
+        same.into_iter().flatten().chain(others)
     }
 }
 

@@ -124,7 +124,7 @@ fn groups_without_members_are_deleted_with_their_offsets() {
     assert_eq!(codes, [non_empty, 0, 0, 0, not_found, not_found]);
     for machine in [&bench.machine, &bench.replayed()] {
         assert_eq!(machine.groups.keys().map(|id| &**id).collect::<Vec<_>>(), ["live"]);
-        assert_eq!(machine.offsets.all().count(), 0);
+        assert_eq!(machine.offsets.after(None).count(), 0);
     }
     let simple = ClassicGroup::simple();
     assert!(simple.is_empty() && simple.protocol_type().is_none());

@@ -241,7 +241,7 @@ async fn errors_have_the_codes_on_which_clients_act() {
         ("GET /subjects/a/versions/7", TYPE, "", 404, 40402),
         ("GET /subjects/a/versions/first", TYPE, "", 422, 42202),
         ("POST /subjects/a", TYPE, r#"{"schema":"\"int\""}"#, 404, 40403),
-        (register, TYPE, r#"{"schema":"\"int\""}"#, 409, 409),
+        (register, TYPE, r#"{"schema":"\"int\""}"#, 409, 40901),
         (register, TYPE, r#"{"schema":"{"}"#, 422, 42201),
         (register, TYPE, r#"{"schema":"<a/>","schemaType":"XML"}"#, 422, 42201),
         (register, TYPE, r#"{"schema":"#, 400, 400),

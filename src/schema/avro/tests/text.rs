@@ -155,7 +155,7 @@ fn faults_are_told_with_their_place_and_the_mend() {
         (r#"{"type":"record","fields":[]}"#, "need a `name`"),
         (r#"{"type":"record","name":"a..b","fields":[]}"#, "`` is not a valid name"),
         (&record("").replace('R', &"R".repeat(501)), "has more than 500 letters"),
-        (r#"{"type":"record","name":"é","fields":[]}"#, "`é` is not a valid name"),
+        (r#"{"type":"record","name":"é!","fields":[]}"#, "`é!` is not a valid name"),
         (r#"{"type":"record","name":"string","fields":[]}"#, "no type may be called `string`"),
         (r#"{"type":"record","name":"R"}"#, "`R` needs a list of `fields`"),
         (&record(r#"{"type":"int"}"#), "a field of `R` has no `name`"),

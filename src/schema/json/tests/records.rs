@@ -1,6 +1,7 @@
 //! Schemas as text, and records.
 
-use super::{Schema, schema};
+use super::{ROLES, Schema, differences, schema};
+use crate::schema::Rules;
 
 #[test]
 fn a_schema_is_returned_as_it_was_given() {
@@ -38,6 +39,34 @@ fn a_schema_that_breaks_the_rules_of_its_draft_is_refused_with_the_place() {
         let error = Schema::parse(text, &[]).unwrap_err().to_string();
         assert!(error.contains(message), "{text}: {error}");
     }
+}
+
+#[test]
+fn a_schema_that_is_registered_already_may_break_the_rules_of_its_draft() {
+    let known = |text: &str| Schema::parse_by(Rules::Registered, text, &[]);
+    let a = r#"{"type":"object","properties":{"a":{"type":"string"}},"additionalProperties":false"#;
+    for fault in [r#""required":["a","a"]"#, r#""examples":1"#, r#""minProperties":-1"#] {
+        let text = format!("{a},{fault}}}");
+        assert!(Schema::parse(&text, &[]).is_err(), "{text}");
+        let old = known(&text).unwrap();
+        assert_eq!(
+            (old.canonical(), old.decode(b"{\"a\": 1}").unwrap()),
+            (text, r#"{"a":1}"#.to_owned())
+        );
+        // Without a validator nothing is checked, as in Confluent's clients.
+        assert_eq!(old.encode(r#"{"a": 1}"#).unwrap(), br#"{"a":1}"#);
+        // The next version is compared with it all the same.
+        let next = |kind: &str| schema(&format!("{}}}", a.replace("string", kind)));
+        assert_eq!(differences(&old, &next("string")), [""; 0]);
+        assert_eq!(differences(&old, &next("integer")), ["TYPE_CHANGED #/properties/a"]);
+    }
+    let lost = known(r#"{"properties":{"a":{"$ref":"https://example.com/gone.json"}}}"#).unwrap();
+    assert_eq!(lost.decode(b"{}").unwrap(), "{}");
+    for (old, new) in [(&lost, &schema("{}")), (&schema("{}"), &lost)] {
+        let told = new.cannot_read(old, ROLES);
+        assert!(told.len() == 1 && told[0].message.contains("gone.json"), "{told:?}");
+    }
+    assert!(known("{").is_err());
 }
 
 #[test]

@@ -26,8 +26,11 @@ fn faults_in_texts_are_told_with_their_place() {
             "`E`: the first value for proto3 enums must be 0",
         ),
         ("edition = \"2023\"; message A {}", "line 1, column 1: "),
-        ("import \"a.proto\";", "it imports `a.proto`, which is not among its references"),
-        ("import \"default\";", "it imports `default`"),
+        (
+            "import \"a.proto\"; message B { optional A a = 1; }",
+            "it imports `a.proto`, which is not among its references: `B.a`: name 'A' is not defined",
+        ),
+        ("import \"default\"; message B { optional A a = 1; }", "it imports `default`"),
         ("message A { option map_entry = true; }", "`A` has the option map_entry"),
         ("message A { message B { option map_entry = true; } }", "`A.B` has the option map_entry"),
         ("bm8gcHJvdG8=", "this is no .proto text, and no base64 of a FileDescriptorProto"),
@@ -35,14 +38,13 @@ fn faults_in_texts_are_told_with_their_place() {
         assert!(fault(text).contains(part), "{text}: {}", fault(text));
     }
     let loops = [
-        referenced("a.proto", "import \"b.proto\";"),
-        referenced("b.proto", "import \"a.proto\";"),
+        referenced("a.proto", "import \"b.proto\"; message A { optional B b = 1; }"),
+        referenced("b.proto", "import \"a.proto\"; message B { optional A a = 1; }"),
     ];
     let error = Schema::parse("import \"a.proto\";", &loops).unwrap_err().to_string();
-    assert_eq!(
-        error,
-        "in the reference `a.proto`: it imports `b.proto`, which is not among its references"
-    );
+    let expected =
+        "in the reference `a.proto`: it imports `b.proto`, which is not among its references: ";
+    assert!(error.starts_with(expected), "{error}");
 }
 
 /// Messages in each other.

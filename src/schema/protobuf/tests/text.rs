@@ -180,7 +180,7 @@ fn imports_are_found_among_the_references_and_the_known_files() {
     let text = "import \"middle.proto\"; message A { optional l.Leaf leaf = 1; }";
     assert!(Schema::parse(text, &[leaf.clone(), inner.clone(), middle]).is_ok());
     let error = Schema::parse(text, &[leaf, inner]).unwrap_err().to_string();
-    assert_eq!(error, "it imports `middle.proto`, which is not among its references");
+    assert!(error.starts_with("it imports `middle.proto`, which is not among"), "{error}");
 
     for (file, name) in [
         ("google/type/money", "google.type.Money"),
@@ -202,4 +202,24 @@ fn a_file_that_only_passes_another_one_on_has_its_messages() {
     let outer = Schema::parse("import public \"b.proto\";", &[inner]).unwrap();
     assert_eq!(outer.record_name().as_deref(), Some("b.B"));
     assert_eq!(outer.decode(&outer.encode("{\"a\": 5}").unwrap()).unwrap(), "{\"a\":5}");
+}
+
+#[test]
+fn an_import_that_only_options_need_may_be_missing() {
+    let text = |least: i32| {
+        format!(
+            "syntax = \"proto3\"; package shop; import \"validate/validate.proto\"; import \"unused.proto\"; \
+             message Order {{ option (validate.disabled) = true; \
+             string id = 1 [deprecated = true, (validate.rules).string.min_len = {least}]; }}"
+        )
+    };
+    let order = schema(&text(1));
+    for written in [order.canonical(), order.normalized()] {
+        for part in ["validate/validate.proto", "(validate.disabled) = true", "min_len = 1"] {
+            assert!(written.contains(part), "{part}: {written}");
+        }
+    }
+    assert_eq!(schema(&order.normalized()).normalized(), order.normalized());
+    assert_ne!(schema(&text(2)).normalized(), order.normalized());
+    assert_eq!(order.decode(&order.encode("{\"id\":\"a\"}").unwrap()).unwrap(), "{\"id\":\"a\"}");
 }

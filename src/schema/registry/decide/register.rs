@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Answer;
 use super::plan::{KeyChange, Plan};
+use crate::schema::Rules;
 use crate::schema::registry::Registry;
 use crate::schema::registry::content::{Content, NewSchema};
 use crate::schema::registry::draft::Draft;
@@ -27,12 +28,20 @@ impl Registry {
         if !subject.may_have_schemas() {
             return Err(RegistryError::invalid_subject(&subject));
         }
-        let mode = self.mode_for(&subject, &schema)?;
+        let mode = match self.mode_for(&subject, &schema) {
+            Ok(mode) => mode,
+            Err(error) => return self.confirm(&subject, &schema, normalize, error),
+        };
+        let mut rules = if mode.takes_over() { Rules::Registered } else { Rules::New };
         if schema.text().is_none() {
             self.take_latest_text(&subject, &mut schema);
+            rules = Rules::Registered;
         }
         let normalize = !mode.takes_over() && self.normalizes(&subject, normalize);
-        let mut draft = self.draft(&subject, &schema, normalize)?;
+        let mut draft = match self.draft(&subject, &schema, normalize, rules) {
+            Ok(draft) => draft,
+            Err(error) => return self.confirm(&subject, &schema, normalize, error),
+        };
         if !mode.takes_over() {
             self.check_references(&subject, &draft.content)?;
         }
@@ -121,7 +130,27 @@ impl Registry {
                 .get_with_key(&VersionKey::new(subject, version))
                 .filter(|entry| !entry.1.deleted && self.is_version(draft, *entry)),
         };
-        entry.filter(|(_, stored)| schema.wanted_id().is_none_or(|id| id == stored.id))
+        entry.filter(is_wanted(schema))
+    }
+
+    /// Refuses a schema with `error`, unless it is registered already: producers register theirs
+    /// whenever they start, whatever the subject's mode or the rules for new schemas are by then.
+    fn confirm(
+        &self,
+        subject: &Subject,
+        schema: &NewSchema,
+        normalize: bool,
+        error: RegistryError,
+    ) -> Result<Plan, RegistryError> {
+        let normalize = self.normalizes(subject, normalize);
+        let known = match self.draft(subject, schema, normalize, Rules::Registered) {
+            Ok(draft) => self.known(subject, &draft, schema).or_else(|| {
+                let completed = self.completed(subject, draft);
+                self.known(subject, &completed, schema)
+            }),
+            Err(_) => self.as_written(subject, schema, false).filter(is_wanted(schema)),
+        };
+        known.map(unchanged).ok_or(error)
     }
 
     fn next_version(&self, subject: &Subject) -> Result<i32, RegistryError> {
@@ -177,6 +206,12 @@ impl Registry {
         let value = object([("tenant", text("default")), ("context", text(context))]);
         vec![KeyChange::Set(Key::Context(context.into()), value)]
     }
+}
+
+/// Has a version the id that the client names, if it names one?
+fn is_wanted(schema: &NewSchema) -> impl Fn(&Entry<'_>) -> bool {
+    let wanted = schema.wanted_id();
+    move |(_, stored)| wanted.is_none_or(|id| id == stored.id)
 }
 
 fn unchanged((key, stored): Entry<'_>) -> Plan {

@@ -1,6 +1,5 @@
 //! Is a schema registered under a subject?
 
-use crate::schema::Parsed;
 use crate::schema::registry::Registry;
 use crate::schema::registry::content::{Content, NewSchema, SchemaVersion};
 use crate::schema::registry::draft::Draft;
@@ -8,6 +7,7 @@ use crate::schema::registry::error::RegistryError;
 use crate::schema::registry::metadata::is_same_metadata;
 use crate::schema::registry::subject::Subject;
 use crate::schema::registry::versions::Entry;
+use crate::schema::{Parsed, Rules, SchemaType};
 
 /// How much text is parsed to find a version that is written in another way: by another registry,
 /// or with references instead of what they mean.
@@ -47,7 +47,11 @@ impl Registry {
         normalize: bool,
         deleted: bool,
     ) -> Result<Option<Entry<'_>>, RegistryError> {
-        let draft = self.draft(subject, schema, self.normalizes(subject, normalize))?;
+        let normalize = self.normalizes(subject, normalize);
+        let draft = match self.draft(subject, schema, normalize, Rules::Registered) {
+            Ok(draft) => draft,
+            Err(error) => return self.as_written(subject, schema, deleted).map(Some).ok_or(error),
+        };
         if let Some(found) = self.registered(subject, &draft, deleted) {
             return Ok(Some(found));
         }
@@ -70,20 +74,39 @@ impl Registry {
             same.filter(|(_, stored)| stored.content.guid == draft.content.guid).last()
         });
         let versions = || self.versions.of(subject).rev().filter(is_shown);
-        with_id.or_else(|| versions().find(|entry| self.is_same(draft, *entry))).or_else(|| {
-            let mut left_bytes = MOST_SEARCHED_BYTES;
-            versions().find(|entry| self.means_same(draft, *entry, &mut left_bytes))
-        })
+        with_id.or_else(|| versions().find(|entry| self.is_same(&draft.content, *entry))).or_else(
+            || {
+                let mut left_bytes = MOST_SEARCHED_BYTES;
+                versions().find(|entry| self.means_same(draft, *entry, &mut left_bytes))
+            },
+        )
+    }
+
+    /// The highest version with this very text. Another registry may have accepted what cannot be
+    /// understood here.
+    pub(in crate::schema::registry) fn as_written(
+        &self,
+        subject: &Subject,
+        schema: &NewSchema,
+        deleted: bool,
+    ) -> Option<Entry<'_>> {
+        let language = schema.schema_type.as_deref();
+        let language = language.map_or(Some(SchemaType::default()), SchemaType::from_name)?;
+        let references = schema.references.clone().unwrap_or_default();
+        let (metadata, rule_set) = (schema.metadata.clone(), schema.rule_set.clone());
+        let sought = Content::new(language, schema.text()?, references, metadata, rule_set);
+        let mut versions = self.versions.of(subject).rev();
+        versions.find(|entry| (deleted || !entry.1.deleted) && self.is_same(&sought, *entry))
     }
 
     /// Is this version the schema, but perhaps for the number of the version in its metadata?
-    fn is_same(&self, draft: &Draft, entry: Entry<'_>) -> bool {
-        entry.1.content.schema == draft.content.schema && self.has_same_parts(draft, entry)
+    fn is_same(&self, sought: &Content, entry: Entry<'_>) -> bool {
+        entry.1.content.schema == sought.schema && self.has_same_parts(sought, entry)
     }
 
     /// Is it the schema, but for the way in which it is written?
     fn means_same(&self, draft: &Draft, entry: Entry<'_>, left_bytes: &mut usize) -> bool {
-        self.has_same_parts(draft, entry)
+        self.has_same_parts(&draft.content, entry)
             && self
                 .parse_entry(entry, left_bytes)
                 .is_ok_and(|known| draft.text_of(known) == *draft.content.schema)
@@ -92,12 +115,12 @@ impl Registry {
     /// Is this version the schema, in any way of writing?
     pub(in crate::schema::registry) fn is_version(&self, draft: &Draft, entry: Entry<'_>) -> bool {
         let mut left_bytes = MOST_SEARCHED_BYTES;
-        self.is_same(draft, entry) || self.means_same(draft, entry, &mut left_bytes)
+        self.is_same(&draft.content, entry) || self.means_same(draft, entry, &mut left_bytes)
     }
 
     /// Are the language, references, metadata and rules the same?
-    fn has_same_parts(&self, draft: &Draft, (key, stored): Entry<'_>) -> bool {
-        let (sought, known) = (&draft.content, &*stored.content);
+    fn has_same_parts(&self, sought: &Content, (key, stored): Entry<'_>) -> bool {
+        let known = &*stored.content;
         sought.schema_type == known.schema_type
             && sought.rule_set == known.rule_set
             && is_same_metadata(sought, known, key.version)

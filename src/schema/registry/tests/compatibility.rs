@@ -44,7 +44,7 @@ fn only_transitive_levels_look_beyond_the_latest_version() {
             level,
             CompatibilityLevel::BackwardTransitive | CompatibilityLevel::FullTransitive
         );
-        assert_eq!(told.starts_with("409"), looks_at_first, "{}: {told}", level.name());
+        assert_eq!(told.starts_with("40901"), looks_at_first, "{}: {told}", level.name());
         assert_eq!(told.contains("missing in version 1"), looks_at_first, "{told}");
         assert!(bench.change("register s x y z= force").starts_with("version 3"));
     }
@@ -90,7 +90,7 @@ fn groups_are_compared_within_themselves() {
         (r#"config s {"compatibilityGroup":"tag"}"#, ""),
         ("register s a tag:1", "version 1"),
         ("register s b tag:2", "version 2"),
-        ("register s a c tag:1", "409"),
+        ("register s a c tag:1", "40901"),
         ("register s a c= tag:1", "version 3"),
     ]);
 }

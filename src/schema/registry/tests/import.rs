@@ -3,7 +3,8 @@
 use bytes::Bytes;
 
 use super::{Bench, compact, replay};
-use crate::schema::registry::{Record, Version};
+use crate::schema::document::Document;
+use crate::schema::registry::{NewSchema, Record, Version};
 
 #[test]
 fn imported_schemas_keep_their_ids_and_versions() {
@@ -52,6 +53,92 @@ fn a_foreign_dump_can_be_taken_over() {
     bench.go_on(&[("delete a 1 permanently", ""), ("delete-config *", "")]);
     // Nothing of it comes back when compaction has removed the deletions.
     assert_eq!(replay(&compact(&bench.log, false)), bench.registry);
+}
+
+/// A registry with version 1 of the subject `a`, which another registry has stored under the id 5.
+fn taken_over(schema_type: &str, text: &str) -> Bench {
+    let value = Document::parse(&format!(
+        r#"{{"subject":"a","version":1,"id":5,"schemaType":"{schema_type}"}}"#
+    ));
+    let Ok(Document::Object(mut members)) = value else { unreachable!() };
+    members.push(("schema".to_owned(), Document::Text(text.to_owned())));
+    let key = r#"{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}"#;
+    let log = [record(key, &Document::Object(members).to_string())];
+    Bench { registry: replay(&log), log: log.to_vec() }
+}
+
+fn schema(schema_type: &str, text: &str, id: Option<i32>) -> NewSchema {
+    let (schema, schema_type) = (Some(text.to_owned()), Some(schema_type.to_owned()));
+    NewSchema { schema, schema_type, id, ..NewSchema::default() }
+}
+
+#[test]
+fn what_broke_no_rule_when_it_was_registered_goes_on_working() {
+    let avro = |namespace: &str, fields: &str| {
+        format!(r#"{{"type":"record","name":"R","namespace":"{namespace}","fields":[{fields}]}}"#)
+    };
+    let x = r#"{"name":"x","type":"string","default":null}"#;
+    let symbol = r#"{"name":"x","type":{"type":"enum","name":"E","symbols":["a"],"default":"b"}}"#;
+    let json = r#"{"type":"object","properties":{"x":{"type":"string"}},"required":["x","x"]}"#;
+    for (schema_type, text) in [
+        ("AVRO", avro("shop", x)),
+        ("AVRO", avro("shop", symbol)),
+        ("AVRO", avro("com.my-company", r#"{"name":"x","type":"string"}"#)),
+        ("JSON", json.to_owned()),
+    ] {
+        let mut bench = taken_over(schema_type, &text);
+        let same = schema(schema_type, &text, None);
+        let found = bench.registry.lookup("a", &same, false, false).unwrap();
+        assert_eq!((found.version, found.id), (1, 5), "{text}");
+        let parsed = bench.registry.parse(&found).unwrap();
+        let record = r#"{"x":"a"}"#;
+        assert_eq!(parsed.decode(&parsed.encode(record).unwrap()).unwrap(), record, "{text}");
+        assert_eq!(bench.register("a", same.clone()), "version 1 id 5", "{text}");
+        let test = bench.registry.test_compatibility("a", None, &same, false, true).unwrap();
+        assert!(test.is_compatible, "{test:?}");
+
+        let refused = bench.register("new", same.clone());
+        assert!(refused.starts_with("42201 "), "a new one has to keep all rules: {refused}");
+        bench.go_on(&[("mode b IMPORT", "mode IMPORT")]);
+        assert_eq!(bench.register("b", schema(schema_type, &text, Some(40))), "version 1 id 40");
+    }
+}
+
+#[test]
+fn the_next_version_is_compared_with_one_that_breaks_a_rule() {
+    let fields = r#"{"name":"x","type":"string","default":null}"#;
+    let old = format!(r#"{{"type":"record","name":"R","fields":[{fields}]}}"#);
+    let mut bench = taken_over("AVRO", &old);
+    bench.go_on(&[("register a y", "40901 "), ("register a x y=", "version 2 id 6")]);
+    let mut bench = taken_over("JSON", r#"{"type":"string","examples":"a"}"#);
+    let number = schema("JSON", r#"{"type":"number"}"#, None);
+    assert!(bench.register("a", number).starts_with("40901 "));
+    assert_eq!(bench.register("a", schema("JSON", "{}", None)), "version 2 id 6");
+}
+
+#[test]
+fn what_only_another_registry_understands_is_found_by_its_text() {
+    let text = "edition = \"2099\"; message A {}";
+    let mut bench = taken_over("PROTOBUF", text);
+    let same = schema("PROTOBUF", text, None);
+    assert_eq!(bench.registry.lookup("a", &same, false, false).unwrap().id, 5);
+    assert_eq!(bench.register("a", same), "version 1 id 5");
+    let other = schema("PROTOBUF", &text.replace('A', "B"), None);
+    assert_eq!(bench.registry.lookup("a", &other, false, false).unwrap_err().code, 42201);
+    assert!(bench.register("a", other).starts_with("42201 "));
+}
+
+#[test]
+fn producers_can_register_what_is_there_in_every_mode() {
+    for mode in ["READONLY", "READONLY_OVERRIDE", "IMPORT force"] {
+        let mut bench = Bench::play(&[("register a x", "version 1 id 1")]);
+        bench.go_on(&[
+            (&format!("mode * {mode}"), "mode "),
+            ("register a x", "version 1 id 1"),
+            ("register a x y=", "42205 "),
+            ("register b x", "42205 "),
+        ]);
+    }
 }
 
 #[test]

@@ -25,9 +25,36 @@ impl Numbers {
             pattern_type: self.pick(PatternType::ALL),
             name: self.name(),
             principal: self.pick(&["User:ada", "User:bob", "User:eve", "User:*"]).to_owned(),
-            host: self.pick(&["h", "i", "*"]).to_owned(),
+            host: self.pick(&HOSTS).to_owned(),
             operation: self.pick(&OPERATIONS),
             permission: self.pick(&[Permission::Allow, Permission::Allow, Permission::Deny]),
+        }
+    }
+}
+
+/// Ranges in ranges, one of them in two spellings, and one that is not valid.
+const HOSTS: [&str; 10] = [
+    "*",
+    "10.0.0.7",
+    "10.0.0.8",
+    "10.0.0.0/29",
+    "10.0.0.5/29",
+    "10.0.0.0/30",
+    "10.0.0.7/32",
+    "10.0.0.0/8",
+    "0.0.0.0/0",
+    "10.0.0.0/99",
+];
+const CLIENTS: [&str; 4] = ["10.0.0.3", "10.0.0.7", "10.0.0.8", "11.0.0.0"];
+
+/// Reads ranges another way than the index does: by the number of equal bits.
+fn is_from(host: &str, client: &str) -> bool {
+    let bits = |address: &str| address.parse::<std::net::Ipv4Addr>().unwrap().to_bits();
+    match host.split_once('/') {
+        None => host == "*" || host == client,
+        Some((_, "99")) => false,
+        Some((first, length)) => {
+            (bits(first) ^ bits(client)).leading_zeros() >= length.parse().unwrap()
         }
     }
 }
@@ -50,7 +77,7 @@ fn is_about_client(rule: &Acl, wish: &Wish<'_>) -> bool {
         (operation, _) => vec![operation],
     };
     [wish.principal, "User:*"].contains(&&*rule.principal)
-        && [wish.host, "*"].contains(&&*rule.host)
+        && is_from(&rule.host, wish.host)
         && (rule.operation == Operation::All || operations.contains(&rule.operation))
 }
 
@@ -114,7 +141,7 @@ fn the_index_rules_as_a_plain_reading_of_all_rules() {
             let name = numbers.name();
             let wish = Wish {
                 principal: numbers.pick(&["User:ada", "User:bob", "User:zoe"]),
-                host: numbers.pick(&["h", "i", "j"]),
+                host: numbers.pick(&CLIENTS),
                 operation: numbers.pick(&OPERATIONS),
                 resource_type: numbers.pick(&TYPES),
                 name: &name,

@@ -62,6 +62,9 @@ fn a_new_rule_is_checked() {
         ("allow User:ada * Alter Cluster Prefixed kafka-cluster", Some("only be literal")),
         ("allow User:ada * Write Group Literal billing", Some("Write does not exist")),
         ("allow ada * Read Topic Literal orders", Some("type:name")),
+        ("deny User:ada 10.0.0.0/8 Read Topic Literal orders", None),
+        ("deny User:ada 10.0.0.0/99 Read Topic Literal orders", Some("from 0 to 32")),
+        ("deny User:ada  Read Topic Literal orders", Some("host is empty")),
     ] {
         match (acl(line).check(), mistake) {
             (Ok(()), None) => {}

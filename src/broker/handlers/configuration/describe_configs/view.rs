@@ -7,6 +7,7 @@ use crate::broker::config::keys::{self, KEYS as BROKER_KEYS, Known, Update};
 use crate::broker::config::security::keys::KEYS as SECURITY_KEYS;
 use crate::broker::config::{BalanceMode, BrokerConfig, LiveConfig};
 use crate::broker::logging::loggers::Level;
+use crate::metadata::group_config::GroupConfigKey;
 use crate::metadata::topic_config::{self, Kind, Synonym, TopicConfigKey};
 use crate::metadata::{
     ConfigMap, ConfigResource, Image, MetadataSource, client_metrics_config, group_config,
@@ -179,7 +180,8 @@ impl ConfigView {
         let levels = self.levels(&image);
         let own =
             image.config(&ConfigResource::Group(name.to_owned())).cloned().unwrap_or_default();
-        let described = group_config::KEYS.iter().map(|key| {
+        let is_shown = |key: &&GroupConfigKey| !key.is_internal() || own.contains_key(key.name);
+        let described = group_config::KEYS.iter().filter(is_shown).map(|key| {
             let broker_key = group_config::broker_key(key.name);
             let mut synonyms: Vec<_> = own
                 .get(key.name)

@@ -1,7 +1,8 @@
 //! Fetch (key 1), versions 4-18, for consumers and followers alike.
 //!
-//! Phase one updates the fetch session (KIP-227). Reading and the long poll come after it, and hold
-//! up no other request. Records are never null, as librdkafka refuses that: an empty set is sent.
+//! Phase one updates the fetch session (KIP-227). Reading and the long poll come after it, once the
+//! requests before this one are answered, and hold up no other request. Records are never null, as
+//! librdkafka refuses that: an empty set is sent.
 //!
 //! `session` keeps the incremental sessions.
 
@@ -10,7 +11,6 @@ pub(crate) mod session;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::broker::background::lost_brokers::LostBrokers;
@@ -19,18 +19,23 @@ use crate::broker::handlers::leaders::Leaders;
 use crate::broker::handlers::records::list_offsets::isolation;
 use crate::broker::security::Rights;
 use crate::metadata::MetadataSource;
-use crate::protocol::codec::Str;
+use crate::protocol::codec::{Records, Str};
 use crate::protocol::messages::fetch::{
     AbortedTransaction, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
 };
-use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Replicas, Service};
+use crate::replication::{
+    FetchPartition, FetchSpec, FetchedPartition, IdleWatch, Replicas, Service,
+};
 use crate::security::acl::Operation;
 use crate::types::{
     BrokerEpoch, Clock, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, TopicId,
     TopicIdPartition, TopicName, TopicPartition,
 };
 
-use session::{Ask, Context, Sessions, Told, Wanted};
+use session::{Ask, Context, Entered, Sessions, Told, Wanted};
+
+/// A consumer far behind asks for up to 50 MB, and many may catch up at once.
+const HELD_BYTES: usize = 256 << 10;
 
 pub(crate) struct Fetch {
     pub replicas: Arc<Replicas>,
@@ -68,15 +73,16 @@ impl Handler for Fetch {
             wanted,
             forgotten: self.forgotten(&request, version),
         };
-        let entered = self.sessions.lock().enter(ask, self.clock.monotonic());
-        let (session, wanted) = match entered {
+        let asked_at = self.clock.monotonic();
+        let entered = self.sessions.lock().enter(ask, asked_at);
+        let Entered { context: session, mut wanted, idle } = match entered {
             Ok(entered) => entered,
             Err(error) => return Outcome::Now(refused(error)),
         };
         // A session goes on with partitions that the client may not read any more, so each is looked at
         // every time.
-        let may = allowed(rights.as_ref(), replica.is_some(), &wanted);
-        let spec = FetchSpec {
+        let mut may = allowed(rights.as_ref(), replica.is_some(), &wanted);
+        let mut spec = FetchSpec {
             replica,
             // An unknown topic id is answered at once, so that the client can look for newer
             // metadata.
@@ -86,6 +92,8 @@ impl Handler for Fetch {
             },
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0),
             max_bytes: usize::try_from(request.max_bytes).unwrap_or(0).min(self.max_bytes),
+            // Followers get only what was checked byte for byte.
+            held_bytes: if replica.is_some() { usize::MAX } else { HELD_BYTES },
             isolation: isolation(request.isolation_level),
             // Before version 11 a consumer cannot name its rack, and reads from leaders only.
             client_rack: (version >= 11).then(|| Arc::from(&*request.rack_id)),
@@ -97,14 +105,29 @@ impl Handler for Fetch {
                 .map(|(it, _)| to_fetch(it))
                 .collect(),
         };
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
+            // Other long polls may have come first: the client does not wait for their sum.
+            let waited = self.clock.monotonic().since(asked_at);
+            spec.max_wait = spec.max_wait.saturating_sub(waited);
             if replica.is_none() {
                 let places = || wanted.iter().map(|wanted| wanted.place.clone()).collect();
                 let reads_anywhere = spec.client_rack.is_some();
                 let service = if reads_anywhere { Service::Reading } else { Service::Leading };
                 self.replicas.until_in(service, places, spec.max_wait).await;
             }
-            let mut fetched = self.replicas.fetch(spec).await;
+            let mut fetched = match &idle {
+                Some(idle) => {
+                    let join = |moved: &[usize]| {
+                        let joining = self.sessions.lock().wake(session.session_id(), moved);
+                        wanted.extend_from_slice(&joining);
+                        joining.iter().map(to_fetch).collect()
+                    };
+                    self.replicas.fetch_beside_idle(spec, idle, join).await
+                }
+                None => self.replicas.fetch(spec).await,
+            };
+            // Only a replica that may read everything waits for what joins.
+            may.resize(wanted.len(), true);
             if replica.is_none()
                 && let Some(first) = fetched.first_mut()
                 && self.lost_brokers.is_news(&context.losses_told)
@@ -114,6 +137,9 @@ impl Handler for Fetch {
                 *first = FetchedPartition::failed(ErrorCode::NotLeaderOrFollower, None);
             }
             let fetched = with_refusals(fetched, &may);
+            if let Some(idle) = &idle {
+                self.note_idle(session, idle, &wanted, &fetched);
+            }
             let mut response = self.response(session, &wanted, fetched, unknown, version);
             self.leaders.complete_fetch(&mut response, version, &context.listener);
             response
@@ -248,6 +274,27 @@ impl Fetch {
         response
     }
 
+    /// Lets those partitions rest in which nothing is new for the follower, now that it hears of the last news.
+    fn note_idle(
+        &self,
+        session: Context,
+        idle: &IdleWatch,
+        wanted: &[Wanted],
+        fetched: &[FetchedPartition],
+    ) {
+        let id = session.session_id();
+        let now = self.clock.monotonic();
+        let found = wanted.iter().zip(fetched).filter(|(_, fetched)| fetched.is_idle);
+        for (Wanted { place, .. }, _) in found {
+            let number = self.sessions.lock().number(id, place);
+            if let (Some(number), Ok(partition)) = (number, self.replicas.partition(place))
+                && idle.watch(number, &partition)
+            {
+                self.sessions.lock().rest(id, place, now);
+            }
+        }
+    }
+
     fn is_mentioned(&self, session: Context, wanted: &Wanted, fetched: &FetchedPartition) -> bool {
         let told = Told {
             high_watermark: fetched.high_watermark,
@@ -258,7 +305,7 @@ impl Fetch {
         let must_hear = !fetched.error.is_none()
             || fetched.diverging_epoch.is_some()
             || fetched.preferred_read_replica.is_some();
-        let has_records = !fetched.records.is_empty();
+        let has_records = fetched.size_bytes() > 0;
         let note =
             |id| self.sessions.lock().is_news(id, &wanted.place, told, has_records, must_hear);
         match session {
@@ -301,7 +348,7 @@ fn empty(partition: PartitionId) -> PartitionData {
         high_watermark: -1,
         last_stable_offset: -1,
         log_start_offset: -1,
-        records: Some(Bytes::new()),
+        records: Some(Records::default()),
         preferred_read_replica: -1,
         ..Default::default()
     }
@@ -313,7 +360,7 @@ fn partition_data(partition: PartitionId, fetched: FetchedPartition) -> Partitio
     data.high_watermark = fetched.high_watermark.0;
     data.last_stable_offset = fetched.last_stable_offset.0;
     data.log_start_offset = fetched.log_start_offset.0;
-    data.records = Some(fetched.records);
+    data.records = Some(Records { held: fetched.records, unread: fetched.unread });
     if let Some(diverging) = fetched.diverging_epoch {
         data.diverging_epoch.epoch = diverging.epoch.0;
         data.diverging_epoch.end_offset = diverging.end_offset.0;

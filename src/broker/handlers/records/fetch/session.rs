@@ -1,10 +1,16 @@
 //! Incremental fetch sessions (KIP-227): the broker remembers which partitions a client fetches and
 //! what it was last told about each, so that requests name only changes and answers only news.
 //!
+//! A replica's session also knows which partitions are idle, and serves only the others. So the work for a fetch follows
+//! what has changed, not how many partitions there are.
+//!
 //! Pure bookkeeping: `now` is an argument; the handler owns the lock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
+use crate::replication::IdleWatch;
 use crate::types::{ErrorCode, LeaderEpoch, Monotonic, Offset, TopicIdPartition, TopicPartition};
 
 /// The session id that means "no session".
@@ -46,6 +52,12 @@ struct SessionPartition {
     told: Option<Told>,
     /// Its place in the session's order.
     turn: u64,
+    /// Identifies it for the watch over idle partitions.
+    number: usize,
+    /// The time at which an idle partition is served all the same; none if it is not idle.
+    idle_until: Option<Monotonic>,
+    /// True if it has moved while it was served, perhaps after it was read: then it is not idle.
+    has_moved: bool,
 }
 
 #[derive(Debug)]
@@ -53,10 +65,16 @@ struct Session {
     epoch: i32,
     last_used: Monotonic,
     is_replica: bool,
-    /// The partitions, in the order in which they are served. One that had records goes to the end.
+    /// The partitions to serve, in their order. One that had records goes to the end.
     order: BTreeMap<u64, TopicPartition>,
     last_turn: u64,
     entries: BTreeMap<TopicPartition, SessionPartition>,
+    watch: Arc<IdleWatch>,
+    /// The partitions by their numbers.
+    numbers: BTreeMap<usize, TopicPartition>,
+    last_number: usize,
+    /// The idle partitions, by the time at which they are served all the same.
+    idle: BTreeSet<(Monotonic, usize)>,
 }
 
 /// The session of one request, decided in phase one.
@@ -95,38 +113,51 @@ pub(crate) struct Ask {
     pub forgotten: Vec<TopicPartition>,
 }
 
+/// The partitions that a request asks for now.
+#[derive(Debug)]
+pub(crate) struct Entered {
+    pub context: Context,
+    /// The partitions to serve, in their order.
+    pub wanted: Vec<Wanted>,
+    /// Watches the idle partitions of a replica's session.
+    pub idle: Option<Arc<IdleWatch>>,
+}
+
 /// All sessions of this broker, at most `slots`.
 #[derive(Debug)]
 pub(crate) struct Sessions {
     slots: usize,
+    /// The longest time for which a partition is idle. Serving it now and then shows that the follower is still there.
+    idle_max: Duration,
     next_id: i32,
     sessions: BTreeMap<i32, Session>,
 }
 
 /// A session that was unused for this long may be evicted for another.
-const EVICTABLE_AFTER: std::time::Duration = std::time::Duration::from_secs(120);
+const EVICTABLE_AFTER: Duration = Duration::from_secs(120);
+
+/// Replication takes a follower for silent that has not fetched a partition for ten seconds.
+const IDLE_MAX: Duration = Duration::from_secs(6);
 
 impl Sessions {
     /// Room for `slots` sessions (`max.incremental.fetch.session.cache.slots`), numbered from
-    /// `first_id`, which is random so that a restarted broker's ids differ.
-    pub fn new(slots: usize, first_id: i32) -> Sessions {
-        Sessions { slots, next_id: first_id.max(1), sessions: BTreeMap::new() }
+    /// `first_id`, which is random so that a restarted broker's ids differ. A follower may be silent for `lag_max`.
+    pub fn new(slots: usize, first_id: i32, lag_max: Duration) -> Sessions {
+        let idle_max = IDLE_MAX.min(lag_max / 4);
+        Sessions { slots, idle_max, next_id: first_id.max(1), sessions: BTreeMap::new() }
     }
 
     /// Applies a request to its session. Returns the partitions to serve now, in their order.
     ///
     /// # Errors
     /// FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH: the client starts a new session.
-    pub fn enter(&mut self, ask: Ask, now: Monotonic) -> Result<(Context, Vec<Wanted>), ErrorCode> {
+    pub fn enter(&mut self, ask: Ask, now: Monotonic) -> Result<Entered, ErrorCode> {
         if ask.epoch == INITIAL_EPOCH || ask.epoch == FINAL_EPOCH {
             self.sessions.remove(&ask.session_id);
-            if ask.epoch == FINAL_EPOCH {
-                return Ok((Context::Sessionless, ask.wanted));
-            }
-            return Ok(match self.open(&ask, now) {
-                Some(id) => (Context::New(id), ask.wanted),
-                None => (Context::Sessionless, ask.wanted),
-            });
+            let opened = if ask.epoch == FINAL_EPOCH { None } else { self.open(&ask, now) };
+            let context = opened.map_or(Context::Sessionless, Context::New);
+            let idle = opened.and_then(|id| self.sessions.get(&id)?.idle_watch());
+            return Ok(Entered { context, wanted: ask.wanted, idle });
         }
         let session =
             self.sessions.get_mut(&ask.session_id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
@@ -136,16 +167,42 @@ impl Sessions {
         session.epoch = next_epoch(session.epoch);
         session.last_used = now;
         for place in &ask.forgotten {
-            if let Some(entry) = session.entries.remove(place) {
-                session.order.remove(&entry.turn);
-            }
+            session.forget(place);
         }
         for wanted in ask.wanted {
             session.put(wanted);
         }
-        let all = session.order.values().filter_map(|place| session.entries.get(place));
-        let all = all.map(|entry| entry.wanted.clone()).collect();
-        Ok((Context::Incremental(ask.session_id), all))
+        session.end_idleness(now);
+        let served = session.order.values().filter_map(|place| session.entries.get(place));
+        let wanted = served.map(|entry| entry.wanted.clone()).collect();
+        let context = Context::Incremental(ask.session_id);
+        Ok(Entered { context, wanted, idle: session.idle_watch() })
+    }
+
+    /// Serves the partitions with these numbers again, as they have moved. Returns those that were idle.
+    pub fn wake(&mut self, session: i32, moved: &[usize]) -> Vec<Wanted> {
+        let Some(session) = self.sessions.get_mut(&session) else { return Vec::new() };
+        let mut woken = Vec::new();
+        for number in moved {
+            match session.wake(*number) {
+                Some(wanted) => woken.push(wanted),
+                None => session.note_moved(*number),
+            }
+        }
+        woken
+    }
+
+    /// The number of a partition, by which a session watches it.
+    pub fn number(&self, session: i32, place: &TopicPartition) -> Option<usize> {
+        Some(self.sessions.get(&session)?.entries.get(place)?.number)
+    }
+
+    /// Notes that a partition is watched and has nothing new for the follower.
+    pub fn rest(&mut self, session: i32, place: &TopicPartition, now: Monotonic) {
+        let idle_max = self.idle_max;
+        if let Some(session) = self.sessions.get_mut(&session) {
+            session.rest(place, now, idle_max);
+        }
     }
 
     fn open(&mut self, ask: &Ask, now: Monotonic) -> Option<i32> {
@@ -168,6 +225,10 @@ impl Sessions {
             order: BTreeMap::new(),
             last_turn: 0,
             entries: BTreeMap::new(),
+            watch: Arc::default(),
+            numbers: BTreeMap::new(),
+            last_number: 0,
+            idle: BTreeSet::new(),
         };
         for wanted in &ask.wanted {
             session.put(wanted.clone());
@@ -188,8 +249,8 @@ impl Sessions {
             .sessions
             .iter()
             .filter(|(_, session)| !session.is_replica)
-            .min_by_key(|(_, session)| session.order.len())?;
-        (ask.is_replica || smallest.1.order.len() < ask.wanted.len()).then_some(*smallest.0)
+            .min_by_key(|(_, session)| session.entries.len())?;
+        (ask.is_replica || smallest.1.entries.len() < ask.wanted.len()).then_some(*smallest.0)
     }
 
     /// True if an incremental answer has to include this partition: it has records or an error, or
@@ -218,8 +279,66 @@ impl Sessions {
 }
 
 impl Session {
+    fn idle_watch(&self) -> Option<Arc<IdleWatch>> {
+        self.is_replica.then(|| Arc::clone(&self.watch))
+    }
+
+    fn forget(&mut self, place: &TopicPartition) {
+        let Some(entry) = self.entries.remove(place) else { return };
+        self.order.remove(&entry.turn);
+        self.numbers.remove(&entry.number);
+        self.watch.forget(entry.number);
+        if let Some(until) = entry.idle_until {
+            self.idle.remove(&(until, entry.number));
+        }
+    }
+
+    /// Ends the idleness of partitions that have moved, or that were idle for long enough.
+    fn end_idleness(&mut self, now: Monotonic) {
+        for number in self.watch.take_moved() {
+            self.wake(number);
+        }
+        while let Some((_, number)) = self.idle.first().copied().filter(|(until, _)| *until <= now)
+        {
+            self.wake(number);
+        }
+    }
+
+    /// Serves an idle partition again, and returns it.
+    fn wake(&mut self, number: usize) -> Option<Wanted> {
+        let place = self.numbers.get(&number)?;
+        let entry = self.entries.get_mut(place)?;
+        let until = entry.idle_until.take()?;
+        self.idle.remove(&(until, number));
+        self.order.insert(entry.turn, place.clone());
+        Some(entry.wanted.clone())
+    }
+
+    fn note_moved(&mut self, number: usize) {
+        let place = self.numbers.get(&number);
+        if let Some(entry) = place.and_then(|place| self.entries.get_mut(place)) {
+            entry.has_moved = true;
+        }
+    }
+
+    fn rest(&mut self, place: &TopicPartition, now: Monotonic, idle_max: Duration) {
+        let Some(entry) = self.entries.get_mut(place) else { return };
+        let has_moved = std::mem::take(&mut entry.has_moved);
+        if entry.idle_until.is_none() && !has_moved {
+            // The times differ, so that not all partitions are served in one fetch.
+            let share = u32::try_from(entry.number % 64).unwrap_or(0);
+            let until = now.plus(idle_max / 2 + idle_max / 128 * share);
+            entry.idle_until = Some(until);
+            self.idle.insert((until, entry.number));
+            self.order.remove(&entry.turn);
+        }
+    }
+
     fn put(&mut self, wanted: Wanted) {
         let place = wanted.place.clone();
+        if let Some(number) = self.entries.get(&place).map(|entry| entry.number) {
+            self.wake(number);
+        }
         match self.entries.get_mut(&place) {
             Some(entry) => {
                 // Another topic, or a reader that has reached another leader epoch: it may have
@@ -233,9 +352,19 @@ impl Session {
             }
             None => {
                 self.last_turn += 1;
-                let turn = self.last_turn;
+                self.last_number += 1;
+                let (turn, number) = (self.last_turn, self.last_number);
                 self.order.insert(turn, place.clone());
-                self.entries.insert(place, SessionPartition { wanted, told: None, turn });
+                self.numbers.insert(number, place.clone());
+                let entry = SessionPartition {
+                    wanted,
+                    told: None,
+                    turn,
+                    number,
+                    idle_until: None,
+                    has_moved: false,
+                };
+                self.entries.insert(place, entry);
             }
         }
     }
@@ -269,45 +398,47 @@ mod tests {
         Ask { session_id, epoch, is_replica: false, wanted, forgotten: Vec::new() }
     }
 
+    const LAG_MAX: Duration = Duration::from_secs(30);
+
     fn told(high_watermark: i64) -> Told {
         Told { high_watermark: Offset(high_watermark), log_start_offset: Offset(0) }
     }
 
     #[test]
     fn a_session_remembers_what_is_wanted_and_forgets_when_told() {
-        let mut sessions = Sessions::new(10, 7);
+        let mut sessions = Sessions::new(10, 7, LAG_MAX);
         let now = Monotonic::default();
-        let (context, all) =
+        let entered =
             sessions.enter(ask(0, INITIAL_EPOCH, vec![wanted(0, 0), wanted(1, 0)]), now).unwrap();
-        assert_eq!((context, all.len()), (Context::New(7), 2));
+        assert_eq!((entered.context, entered.wanted.len()), (Context::New(7), 2));
 
-        let (context, all) = sessions.enter(ask(7, 1, vec![wanted(1, 5)]), now).unwrap();
-        assert_eq!(context, Context::Incremental(7));
-        assert_eq!(all, vec![wanted(0, 0), wanted(1, 5)]);
+        let entered = sessions.enter(ask(7, 1, vec![wanted(1, 5)]), now).unwrap();
+        assert_eq!(entered.context, Context::Incremental(7));
+        assert_eq!(entered.wanted, vec![wanted(0, 0), wanted(1, 5)]);
 
         let mut forget = ask(7, 2, vec![]);
         forget.forgotten = vec![TopicPartition::new("t", 0)];
-        assert_eq!(sessions.enter(forget, now).unwrap().1, vec![wanted(1, 5)]);
+        assert_eq!(sessions.enter(forget, now).unwrap().wanted, vec![wanted(1, 5)]);
     }
 
     #[test]
     fn wrong_ids_and_epochs_are_refused_and_a_final_epoch_ends_the_session() {
-        let mut sessions = Sessions::new(10, 1);
+        let mut sessions = Sessions::new(10, 1, LAG_MAX);
         let now = Monotonic::default();
         sessions.enter(ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]), now).unwrap();
         let unknown = sessions.enter(ask(9, 1, vec![]), now).unwrap_err();
         assert_eq!(unknown, ErrorCode::FetchSessionIdNotFound);
         let early = sessions.enter(ask(1, 2, vec![]), now).unwrap_err();
         assert_eq!(early, ErrorCode::InvalidFetchSessionEpoch);
-        let (context, _) = sessions.enter(ask(1, FINAL_EPOCH, vec![]), now).unwrap();
-        assert_eq!(context, Context::Sessionless);
+        let entered = sessions.enter(ask(1, FINAL_EPOCH, vec![]), now).unwrap();
+        assert_eq!(entered.context, Context::Sessionless);
         let ended = sessions.enter(ask(1, 1, vec![]), now).unwrap_err();
         assert_eq!(ended, ErrorCode::FetchSessionIdNotFound);
     }
 
     #[test]
     fn an_answer_mentions_only_news() {
-        let mut sessions = Sessions::new(10, 1);
+        let mut sessions = Sessions::new(10, 1, LAG_MAX);
         let place = TopicPartition::new("t", 0);
         let first = ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
         sessions.enter(first, Monotonic::default()).unwrap();
@@ -322,16 +453,62 @@ mod tests {
 
     #[test]
     fn full_tables_make_room_for_replicas_and_after_two_minutes() {
-        let mut sessions = Sessions::new(1, 1);
+        let mut sessions = Sessions::new(1, 1, LAG_MAX);
         let now = Monotonic::default();
         let full = || ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
-        assert_eq!(sessions.enter(full(), now).unwrap().0, Context::New(1));
-        assert_eq!(sessions.enter(full(), now).unwrap().0, Context::Sessionless);
+        assert_eq!(sessions.enter(full(), now).unwrap().context, Context::New(1));
+        assert_eq!(sessions.enter(full(), now).unwrap().context, Context::Sessionless);
         let mut replica = full();
         replica.is_replica = true;
-        assert_eq!(sessions.enter(replica, now).unwrap().0, Context::New(2));
-        assert_eq!(sessions.enter(full(), now).unwrap().0, Context::Sessionless);
+        assert_eq!(sessions.enter(replica, now).unwrap().context, Context::New(2));
+        assert_eq!(sessions.enter(full(), now).unwrap().context, Context::Sessionless);
         let later = now.plus(EVICTABLE_AFTER * 2);
-        assert_eq!(sessions.enter(full(), later).unwrap().0, Context::New(3));
+        assert_eq!(sessions.enter(full(), later).unwrap().context, Context::New(3));
+    }
+
+    /// A replica's session 1 with partitions 0 to 2, of which 0 and 1 are idle since second 0.
+    fn with_idle() -> Sessions {
+        let mut sessions = Sessions::new(10, 1, LAG_MAX);
+        let mut first = ask(0, INITIAL_EPOCH, (0..3).map(|index| wanted(index, 0)).collect());
+        first.is_replica = true;
+        let entered = sessions.enter(first, Monotonic::default()).unwrap();
+        assert!(entered.idle.is_some());
+        for index in 0..2 {
+            sessions.rest(1, &TopicPartition::new("t", index), Monotonic::default());
+        }
+        sessions
+    }
+
+    fn served(sessions: &mut Sessions, epoch: i32, ask_for: Vec<Wanted>, second: u64) -> Vec<i32> {
+        let now = Monotonic(Duration::from_secs(second));
+        let entered = sessions.enter(ask(1, epoch, ask_for), now).unwrap();
+        entered.wanted.iter().map(|wanted| wanted.place.partition.0).collect()
+    }
+
+    #[test]
+    fn idle_partitions_are_served_again_when_they_move_change_or_rested_for_long() {
+        let mut sessions = with_idle();
+        assert_eq!(served(&mut sessions, 1, vec![], 1), [2]);
+        assert_eq!(served(&mut sessions, 2, vec![wanted(1, 5)], 1), [1, 2], "it is wanted anew");
+        let number = sessions.number(1, &TopicPartition::new("t", 0)).unwrap();
+        sessions.sessions[&1].watch.note_moved(number);
+        assert_eq!(served(&mut sessions, 3, vec![], 1), [0, 1, 2], "it has moved");
+
+        let mut sessions = with_idle();
+        assert_eq!(served(&mut sessions, 1, vec![], 2), [2]);
+        assert_eq!(served(&mut sessions, 2, vec![], 6), [0, 1, 2], "the follower may be gone");
+    }
+
+    #[test]
+    fn a_partition_that_moves_while_it_is_served_does_not_rest() {
+        let mut sessions = with_idle();
+        let place = TopicPartition::new("t", 0);
+        let number = sessions.number(1, &place).unwrap();
+        assert_eq!(sessions.wake(1, &[number]), [wanted(0, 0)]);
+        assert_eq!(sessions.wake(1, &[number]), [], "it is served already");
+        sessions.rest(1, &place, Monotonic::default());
+        assert_eq!(served(&mut sessions, 1, vec![], 0), [0, 2]);
+        sessions.rest(1, &place, Monotonic::default());
+        assert_eq!(served(&mut sessions, 2, vec![], 0), [2]);
     }
 }

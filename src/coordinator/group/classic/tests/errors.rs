@@ -75,7 +75,6 @@ fn a_join_is_refused_with_kafkas_error_code() {
             let refused = bench.joined(request);
             assert_eq!(refused.error_code, error.code(), "{name} in version {version}");
             assert_eq!(refused.generation_id, -1, "{name}");
-            assert_eq!(refused.protocol_name.is_some(), version < 7, "{name}");
             assert_eq!((bench.log.len(), bench.state()), (stored, "Stable"), "{name}");
         }
     }

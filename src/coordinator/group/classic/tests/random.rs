@@ -169,7 +169,7 @@ fn check(bench: &Bench) {
     assert!(group.next_deadline().is_none_or(|due| due >= now), "a deadline was missed");
     assert!(bench.parked.is_empty() || group.next_deadline().is_some(), "who waits, for what?");
     // Each parked request belongs to a member.
-    let joins = group.members().filter_map(|member| member.join.map(|join| join.request));
+    let joins = group.members().filter_map(|member| member.join);
     let waiting: Vec<RequestId> =
         joins.chain(group.members().filter_map(|member| member.sync)).collect();
     let waiting_once: BTreeSet<RequestId> = waiting.iter().copied().collect();

@@ -448,10 +448,10 @@ fn what_an_empty_group_committed_stays_a_groups_when_it_makes_place() {
     let first = joining(&world, "", &Partitions::default());
     assert_eq!(joins(&mut world, first), []);
     world.failover();
-    assert_eq!(world.machine.committed_offsets().count(), 1);
+    assert_eq!(world.machine.committed_offsets(None).count(), 1);
     assert!(world.machine.groups.contains_key(GROUP));
     world.pass(GroupConfig::default().offsets_retention);
     world.pass(GroupConfig::default().offsets_retention_check_interval);
-    assert_eq!(world.machine.committed_offsets().count(), 0);
+    assert_eq!(world.machine.committed_offsets(None).count(), 0);
     assert!(world.machine.groups.is_empty());
 }

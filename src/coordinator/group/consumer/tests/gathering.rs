@@ -5,8 +5,10 @@ use std::time::Duration;
 use super::world::*;
 use crate::coordinator::group::GroupConfig;
 use crate::coordinator::group::assignor::Partitions;
+use crate::metadata::ConfigResource;
 use crate::protocol::Str;
 use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use crate::types::NodeId;
 
 #[test]
 fn newcomers_share_the_next_assignment() {
@@ -49,6 +51,24 @@ fn the_groups_own_interval_counts() {
     world.configure("consumer.assignment.interval.ms", "0");
     world.beat(join("a", &["t"]));
     assert_eq!(world.beat(join("b", &["t"])).member_epoch, 3);
+}
+
+#[test]
+fn an_interval_that_is_set_while_the_broker_runs_counts_at_once() {
+    let key = "group.consumer.assignment.interval.ms";
+    let config = GroupConfig { node_id: NodeId(1), ..GroupConfig::default() };
+    for (places, epoch) in [
+        (&[(ConfigResource::DefaultBroker, "0")][..], 3),
+        (&[(ConfigResource::Broker(NodeId(1)), "0"), (ConfigResource::DefaultBroker, "9000")], 3),
+        (&[(ConfigResource::Broker(NodeId(2)), "0")], 2),
+    ] {
+        let mut world = World::with(config.clone(), &[("t", 2)]);
+        for (place, value) in places {
+            world.configure_at(place.clone(), key, value);
+        }
+        world.beat(join("a", &["t"]));
+        assert_eq!(world.beat(join("b", &["t"])).member_epoch, epoch, "{places:?}");
+    }
 }
 
 #[test]

@@ -88,11 +88,12 @@ impl World {
 
     /// Sets a config of the group.
     pub fn configure(&mut self, key: &str, value: &str) {
-        let record = MetadataRecord::Config {
-            resource: ConfigResource::Group(GROUP.to_owned()),
-            key: key.to_owned(),
-            value: Some(value.to_owned()),
-        };
+        self.configure_at(ConfigResource::Group(GROUP.to_owned()), key, value);
+    }
+
+    pub fn configure_at(&mut self, resource: ConfigResource, key: &str, value: &str) {
+        let record =
+            MetadataRecord::Config { resource, key: key.to_owned(), value: Some(value.to_owned()) };
         self.image.apply_entry(&[record], Offset(0)).unwrap();
         self.publish();
     }

@@ -130,7 +130,7 @@ impl Bench {
     }
 
     pub fn offsets(&self) -> Vec<(String, String, i64)> {
-        let all = self.machine.committed_offsets();
+        let all = self.machine.committed_offsets(None);
         all.map(|(group, partition, offset)| (group.to_string(), partition.to_string(), offset.0))
             .collect()
     }

@@ -121,7 +121,7 @@ fn names_are_kept_once() {
         }
     }
     let names: Vec<_> =
-        bench.machine.committed_offsets().map(|(_, p, _)| p.topic.as_ptr()).collect();
+        bench.machine.committed_offsets(None).map(|(_, p, _)| p.topic.as_ptr()).collect();
     assert_eq!(names.len(), 6);
     assert!(names.iter().all(|name| *name == names[0]));
 }

@@ -4,7 +4,8 @@ use uuid::Uuid;
 
 use super::*;
 use crate::coordinator::group::GroupConfig;
-use crate::types::ErrorCode;
+use crate::coordinator::group::ids::GroupId;
+use crate::types::{ErrorCode, Offset, TopicPartition};
 
 fn codes(response: &OffsetCommitResponse) -> Vec<ErrorCode> {
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
@@ -181,5 +182,28 @@ fn lag_is_what_lies_between() {
         [(0, 0, 0), (3, 10, 7), (10, 10, 0), (12, 10, 0), (i64::MIN, i64::MAX, i64::MAX)]
     {
         assert_eq!(lag(Offset(committed), Offset(end)), expected);
+    }
+}
+
+/// They are read in portions, and may change in between.
+#[test]
+fn committed_offsets_go_on_after_any_place() {
+    let mut bench = Bench::new(GroupConfig::default());
+    for group in ["g", "h", "i"] {
+        for topic in ["t", "u"] {
+            bench.commit(9, commit(group, topic, &[0, 1], 5));
+        }
+    }
+    let place =
+        |(group, place, _): (&GroupId, &TopicPartition, Offset)| (group.clone(), place.clone());
+    let all: Vec<_> = bench.machine.committed_offsets(None).map(place).collect();
+    assert_eq!(all.len(), 12);
+    let goes_on = |machine: &GroupMachine, at: usize| {
+        machine.committed_offsets(Some(&all[at])).map(place).eq(all[at + 1..].iter().cloned())
+    };
+    assert!((0..12).all(|at| goes_on(&bench.machine, at)));
+    for (at, (group, TopicPartition { topic, partition })) in all.iter().enumerate() {
+        bench.delete(delete(group, topic, &[partition.0]));
+        assert!(goes_on(&bench.machine, at), "{group} {topic} {partition}");
     }
 }

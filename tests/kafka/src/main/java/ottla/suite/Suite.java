@@ -32,7 +32,7 @@ import java.util.stream.Stream;
 public class Suite {
     private static final String ROW = "%-60s %7s %7s %10s %8s%n";
     /**
-     * Kafka's tests wait 15 s for most things, which a busy machine may need. So up to this many that fail run once more,
+     * Kafka's tests wait 15 s for most things, which a busy machine may need. So up to this many that fail run twice more,
      * with the machine for themselves; where more fail, something is broken.
      */
     private static final int RUN_AGAIN = 10;
@@ -70,7 +70,7 @@ public class Suite {
             runner.join();
         boolean again = suite.failures.values().stream().mapToInt(List::size).sum() <= RUN_AGAIN;
         for (Map.Entry<String, List<Outcome>> failed : suite.failures.entrySet())
-            suite.judgeFailures(failed.getValue(), again ? suite.runAgain(failed.getKey(), failed.getValue()) : Map.of());
+            suite.judgeFailures(failed.getValue(), again ? suite.runTwice(failed.getKey(), failed.getValue()) : List.of());
         suite.surprises.forEach(System.out::println);
         System.out.println(suite.surprises.isEmpty() ? "As expected." : suite.surprises.size() + " surprises; stack traces are in " + suite.results);
         System.exit(suite.surprises.isEmpty() ? 0 : 1);
@@ -138,18 +138,24 @@ public class Suite {
         return tests;
     }
 
-    private Map<String, Outcome> runAgain(String testClass, List<Outcome> failed) throws IOException {
+    private List<Map<String, Outcome>> runTwice(String testClass, List<Outcome> failed) throws IOException {
         Selection these = Selection.of(failed.stream().map(Outcome::test).toList());
-        try (WorkerProcess worker = new WorkerProcess(Files.createDirectories(results.resolve("again")), these)) {
-            return worstOfEach(worker.run(testClass));
+        List<Map<String, Outcome>> repeats = new ArrayList<>();
+        for (String repeat : List.of("again", "once-more")) {
+            try (WorkerProcess worker = new WorkerProcess(Files.createDirectories(results.resolve(repeat)), these)) {
+                repeats.add(worstOfEach(worker.run(testClass)));
+            }
         }
+        return repeats;
     }
 
-    private void judgeFailures(List<Outcome> failed, Map<String, Outcome> again) {
+    private void judgeFailures(List<Outcome> failed, List<Map<String, Outcome>> repeats) {
         for (Outcome first : failed) {
-            Outcome last = again.getOrDefault(first.test(), first);
+            // What did not run again has not passed.
+            Outcome last = repeats.stream().map(again -> again.getOrDefault(first.test(), first)).reduce(Outcome::worse).orElse(first);
             if (last.passed())
-                System.out.println("UNSTEADY " + first.test() + " passed when it ran again\n        " + first.cause());
+                // test.sh looks for such lines.
+                System.out.println("UNSTEADY " + first.test() + " failed, and passed twice when it ran again\n        " + first.cause());
             else
                 surprises.add(last.kind() + "  " + last.test() + "\n        " + last.cause() + "\n        Mend it, or list it with its reason.");
         }

@@ -1,0 +1,156 @@
+//! Holds all keys and their bounds against those of Kafka, which `tests/kafka/configs.txt` lists.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+
+use std::collections::BTreeMap;
+
+use super::keys::{self, Known, Update};
+use super::*;
+use crate::metadata::{ConfigResource, Image, group_config, topic_config};
+use crate::storage::is_about_providers;
+
+const LIST: &str = include_str!("../../../tests/kafka/configs.txt");
+
+/// The node for which the list was made.
+const NODE: &str = "process.roles=broker,controller\nnode.id=1\nlog.dirs=/data\ncontroller.quorum.voters=1@localhost:9093\n\
+    listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093\ncontroller.listener.names=CONTROLLER\n\
+    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n";
+
+/// Kafka reads these keys as 32-bit numbers. A larger one in a file does no harm.
+const MAY_BE_LONG: [&str; 4] =
+    ["log.retention.hours", "log.retention.minutes", "log.roll.hours", "log.roll.jitter.hours"];
+
+/// A key with a number, and the ranges that Kafka accepts.
+struct Number {
+    kind: &'static str,
+    name: &'static str,
+    ranges: Vec<(i128, i128)>,
+}
+
+impl Number {
+    /// The values next to the ranges, outside all of them.
+    fn refused(&self) -> impl Iterator<Item = i128> {
+        let next = self.ranges.iter().flat_map(|(least, most)| [least - 1, most + 1]);
+        next.filter(|value| {
+            !self.ranges.iter().any(|(least, most)| (least..=most).contains(&value))
+        })
+    }
+}
+
+fn numbers(kind: &str) -> impl Iterator<Item = Number> {
+    let lines = LIST.lines().filter(move |line| line.starts_with(&format!("{kind} ")));
+    lines.filter_map(|line| {
+        let mut words = line.split(' ');
+        let (kind, name, value_type) = (words.next()?, words.next()?, words.next()?);
+        let range = |range: &str| {
+            let (least, most) = range.split_once("..").unwrap();
+            (least.parse().unwrap(), most.parse().unwrap())
+        };
+        let is_number = ["INT", "LONG", "SHORT"].contains(&value_type);
+        is_number.then(|| Number { kind, name, ranges: words.map(range).collect() })
+    })
+}
+
+/// Returns the values of these keys that Kafka refuses and `accepts` does not refuse.
+fn too_wide(
+    numbers: impl Iterator<Item = Number>,
+    accepts: impl Fn(&str, String) -> bool,
+) -> Vec<String> {
+    let mut found = Vec::new();
+    for number in numbers {
+        assert!(!number.ranges.is_empty(), "{} {}", number.kind, number.name);
+        let wrong = number.refused().filter(|value| accepts(number.name, value.to_string()));
+        found.extend(wrong.map(|value| format!("{}={value}", number.name)));
+    }
+    found
+}
+
+#[test]
+fn what_kafka_refuses_in_a_file_is_refused_or_remarked() {
+    let is_used =
+        |number: &Number| !matches!(keys::find(number.name), Some(Known::Ignored(_)) | None);
+    let found = too_wide(numbers("broker").filter(is_used), |name, value| {
+        if MAY_BE_LONG.contains(&name) && value.parse::<i32>().is_err() {
+            return false;
+        }
+        let config = BrokerConfig::load(&format!("{NODE}{name}={value}\n"), &[], |_| None);
+        config.is_ok_and(|config| config.remarks.is_empty())
+    });
+    assert_eq!(found, Vec::<String>::new());
+}
+
+#[test]
+fn what_kafka_refuses_is_refused_while_a_node_runs() {
+    let config = BrokerConfig::load(NODE, &[], |_| None).unwrap();
+    let live = LiveConfig::new(Arc::new(config));
+    let image = Image::default();
+    for resource in [ConfigResource::DefaultBroker, ConfigResource::Broker(NodeId(1))] {
+        let can_be_set = |number: &Number| match keys::update_mode(number.name) {
+            Some(Update::ClusterWide) => true,
+            Some(Update::PerBroker) => resource != ConfigResource::DefaultBroker,
+            Some(Update::ReadOnly) | None => false,
+        };
+        let found = too_wide(numbers("broker").filter(can_be_set), |name, value| {
+            live.judge(&image, &resource, &BTreeMap::from([(name.to_owned(), value)])).is_ok()
+        });
+        assert_eq!(found, Vec::<String>::new(), "{resource}");
+    }
+}
+
+#[test]
+fn what_kafka_refuses_for_topics_and_groups_is_refused() {
+    let is_known = |number: &Number| topic_config::key(number.name).is_some();
+    let found = too_wide(numbers("topic").filter(is_known), |name, value| {
+        topic_config::validate([(name, Some(value.as_str()))]).is_ok()
+    });
+    assert_eq!(found, Vec::<String>::new());
+    let is_known = |number: &Number| group_config::key(number.name).is_some();
+    let found = too_wide(numbers("group").filter(is_known), |name, value| {
+        let set = BTreeMap::from([(name.to_owned(), value)]);
+        group_config::validate(&set, &BTreeMap::new()).is_ok()
+    });
+    assert_eq!(found, Vec::<String>::new());
+}
+
+#[test]
+fn every_key_of_kafkas_is_known() {
+    let is_missing = |line: &&str| {
+        let mut words = line.split(' ');
+        let (kind, name) = (words.next().unwrap(), words.next().unwrap());
+        !match kind {
+            "broker" => {
+                keys::find(name).is_some()
+                    || ignored::why_refused(name).is_some()
+                    || is_about_providers(name)
+            }
+            "topic" => topic_config::key(name).is_some(),
+            "group" => group_config::key(name).is_some(),
+            _ => panic!("{line}"),
+        }
+    };
+    let missing: Vec<&str> =
+        LIST.lines().filter(|line| !line.starts_with('#')).filter(is_missing).collect();
+    assert_eq!(missing, [""; 0]);
+}
+
+#[test]
+fn texts_that_kafka_takes_are_taken_in_the_same_letter_cases() {
+    for line in
+        LIST.lines().filter(|line| [" STRING ", " LIST "].iter().any(|it| line.contains(it)))
+    {
+        let words: Vec<&str> = line.split(' ').collect();
+        for value in &words[3..] {
+            let judged = match words[0] {
+                "broker" => {
+                    let text = format!("{NODE}{}={value}\n", words[1]);
+                    BrokerConfig::load(&text, &[], |_| None).map(drop).map_err(|it| it.to_string())
+                }
+                "topic" => topic_config::validate([(words[1], Some(*value))]),
+                _ => {
+                    let set = BTreeMap::from([(words[1].to_owned(), (*value).to_owned())]);
+                    group_config::validate(&set, &BTreeMap::new())
+                }
+            };
+            assert_eq!(judged, Ok(()), "{line}");
+        }
+    }
+}

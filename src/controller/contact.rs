@@ -1,0 +1,204 @@
+//! This node's contact with the quorum, for people. Without a majority of the controllers nothing can be
+//! decided, and brokers stop serving: none of them can tell a lost quorum from being cut off itself.
+//! What a node knows of the cluster is then as old as its last contact.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::controller::handle::Controller;
+use crate::controller::raft::types::{MemberNode, address};
+use crate::net::transport::HostPort;
+use crate::types::{Monotonic, NodeId, TimestampMs};
+
+/// A voter that has not answered for this time and two round trips does not answer.
+const ANSWER: Duration = Duration::from_secs(1);
+
+/// A controller, as this node reaches it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Voter {
+    pub node_id: NodeId,
+    pub address: HostPort,
+    /// Time of its last answer; none if it answers now.
+    pub silent_since: Option<TimestampMs>,
+}
+
+/// What this node lacks to hear the active controller. Its `Display` says so, and how to get it back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostContact {
+    /// Time since a controller was heard that a majority answers.
+    pub age: Duration,
+    pub voters: Vec<Voter>,
+    /// The address at which controllers look for this node.
+    pub itself: HostPort,
+}
+
+impl fmt::Display for LostContact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (seconds, why) = (self.age.as_secs_f64(), self.reason());
+        write!(f, "no active controller has been heard for {seconds:.1} s: {why}")
+    }
+}
+
+impl LostContact {
+    /// The voters that do not answer, with the times of their last answers.
+    pub fn silent(&self) -> impl Iterator<Item = (&Voter, TimestampMs)> {
+        self.voters.iter().filter_map(|voter| Some((voter, voter.silent_since?)))
+    }
+
+    /// Says what is missing, without the age: that goes on.
+    pub fn reason(&self) -> String {
+        let (all, needed) = (self.voters.len(), self.voters.len() / 2 + 1);
+        let answer = all - self.silent().count();
+        if answer >= needed {
+            return format!(
+                "{answer} of {all} controllers answer, but none reaches this node at {}. If that lasts, look \
+                 for a firewall, an expired certificate, or an address that they cannot use",
+                self.itself
+            );
+        }
+        let verb = if answer == 1 { "answers" } else { "answer" };
+        let silent: Vec<String> = self
+            .silent()
+            .map(|(Voter { node_id, address, .. }, since)| {
+                format!("node {node_id} at {address} since {} UTC", since.time_of_day())
+            })
+            .collect();
+        format!(
+            "{answer} of {all} controllers {verb}, and {needed} are needed. Silent: {}. Start them, or mend \
+             the network to them. If their disks are lost, see ottla metadata-quorum --unsafe-recover",
+            silent.join(", ")
+        )
+    }
+}
+
+impl Controller {
+    /// Returns the age of what this node knows of the cluster: the time since it was the active
+    /// controller, or heard one that a majority of the controllers can have elected.
+    pub fn metadata_age(&self) -> Duration {
+        if self.is_active() {
+            return Duration::ZERO;
+        }
+        let now = self.clock.monotonic();
+        let mut answers: Vec<Monotonic> = {
+            let metrics = self.raft.metrics();
+            let metrics = metrics.borrow();
+            let membership = metrics.membership_config.membership();
+            let voters = membership.voter_ids().filter_map(|voter| membership.get_node(&voter));
+            voters.map(|voter| self.last_answer(now, voter.node_id)).collect()
+        };
+        // A leader that has lost its majority may still send something.
+        answers.sort_unstable_by(|one, other| other.cmp(one));
+        let majority = answers.get(answers.len() / 2).map_or(Duration::ZERO, |at| now.since(*at));
+        self.contacts.leaderless().max(majority)
+    }
+
+    /// Returns the same if it is longer than a session: then much may have changed since.
+    pub fn old_metadata(&self) -> Option<Duration> {
+        Some(self.metadata_age()).filter(|age| *age > self.office.session())
+    }
+
+    /// Returns what keeps controllers from their work, as far as this node sees it, in sentences.
+    pub fn troubles(&self) -> Vec<String> {
+        let now = self.clock.monotonic();
+        let patience = ANSWER + self.peers.round_trips.longest() * 2;
+        let metrics = self.raft.metrics();
+        let unreached = {
+            let metrics = metrics.borrow();
+            let membership = metrics.membership_config.membership();
+            let voters = membership.voter_ids().filter_map(|voter| membership.get_node(&voter));
+            let is_unreached = |voter: &&MemberNode| {
+                let heard = self.vouching.lock().known(voter.node_id).map(|known| known.heard);
+                heard.is_some_and(|at| now.since(at) < patience)
+                    && now.since(self.last_answer(now, voter.node_id)) > patience
+            };
+            let told = voters.filter(is_unreached).map(|voter| {
+                format!(
+                    "controller {} connects to node {}, which cannot connect to it at {}: look for a firewall, \
+                     an expired certificate, or an address that others cannot use. It does not lead while no \
+                     majority reaches it",
+                    voter.node_id,
+                    self.itself.node_id,
+                    address(voter)
+                )
+            });
+            told.collect::<Vec<_>>()
+        };
+        self.lost_contact().map(|lost| lost.to_string()).into_iter().chain(unreached).collect()
+    }
+
+    /// Returns what is missing if this node has heard no active controller for longer than a session.
+    /// Before it has joined a cluster, nothing is.
+    pub fn lost_contact(&self) -> Option<LostContact> {
+        let age = self.old_metadata()?;
+        let (now, wall) = (self.clock.monotonic(), self.clock.wall());
+        let patience = ANSWER + self.peers.round_trips.longest() * 2;
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow();
+        let membership = metrics.membership_config.membership();
+        let voters = membership.voter_ids().filter_map(|voter| membership.get_node(&voter));
+        let mut voters: Vec<Voter> = voters
+            .map(|voter| {
+                let silence = now.since(self.last_answer(now, voter.node_id));
+                let ago = i64::try_from(silence.as_millis()).unwrap_or(i64::MAX);
+                let silent_since =
+                    (silence > patience).then_some(TimestampMs(wall.0.saturating_sub(ago)));
+                Voter { node_id: voter.node_id, address: address(voter), silent_since }
+            })
+            .collect();
+        voters.sort_by_key(|voter| voter.node_id);
+        let itself = self.reached_at(&metrics);
+        (!voters.is_empty()).then_some(LostContact { age, voters, itself })
+    }
+
+    /// Tells the log once when contact is lost, and when it is back.
+    pub(super) fn watch_contact(&self, was_lost: &mut Option<Monotonic>) {
+        match (self.lost_contact(), &was_lost) {
+            (Some(lost), None) => {
+                *was_lost = Some(Monotonic(self.clock.monotonic().0.saturating_sub(lost.age)));
+                tracing::warn!("{lost}. Meanwhile brokers serve no clients");
+            }
+            (None, Some(since)) => {
+                let lasted = self.clock.monotonic().since(*since).as_secs_f64();
+                tracing::info!("an active controller is heard again, after {lasted:.1} s");
+                *was_lost = None;
+            }
+            (Some(_), Some(_)) | (None, None) => {}
+        }
+    }
+
+    fn last_answer(&self, now: Monotonic, voter: NodeId) -> Monotonic {
+        match voter == self.itself.node_id {
+            true => now,
+            false => self.pulse.answered(voter).unwrap_or(self.contacts.began()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_says_who_is_missing_since_when_and_what_to_do() {
+        let voter = |id, silent_since: Option<i64>| Voter {
+            node_id: NodeId(id),
+            address: HostPort::new(format!("c{id}"), 9093),
+            silent_since: silent_since.map(TimestampMs),
+        };
+        let lost = |voters| LostContact {
+            age: Duration::from_millis(12_340),
+            voters,
+            itself: HostPort::new("c1".to_owned(), 9093),
+        };
+        let quorum = lost(vec![voter(1, None), voter(2, Some(1_500)), voter(3, Some(61_000))]);
+        assert_eq!(
+            quorum.to_string(),
+            "no active controller has been heard for 12.3 s: 1 of 3 controllers answers, and 2 are needed. \
+             Silent: node 2 at c2:9093 since 00:00:01.500 UTC, node 3 at c3:9093 since 00:01:01.000 UTC. \
+             Start them, or mend the network to them. If their disks are lost, see ottla metadata-quorum \
+             --unsafe-recover"
+        );
+        let unreached = lost(vec![voter(1, None), voter(2, None), voter(3, None)]).to_string();
+        assert!(unreached.contains("none reaches this node at c1:9093"), "{unreached}");
+    }
+}

@@ -1,0 +1,170 @@
+//! Logs that another cluster or another program wrote are never removed, however they came here.
+
+use super::world::*;
+use crate::log::{LogConfig, LogOwner, NewLog, OpenError, STRAY_KEPT};
+use crate::storage::{Disk, OpenMode};
+use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
+
+/// Looks for what is due, twice: the first time only notes it.
+fn look_much_later(world: &World, directory: &crate::log::LogDirectory) {
+    for _ in 0..2 {
+        world.clock.advance(STRAY_KEPT * 400);
+        directory.checkpoint_blocking().unwrap();
+    }
+}
+
+#[test]
+fn only_stray_logs_of_this_cluster_are_removed() {
+    let cluster = |cluster_id: &str, metadata_offset| {
+        let metadata_offset = Offset(metadata_offset);
+        Some(LogOwner { cluster_id: cluster_id.into(), metadata_offset })
+    };
+    for (owner, now, is_removed) in [
+        (cluster("ours", 5), cluster("ours", 9), true),
+        // The metadata was restored from a backup that is older than the log.
+        (cluster("ours", 5), cluster("ours", 4), false),
+        (cluster("other", 5), cluster("ours", 9), false),
+        (None, cluster("ours", 9), false),
+        (None, None, false),
+    ] {
+        for restart in [false, true] {
+            let case = format!("{owner:?} in {now:?}, restarted: {restart}");
+            let world = World::new();
+            let new = NewLog {
+                topic_partition: orders(),
+                topic_id: TOPIC_ID,
+                config: LogConfig::default(),
+                older_producers: None,
+                owner: owner.clone(),
+            };
+            let directory = world.open();
+            directory.create_all(vec![new]).remove(0).unwrap();
+            let world = if restart { world.kill() } else { world };
+            let directory = if restart { world.open() } else { directory };
+            assert!(directory.mark_stray_blocking(&orders(), now.as_ref()).unwrap(), "{case}");
+            look_much_later(&world, &directory);
+            assert_eq!(directory.strays().unwrap().is_empty(), is_removed, "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_log_that_comes_to_this_cluster_is_its_own_from_then_on() {
+    let world = World::new();
+    let directory = world.open();
+    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    assert_eq!(log.owner(), None, "by an earlier release");
+    let owner = LogOwner { cluster_id: "ours".into(), metadata_offset: Offset(3) };
+    log.set_owner(owner.clone()).unwrap();
+    log.set_owner(LogOwner { metadata_offset: Offset(9), ..owner.clone() }).unwrap();
+    directory.checkpoint_blocking().unwrap();
+    let log = world.kill().open().log(&orders()).unwrap();
+    assert_eq!(log.owner(), Some(owner));
+}
+
+#[test]
+fn logs_of_earlier_releases_belong_to_the_cluster_of_their_directory() {
+    let now = LogOwner { cluster_id: "ours".into(), metadata_offset: Offset(9) };
+    let other = TopicId(uuid::Uuid::from_u128(8));
+    let index = "00000000000000000000.index";
+    for (is_bound, knows_other, epoch, file, is_removed) in [
+        (true, false, 4, None, true),
+        (false, true, 4, None, true),
+        // Nothing shows to whom the directory belonged.
+        (false, false, 4, None, false),
+        // The metadata was restored from a backup that is older than the log.
+        (true, true, 3, None, false),
+        // The earlier release took it from Kafka.
+        (true, true, 4, Some(index), false),
+    ] {
+        for restart in [false, true] {
+            let case = format!("{is_bound} {knows_other} {epoch} {file:?}, restarted: {restart}");
+            let world = World::new();
+            let (directory, log) = one_log(&world);
+            directory
+                .create(&TopicPartition::new("other", 0), other, LogConfig::default())
+                .unwrap();
+            if let Some(file) = file {
+                world.disk.open(&log.path().join(file), OpenMode::Create).unwrap();
+            }
+            directory.set_broker_epoch(BrokerEpoch(3)).unwrap();
+            if is_bound {
+                directory.set_cluster_id("ours").unwrap();
+            }
+            let mut world = world.kill();
+            let mut directory = world.open();
+            let is_known = |id| knows_other && id == other;
+            directory.claim(&now, BrokerEpoch(epoch), is_known).unwrap();
+            if restart {
+                world = world.kill();
+                directory = world.open();
+                directory.claim(&now, BrokerEpoch(epoch + 1), is_known).unwrap();
+            }
+            assert_eq!(directory.cluster_id().as_deref(), Some("ours"), "{case}");
+            assert!(directory.mark_stray_blocking(&orders(), Some(&now)).unwrap(), "{case}");
+            look_much_later(&world, &directory);
+            assert_eq!(directory.strays().unwrap().is_empty(), is_removed, "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_log_that_was_put_into_a_directory_is_nobodys() {
+    let now = LogOwner { cluster_id: "ours".into(), metadata_offset: Offset(9) };
+    let world = World::new();
+    let directory = world.open();
+    directory.set_broker_epoch(BrokerEpoch(3)).unwrap();
+    directory.set_cluster_id("ours").unwrap();
+    let world = world.kill();
+    let path = std::path::Path::new("/data/orders-0");
+    world.disk.create_dir(path).unwrap();
+    world.disk.open(&path.join("00000000000000000000.log"), OpenMode::Create).unwrap();
+    // The process may die before the metadata is known.
+    world.open().checkpoint_blocking().unwrap();
+    let world = world.kill();
+    let directory = world.open();
+    directory.claim(&now, BrokerEpoch(4), |_| false).unwrap();
+    assert!(directory.mark_stray_blocking(&orders(), Some(&now)).unwrap());
+    look_much_later(&world, &directory);
+    assert_eq!(directory.strays().unwrap().len(), 1);
+}
+
+#[test]
+fn a_directory_of_another_cluster_is_refused_before_anything_changes() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    directory.set_cluster_id("other").unwrap();
+    let now = LogOwner { cluster_id: "ours".into(), metadata_offset: Offset(9) };
+    let refused = directory.claim(&now, BrokerEpoch(4), |_| true);
+    assert!(matches!(refused, Err(OpenError::ForeignCluster { .. })), "{refused:?}");
+    assert_eq!((log.owner(), directory.cluster_id()), (None, Some("other".to_owned())));
+}
+
+#[test]
+fn what_kafka_or_an_earlier_release_left_stays_as_it_is() {
+    let world = World::new();
+    drop(world.open());
+    let world = world.kill();
+    let unique = "018bcfe56800aaaabbbbccccddddeeee";
+    let names = [
+        "brought-0".to_owned(),
+        format!("deleted-0.{unique}-delete"),
+        format!("moving-0.{unique}-future"),
+        format!("kafkas-0.{unique}-stray"),
+    ];
+    for name in &names {
+        let path = std::path::Path::new("/data").join(name);
+        world.disk.create_dir(&path).unwrap();
+        for file in ["00000000000000000000.log", "00000000000000000000.index"] {
+            world.disk.open(&path.join(file), OpenMode::Create).unwrap();
+        }
+    }
+    let directory = world.open();
+    assert_eq!(directory.logs().len(), 0);
+    look_much_later(&world, &directory);
+    directory.close_blocking().unwrap();
+    for name in &names {
+        let files = world.disk.list(&std::path::Path::new("/data").join(name)).unwrap();
+        assert_eq!(files.len(), 2, "{name}");
+    }
+}

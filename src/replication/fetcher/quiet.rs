@@ -1,0 +1,182 @@
+//! The lane of the partitions without new records. They stay in one fetch session, and the leader answers only when one
+//! of them has news. So neither side does anything for the others, however many there are.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Way;
+use super::lane::{Lane, Returned};
+use super::request::PartitionFetch;
+use super::session::Session;
+use super::target::Member;
+use crate::protocol::messages::fetch::FetchResponse;
+use crate::replication::partition::Partition;
+use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName};
+
+/// While partitions that have become quiet are in other lanes, this one waits only for so long, so that they can join.
+const JOINING_WAIT: Duration = Duration::from_millis(20);
+/// After each fetch, one partition in so many is looked at: something may have changed on this side alone.
+const CHECKED_SHARE: usize = 16;
+
+/// A partition that waits for news, and the fetch that the leader knows of it.
+struct Waiting {
+    fetch: PartitionFetch,
+    member: Member,
+}
+
+/// See the module's documentation.
+#[derive(Default)]
+pub(super) struct QuietLane {
+    pub(super) lane: Lane,
+    session: Session,
+    waiting: BTreeMap<TopicIdPartition, Waiting>,
+    /// The partitions that have left since the last fetch.
+    left: BTreeMap<TopicIdPartition, TopicName>,
+    lands_soon: bool,
+    checked_to: Option<TopicIdPartition>,
+}
+
+impl QuietLane {
+    pub(super) fn is_free(&self) -> bool {
+        self.lane.is_free()
+    }
+
+    /// True if partitions that have become quiet should wait for the end of the fetch under way, and then join.
+    pub(super) fn lands_soon(&self) -> bool {
+        self.lands_soon && !self.is_free()
+    }
+
+    /// True if a partition waits here with what it would fetch now. If it would fetch something else, it leaves.
+    pub(super) fn keeps(&mut self, partition: &Partition) -> bool {
+        let id = id_of(partition);
+        let Some(waiting) = self.waiting.get(&id) else { return false };
+        let keeps = waiting.is_current();
+        if !keeps {
+            self.leave(id);
+        }
+        keeps
+    }
+
+    fn leave(&mut self, id: TopicIdPartition) -> Option<(PartitionFetch, Member)> {
+        let Waiting { fetch, member } = self.waiting.remove(&id)?;
+        self.left.insert(id, fetch.partition.topic_partition().topic.clone());
+        Some((fetch, member))
+    }
+
+    /// Sends the next fetch, with `joining` beside those that wait already. `others_are_quiet` tells that more
+    /// partitions would join if they could.
+    pub(super) fn launch(
+        &mut self,
+        way: &Arc<Way>,
+        leader: NodeId,
+        joining: Vec<(PartitionFetch, Member)>,
+        others_are_quiet: bool,
+    ) {
+        let mut named = Vec::new();
+        for (fetch, member) in joining {
+            let id = id_of(&fetch.partition);
+            self.left.remove(&id);
+            named.push(fetch.clone());
+            self.waiting.insert(id, Waiting { fetch, member });
+        }
+        if self.waiting.is_empty() {
+            return;
+        }
+        if self.session.is_new() {
+            named = self.waiting.values().map(|waiting| waiting.fetch.clone()).collect();
+        }
+        let left = std::mem::take(&mut self.left);
+        let terms = self.session.next(named.iter().map(PartitionFetch::told), left);
+        self.lands_soon = others_are_quiet;
+        let longest = way.context.options.fetch_wait_max;
+        let max_wait = if others_are_quiet { JOINING_WAIT.min(longest) } else { longest };
+        self.lane.launch_with(way, leader, named, terms, max_wait);
+    }
+
+    /// Waits for the fetch under way, or for ever if there is none. Returns the partitions that no longer wait with it:
+    /// those with news, or all if the leader has said something about all. The future may be dropped.
+    pub(super) async fn landing(&mut self) -> (Returned, Vec<Member>) {
+        let returned = self.lane.landing().await;
+        let answer = returned.response.as_ref().ok();
+        let answer = answer.filter(|answer| answer.error_code == ErrorCode::None.code());
+        match answer {
+            Some(answer) => self.session.answered(answer.session_id),
+            None => self.session.begin_anew(),
+        }
+        let back = match answer {
+            Some(answer) if returned.is_incremental => self.mentioned(answer),
+            Some(_) | None => self.waiting.keys().copied().collect(),
+        };
+        let back = back.into_iter().filter_map(|id| self.leave(id));
+        let (fetches, members) = back.unzip();
+        (Returned { asked: Arc::new(fetches), ..returned }, members)
+    }
+
+    /// The partitions of which an answer tells something, in its order.
+    fn mentioned(&self, answer: &FetchResponse) -> Vec<TopicIdPartition> {
+        let mut mentioned = Vec::new();
+        for topic in &answer.responses {
+            // Before version 13 topics have names only.
+            let by_name = || {
+                let mut topics = self.waiting.iter().map(|(id, waiting)| (id.topic_id, waiting));
+                topics.find(|(_, waiting)| {
+                    *waiting.fetch.partition.topic_partition().topic == *topic.topic
+                })
+            };
+            let topic_id = match topic.topic_id.is_nil() {
+                true => by_name().map(|(topic_id, _)| topic_id),
+                false => Some(TopicId(topic.topic_id)),
+            };
+            let Some(topic_id) = topic_id else { continue };
+            let partitions = topic.partitions.iter().map(|data| PartitionId(data.partition_index));
+            mentioned.extend(partitions.map(|partition| TopicIdPartition { topic_id, partition }));
+        }
+        mentioned
+    }
+
+    /// Takes out what should no longer wait, as something has changed on this side: a few partitions are looked at each
+    /// time, and all while a disk is full. A replica without room must not seem to keep up.
+    pub(super) fn check(&mut self, way: &Way) -> Vec<Member> {
+        let is_any_full = way.is_any_directory_full();
+        let count = match is_any_full {
+            true => self.waiting.len(),
+            false => self.waiting.len().div_ceil(CHECKED_SHARE),
+        };
+        let from = self.checked_to.take().map_or(Bound::Unbounded, Bound::Excluded);
+        let from = if is_any_full { Bound::Unbounded } else { from };
+        let mut changed = Vec::new();
+        for (id, waiting) in self.waiting.range((from, Bound::Unbounded)).take(count) {
+            self.checked_to = Some(*id);
+            if !waiting.is_current() || waiting.fetch.partition.lacks_room() {
+                changed.push(*id);
+            }
+        }
+        if self.checked_to.as_ref() == self.waiting.last_key_value().map(|(id, _)| id) {
+            self.checked_to = None;
+        }
+        let left = changed.into_iter().filter_map(|id| self.leave(id));
+        let withdrawn = left.map(|(fetch, member)| {
+            fetch.partition.fetch_lost(&fetch.ask, false);
+            member
+        });
+        withdrawn.collect()
+    }
+
+    /// Begins a new session, as the leader's state of the old one may be wrong.
+    pub(super) fn begin_session_anew(&mut self) {
+        self.session.begin_anew();
+    }
+}
+
+impl Waiting {
+    fn is_current(&self) -> bool {
+        self.fetch.partition.waits_for(&self.fetch.ask)
+    }
+}
+
+fn id_of(partition: &Partition) -> TopicIdPartition {
+    let partition_id = partition.topic_partition().partition;
+    TopicIdPartition { topic_id: partition.topic_id(), partition: partition_id }
+}

@@ -1,0 +1,62 @@
+//! The idle partitions of a follower's fetch session: the follower has everything that they have. A fetch does not look
+//! at them until they move, so thousands of them cost the busy ones nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::partition::Partition;
+use super::waiters::{Interest, Waiter};
+
+/// Watches the partitions of one session, each under a number that the session gave it.
+#[derive(Debug, Default)]
+pub struct IdleWatch {
+    waiter: Arc<Waiter>,
+    watched: Mutex<BTreeMap<usize, (Arc<Partition>, u64)>>,
+}
+
+impl IdleWatch {
+    /// Watches a partition from now on. Returns true if it was watched before. Only then does a read that found nothing
+    /// new prove anything: a partition that has moved since is among the moved ones.
+    pub fn watch(&self, number: usize, partition: &Arc<Partition>) -> bool {
+        let mut watched = self.watched.lock();
+        if watched.get(&number).is_some_and(|(known, _)| Arc::ptr_eq(known, partition)) {
+            return true;
+        }
+        let key = partition.waiters().enter(Interest::LogEnd, &self.waiter, number);
+        if let Some((former, key)) = watched.insert(number, (Arc::clone(partition), key)) {
+            former.waiters().leave(key);
+        }
+        false
+    }
+
+    pub fn forget(&self, number: usize) {
+        if let Some((partition, key)) = self.watched.lock().remove(&number) {
+            partition.waiters().leave(key);
+        }
+    }
+
+    /// Takes the numbers of the partitions that have moved.
+    pub fn take_moved(&self) -> Vec<usize> {
+        self.waiter.take_moved()
+    }
+
+    /// Waits until partitions have moved, and takes their numbers. The future may be dropped.
+    pub(super) async fn moved(&self) -> Vec<usize> {
+        self.waiter.moved().await
+    }
+
+    #[cfg(test)]
+    pub(crate) fn note_moved(&self, number: usize) {
+        self.waiter.wake(number);
+    }
+}
+
+impl Drop for IdleWatch {
+    fn drop(&mut self) {
+        for (partition, key) in self.watched.get_mut().values() {
+            partition.waiters().leave(*key);
+        }
+    }
+}
