@@ -100,8 +100,9 @@ impl Controller {
             let command = Command::AlterAccess(AlterAccess::Notices(vec![text]));
             // Where the cluster does not know such entries yet, the log has to do.
             let _ = controller.submit_here(command, None, None, LAST_WORD).await;
-            let is_barred = controller.standing.lock().is_barred;
-            controller.lease.waive(is_barred);
+            // The lock is held, as the bar may be lifted at this moment.
+            let standing = controller.standing.lock();
+            controller.lease.waive(standing.is_barred);
         });
     }
 

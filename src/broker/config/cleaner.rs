@@ -57,7 +57,7 @@ fn dedupe_buffer(review: &mut Review<'_>, threads: usize, is_enabled: bool) -> u
     let keys = ["log.cleaner.dedupe.buffer.size", "log.cleaner.threads"];
     let message = format!(
         "log.cleaner.dedupe.buffer.size={set}: it must be more than 1 MiB for each of {threads} cleaner \
-         threads; {used} is used instead"
+         threads; in a file it counts as {used}"
     );
     review.out_of_bounds(&keys, message);
     used

@@ -384,7 +384,7 @@ fn files_with_harmless_values_out_of_bounds_still_start_and_say_what_is_used() {
         ("max.connections.per.ip=0\nmax.connections.per.ip.overrides=10.0.0.1:5", None),
         ("socket.request.max.bytes=300000000", None),
         ("queued.max.request.bytes=1000", Some("a request that is larger waits until it is the")),
-        ("log.cleaner.dedupe.buffer.size=9\nlog.cleaner.threads=2", Some("2097152 is used")),
+        ("log.cleaner.dedupe.buffer.size=9\nlog.cleaner.threads=2", Some("counts as 2097152")),
         ("log.cleaner.threads=0", Some("log.cleaner.threads=0: nothing is compacted")),
         ("connections.max.idle.ms=9", Some("101 is used instead")),
         ("replica.socket.timeout.ms=9", Some("replica.fetch.wait.max.ms (500) is used instead")),

@@ -214,7 +214,7 @@ impl Entrances {
         if entry.made_of.is_some() {
             tracing::info!(
                 listener = name,
-                "new connections use the new certificates and settings"
+                "the listener's certificates and settings were read again, for new connections"
             );
         }
         let (sasl, tasks) = self.gate(security);

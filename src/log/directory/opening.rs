@@ -290,13 +290,22 @@ fn logs_found(
     let mut found_futures = Vec::new();
     for entry in shared.disk.list(path).map_err(StorageError::io("list", path))? {
         let name = DirectoryName::parse(&entry.name).filter(|_| entry.is_dir);
-        let is_known = |partition| topic_ids.contains_key(partition);
+        let log_path = path.join(&entry.name);
+        let (known, in_file) = match &name {
+            Some(DirectoryName::Log(partition)) => (
+                topic_ids.get(partition).copied(),
+                read_partition_metadata(&*shared.disk, &log_path),
+            ),
+            Some(_) | None => (None, None),
+        };
+        // Somebody may have put a folder of Kafka's in the place of a known log.
+        let is_known = known.is_some() && known == in_file;
         if !matches!(&name, Some(DirectoryName::Stray { .. }) | None)
-            && !matches!(&name, Some(DirectoryName::Log(partition)) if is_known(partition))
-            && is_kafkas_log(&*shared.disk, &path.join(&entry.name))
+            && !is_known
+            && is_kafkas_log(&*shared.disk, &log_path)
         {
             tracing::error!(
-                path = %path.join(&entry.name).display(),
+                path = %log_path.display(),
                 "Kafka wrote this log, and Ottla cannot take it over: it is left as it is"
             );
             continue;
@@ -313,9 +322,7 @@ fn logs_found(
             }
             Some(DirectoryName::Stray { .. }) | None => continue,
         };
-        let log_path = path.join(&entry.name);
-        let known = topic_ids.get(&partition).copied();
-        let topic_id = topic_of(shared, &log_path, known, damage)?;
+        let topic_id = topic_of(shared, &log_path, known, in_file, damage)?;
         let id = TopicIdPartition { topic_id, partition: partition.partition };
         found.push(LogToOpen {
             topic_partition: partition,
@@ -382,10 +389,10 @@ fn topic_of(
     shared: &DirectoryShared,
     path: &Path,
     known: Option<TopicId>,
+    in_file: Option<TopicId>,
     damage: &DamageNotes,
 ) -> Result<TopicId, StorageError> {
     let disk = &*shared.disk;
-    let in_file = read_partition_metadata(disk, path);
     match known.or(in_file) {
         Some(topic_id) if in_file == Some(topic_id) => Ok(topic_id),
         Some(topic_id) => {

@@ -168,3 +168,21 @@ fn what_kafka_or_an_earlier_release_left_stays_as_it_is() {
         assert_eq!(files.len(), 2, "{name}");
     }
 }
+
+#[test]
+fn a_log_of_kafkas_in_the_place_of_a_known_one_is_set_aside_for_good() {
+    let world = World::new();
+    one_log(&world).0.checkpoint_blocking().unwrap();
+    let world = world.kill();
+    let folder = std::path::Path::new("/data/orders-0");
+    let theirs = b"version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAACA\n";
+    world.disk.write_atomic(&folder.join("partition.metadata"), theirs).unwrap();
+    world.disk.write_atomic(&folder.join("leader-epoch-checkpoint"), b"0\n0\n").unwrap();
+    world.disk.write_atomic(&folder.join("00000000000000000000.log"), &batch(3)).unwrap();
+    let directory = world.open();
+    assert!(directory.log(&orders()).is_none());
+    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    assert_eq!(log.log_end_offset(), Offset::ZERO);
+    look_much_later(&world, &directory);
+    assert_eq!(directory.strays().unwrap().len(), 1);
+}
