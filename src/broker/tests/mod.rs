@@ -7,7 +7,7 @@
 //! - `deleting`: requests that delete records
 //! - `groups`: members of groups, and committed offsets
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the answers to
-//!   them in every version
+//!   them in every version; `successes`: the requests that succeed only after others
 //! - `searching`: a search finds the same, wherever it is interrupted
 //! - `transactions`: transactions from their clients' side
 //! - `scrubbing`: the verification of segments, at intervals and on demand
@@ -25,6 +25,7 @@ pub(crate) mod requests;
 mod rights;
 mod scrubbing;
 mod searching;
+mod successes;
 mod transactions;
 mod versions;
 pub(crate) mod world;

@@ -150,7 +150,10 @@ async fn each_mistake_gets_kafkas_code() {
     let older = ProducerIdAndEpoch::new(producer.id.0, producer.epoch.0 - 1);
     let stranger = ProducerIdAndEpoch::new(producer.id.0 + 1, 0);
 
-    coordinates_transactions(connection, "other").await;
+    // Each id may belong to another partition, which is loaded by itself.
+    for id in ["other", "nobody"] {
+        coordinates_transactions(connection, id).await;
+    }
     for (timeout_ms, expected) in
         [(0, InvalidTransactionTimeout), (900_001, InvalidTransactionTimeout), (900_000, None)]
     {

@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use super::coordinators::{coordinates_group, coordinates_transactions};
 use super::requests::{self, Table};
 use super::rights::{rights, told};
+use super::successes;
 use super::world::{CONFIG, Node, context, seams, topic_id};
 use crate::broker::handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
 use crate::broker::handlers::guards::Guarded;
@@ -39,7 +40,7 @@ fn sent<R: Request>(request: &R, version: i16) -> R {
 }
 
 /// Returns the errors in a message.
-fn errors(message: &impl Message, version: i16) -> Result<BTreeSet<i16>, String> {
+pub(super) fn errors(message: &impl Message, version: i16) -> Result<BTreeSet<i16>, String> {
     let mut writer = Writer::new();
     message.encode(&mut writer, version).map_err(|error| error.to_string())?;
     Ok(writer.errors().iter().map(|(code, _)| *code).collect())
@@ -112,17 +113,17 @@ const STARTING: [i16; 3] = [
     ErrorCode::NotCoordinator as i16,
 ];
 
-/// The requests that can be done as they are, in each version. The others are answered with an error.
-const SUCCEEDING: [ApiKey; 9] = [
-    ApiKey::Fetch,
-    ApiKey::ListOffsets,
-    ApiKey::Metadata,
-    ApiKey::OffsetCommit,
-    ApiKey::OffsetFetch,
-    ApiKey::JoinGroup,
-    ApiKey::InitProducerId,
-    ApiKey::CreateDelegationToken,
-    ApiKey::DescribeDelegationToken,
+/// These cannot succeed on this connection to a single node with one disk. Other tests have them succeed.
+const NEVER_SUCCEEDING: [ApiKey; 9] = [
+    ApiKey::AddRaftVoter,
+    ApiKey::RemoveRaftVoter,
+    ApiKey::UnregisterBroker,
+    ApiKey::UnregisterController,
+    ApiKey::AlterReplicaLogDirs,
+    ApiKey::ElectLeaders,
+    ApiKey::SaslHandshake,
+    ApiKey::SaslAuthenticate,
+    ApiKey::AlterSchemas,
 ];
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -171,7 +172,7 @@ async fn each_version_is_answered() {
 
     let mut exchanges = Exchanges::default();
     requests::fill(&mut exchanges, topic_id);
-    let mut wrong = Vec::new();
+    let (mut wrong, succeeded) = (Vec::new(), successes::in_each_version(&connection).await);
     for ((api, version), ask) in &exchanges.0 {
         let answering = async {
             loop {
@@ -186,12 +187,11 @@ async fn each_version_is_answered() {
         };
         let answered =
             tokio::time::timeout(PATIENCE, answering).await.expect("waited for coordinators");
+        let has_succeeded = succeeded.contains(&(*api, *version));
         let api = ApiKey::from_i16(*api).unwrap();
-        println!("{api:?} {version}: {answered:?}");
         match &answered {
-            Ok(errors) if errors.is_empty() || !SUCCEEDING.contains(&api) => {}
-            // Who joins without a member id is given one first (KIP-394).
-            Ok(_) if api == ApiKey::JoinGroup && *version == 4 => {}
+            Ok(errors) if errors.is_empty() || has_succeeded || NEVER_SUCCEEDING.contains(&api) => {
+            }
             _ => wrong.push(format!("{api:?} {version}: {answered:?}")),
         }
     }

@@ -191,3 +191,17 @@ async fn fetch(
     let request = fetch_request(&way.context, asked, terms, limits, version);
     Ok(connection.call_at(version, &request).await?)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::HostPort;
+
+    #[test]
+    fn a_fetch_that_is_lost_with_its_session_makes_no_leader_suspect() {
+        let says_dead = |error| FetchError::Client(error).says_dead();
+        let address = || HostPort::new("leader", 9092);
+        assert!(!says_dead(ClientError::SignedOut { address: address(), reason: String::new() }));
+        assert!(says_dead(ClientError::Closed { address: address(), reason: String::new() }));
+    }
+}

@@ -7,6 +7,7 @@ use futures::future::try_join_all;
 use tokio::sync::{Mutex, mpsc};
 
 use super::*;
+use crate::net::client::ClientError;
 
 /// A network within the process, with one listener.
 #[derive(Debug)]
@@ -155,5 +156,19 @@ async fn only_nodes_of_the_cluster_may_fail_to_sign_in_again() {
             let answer = connection.call(&ApiVersionsRequest::default()).await;
             assert_eq!(answer.is_ok(), may_go_on, "{user}: {answer:?}");
         }
+    }
+}
+
+/// A follower takes a closed connection for a sign that its leader has died, but not the end of a session.
+#[tokio::test(start_paused = true)]
+async fn a_connection_that_ends_after_its_session_is_signed_out_and_not_closed() {
+    for (seconds, is_signed_out) in [(1, false), (11, true)] {
+        let memory = Memory::new();
+        let server = serve_in(&memory);
+        let connection = connect_by("SCRAM-SHA-512", &memory).await;
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        drop(server);
+        let error = connection.closed().await;
+        assert_eq!(matches!(error, ClientError::SignedOut { .. }), is_signed_out, "{error:?}");
     }
 }
