@@ -3,6 +3,7 @@
 #
 #   ./scripts/sim.sh --seeds N [--from SEED]    N seeds, from SEED (default 1) on
 #   ./scripts/sim.sh --steady N [--from SEED]   N runs of half a minute in which nobody dies: nobody may be fenced
+#   ./scripts/sim.sh --slow N [--from SEED]     N runs on slow disks: no election, no fencing, no commit that waits for them
 #   ./scripts/sim.sh --seed SEED                one seed again; its timeline goes to sim-SEED.txt
 #
 # A seed fixes openraft's choices only with `--cfg tokio_unstable`, which .cargo/config.toml sets: RUSTFLAGS in the
@@ -12,7 +13,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,11s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,12s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -25,6 +26,7 @@ while [ $# -gt 0 ]; do
   case "$1" in
     --seeds) number "$@"; export OTTLA_SIM_SEEDS=$2; shift 2 ;;
     --steady) number "$@"; export OTTLA_SIM_SEEDS=$2; test=nobody_is; shift 2 ;;
+    --slow) number "$@"; export OTTLA_SIM_SEEDS=$2; test=slow_disks_cost; shift 2 ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;
     --seed) number "$@"; export OTTLA_SIM_SEED=$2 OTTLA_SIM_TIMELINE="$PWD/sim-$2.txt"; shift 2 ;;
     *) usage ;;

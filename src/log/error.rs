@@ -185,6 +185,9 @@ pub enum ReadError {
         position: u64,
         reason: String,
     },
+    /// A read in [`crate::log::ReadMode::Cached`] would have to wait for the disk, or take long.
+    #[error("the records are not in the page cache")]
+    WouldBlock,
     /// These offsets were found damaged, and have not been mended yet.
     #[error("offsets {from} to {to} are damaged: {reason}")]
     Damaged {
@@ -209,7 +212,9 @@ impl ReadError {
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             ReadError::Corrupt { .. } => ErrorCode::CorruptMessage,
             // Clients retry after this error, and then find the damage mended.
-            ReadError::Damaged { .. } | ReadError::Io { .. } => ErrorCode::KafkaStorageError,
+            ReadError::Damaged { .. } | ReadError::Io { .. } | ReadError::WouldBlock => {
+                ErrorCode::KafkaStorageError
+            }
         }
     }
 }

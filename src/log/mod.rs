@@ -80,7 +80,7 @@ pub use read::Slice;
 pub use read::lookup::FoundByTime;
 pub use read::stretch::Stretch;
 pub use replace::{Replaced, ReplacementFile};
-pub use segment::Segment;
+pub use segment::{ReadMode, Segment};
 pub use together::rounds::{Round, Rounds, Unserved};
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! One partition's log: the handle that every other module uses, its offsets, and its locks; and the state
 //! that it shares with the other logs of its directory, since each refers to the other.
 //!
-//! Lock order: `writer`, then the catalog's gate, then the leaves `epochs` and `transactions`.
+//! Lock order: `trimming`, `writer`, then the catalog's gate, then the leaves `epochs` and `transactions`.
 //! Readers take only the leaves: they see the segment list and the published sizes.
 
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ use crate::log::known::incidents::{Incident, IncidentKind, Incidents};
 use crate::log::known::owner::LogOwner;
 use crate::log::known::producers::{ProducerState, Producers};
 use crate::log::known::recovery_summary::RecoverySummary;
-use crate::log::known::transactions::{AbortedTransaction, Transactions};
+use crate::log::known::transactions::Transactions;
 use crate::log::known::verification::{VerificationGuard, Verifications};
 use crate::log::segment::Segment;
 use crate::log::together::gathering::Gathering;
@@ -43,6 +43,11 @@ pub(crate) struct Writer {
     /// Time at which the active segment was created or opened.
     pub(crate) active_since: TimestampMs,
 }
+
+/// The turn to remove or replace records of a log: retention, truncation and compaction take it. They hold it while the
+/// disk syncs, so it is never taken on an async worker.
+#[derive(Debug, Default)]
+pub(crate) struct Trimming;
 
 /// A log, and the leader epoch that begins at its end.
 pub(crate) type Reign = (Arc<Log>, LeaderEpoch);
@@ -84,6 +89,8 @@ pub struct Log {
     pub(crate) path: PathBuf,
     pub(crate) shared: Arc<DirectoryShared>,
     pub(crate) config: ArcSwap<LogConfig>,
+    pub(crate) trimming: Mutex<Trimming>,
+    /// Appends take this on the async workers. So it is held across a sync only while a follower truncates its log.
     pub(crate) writer: Mutex<Writer>,
     pub(crate) epochs: RwLock<EpochHistory>,
     pub(crate) transactions: Mutex<Transactions>,
@@ -207,6 +214,7 @@ impl Log {
             path: parts.path,
             shared,
             config: ArcSwap::from_pointee(parts.config),
+            trimming: Mutex::default(),
             writer: Mutex::new(Writer {
                 producers: parts.producers,
                 verifications: Verifications::default(),
@@ -417,14 +425,10 @@ impl Log {
             || writer.verifications.holds(producer, epoch, guard)
     }
 
-    /// The aborted transactions that have records in `from..to`.
-    pub fn aborted_transactions(&self, from: Offset, to: Offset) -> Vec<AbortedTransaction> {
-        self.transactions.lock().aborted_between(from, to)
-    }
-
     /// Refuses further writes. A write that was under way has ended when this returns.
     pub(crate) fn refuse_writes(&self) {
         self.is_closing.store(true, Ordering::Release);
+        drop(self.trimming.lock());
         drop(self.writer.lock());
     }
 

@@ -16,7 +16,7 @@ const COPY_BELOW_BYTES: usize = 1 << 10;
 const MAX_SLICES: usize = 64;
 
 /// The most that is read at once of what lies on a disk. It fits into a processor's cache, so more would be slower.
-const READ_BYTES: usize = 256 << 10;
+const READ_BYTES: usize = 128 << 10;
 
 /// A frame whose length does not fit into the protocol's 32 bits.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]

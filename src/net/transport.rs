@@ -104,6 +104,12 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(ACCEPT_BACKLOG)
 }
 
+/// The kernel takes no more for a connection while it has this much that is not on its way yet. Otherwise it keeps
+/// megabytes for each client that does not read, and they count against a container's memory. What is on its way is not
+/// limited, so clients far away are as fast as before.
+#[cfg(target_os = "linux")]
+const MAX_UNSENT_BYTES: u32 = 128 << 10;
+
 #[derive(Debug)]
 struct TcpAccepts(TcpListener);
 
@@ -113,6 +119,8 @@ impl Listener for TcpAccepts {
             let (stream, peer) = self.0.accept().await?;
             // Fails only if the peer is already gone, which the first read will show.
             let _ = stream.set_nodelay(true);
+            #[cfg(target_os = "linux")]
+            let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
             Ok((Box::new(stream) as BoxStream, peer))
         })
     }

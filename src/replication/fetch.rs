@@ -4,155 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::OptionFuture;
+
+use super::gathered::{FetchSpec, Gathered};
 use super::idle::IdleWatch;
 use super::partition::{
-    FetchPartition, FetchedPartition, Isolation, Partition, Produced, ReadLimits, Reader,
+    FetchPartition, FetchedPartition, ListOffset, ListedOffset, Partition, Produced,
 };
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter};
-use crate::meters::Flow;
-use crate::types::{BrokerEpoch, ErrorCode, Monotonic, NodeId, Offset};
-
-/// A whole fetch request.
-#[derive(Debug, Clone)]
-pub struct FetchSpec {
-    /// The replica that fetches, and its incarnation; `None` for a consumer.
-    pub replica: Option<(NodeId, BrokerEpoch)>,
-    /// The longest wait for `min_bytes`.
-    pub max_wait: Duration,
-    /// The size at which the response is sent without waiting for more.
-    pub min_bytes: usize,
-    /// The largest size of the whole response. Its first batch is sent even if it is larger.
-    pub max_bytes: usize,
-    /// About the most that is held in memory of the answer. The rest is read when it is sent.
-    pub held_bytes: usize,
-    /// The consumer's isolation level.
-    pub isolation: Isolation,
-    /// The consumer's rack. `None` if its version of the protocol has no racks: then only leaders
-    /// answer it.
-    pub client_rack: Option<Arc<str>>,
-    /// True to send a consumer also the batches that compaction left without records. Otherwise
-    /// they are skipped if others follow: librdkafka gives up on a partition after eleven responses
-    /// with nothing else.
-    pub every_batch: bool,
-    /// The partitions, in order of preference.
-    pub partitions: Vec<FetchPartition>,
-}
-
-impl FetchSpec {
-    /// The reader, whose fetch came at `since`. A fetch that has waited shows no newer progress than that.
-    fn reader(&self, since: Monotonic) -> Reader {
-        match self.replica {
-            Some((node, broker_epoch)) => Reader::Follower { node, broker_epoch, since },
-            None => Reader::Consumer {
-                isolation: self.isolation,
-                rack: self.client_rack.clone(),
-                every_batch: self.every_batch,
-            },
-        }
-    }
-
-    fn interest(&self) -> Interest {
-        if self.replica.is_some() { Interest::LogEnd } else { Interest::HighWatermark }
-    }
-}
-
-/// The answers read so far.
-struct Gathered<'a> {
-    spec: &'a FetchSpec,
-    reader: Reader,
-    found: Vec<Result<Arc<Partition>, ErrorCode>>,
-    answers: Vec<FetchedPartition>,
-    size_bytes: usize,
-    held_bytes: usize,
-}
-
-impl<'a> Gathered<'a> {
-    fn read(replicas: &Replicas, spec: &'a FetchSpec, since: Monotonic) -> Self {
-        let found =
-            spec.partitions.iter().map(|wanted| replicas.partition(&wanted.topic_partition));
-        let mut gathered = Gathered {
-            spec,
-            reader: spec.reader(since),
-            found: found.collect(),
-            answers: Vec::new(),
-            size_bytes: 0,
-            held_bytes: 0,
-        };
-        for index in 0..spec.partitions.len() {
-            let answer = gathered.read_one(index);
-            gathered.count(&answer);
-            gathered.answers.push(answer);
-        }
-        gathered
-    }
-
-    fn count(&mut self, answer: &FetchedPartition) {
-        self.size_bytes += answer.size_bytes();
-        self.held_bytes += answer.records.len();
-    }
-
-    /// Reads one partition. Its former answer must not be counted any more.
-    fn read_one(&self, index: usize) -> FetchedPartition {
-        let wanted = &self.spec.partitions[index];
-        let room = self.spec.max_bytes.saturating_sub(self.size_bytes);
-        match &self.found[index] {
-            Ok(partition) => {
-                let max_bytes = wanted.max_bytes.min(room);
-                let limits = ReadLimits {
-                    max_bytes,
-                    at_least_one: self.size_bytes == 0,
-                    held_bytes: self.spec.held_bytes.saturating_sub(self.held_bytes),
-                };
-                partition.read(wanted, &self.reader, limits)
-            }
-            Err(error) => FetchedPartition::failed(*error, None),
-        }
-    }
-
-    /// Reads those partitions again that have moved.
-    fn refresh(&mut self, moved: &[usize]) {
-        for &index in moved {
-            let former = &self.answers[index];
-            self.size_bytes -= former.size_bytes();
-            self.held_bytes -= former.records.len();
-            let answer = self.read_one(index);
-            self.count(&answer);
-            self.answers[index] = answer;
-        }
-    }
-
-    /// Counts the traffic and returns the answers.
-    fn hand_over(self) -> Vec<FetchedPartition> {
-        let flow = if self.spec.replica.is_some() { Flow::Replicated } else { Flow::Consumed };
-        for (found, answer) in self.found.iter().zip(&self.answers) {
-            if let (Ok(partition), size_bytes @ 1..) = (found, answer.size_bytes()) {
-                partition.pass(flow, size_bytes);
-                if let Some((node, _)) = self.spec.replica {
-                    partition.pace_sending(node, size_bytes);
-                }
-            }
-        }
-        self.answers
-    }
-
-    fn is_enough(&self) -> bool {
-        self.size_bytes >= self.spec.min_bytes
-            || self.answers.iter().any(FetchedPartition::is_urgent)
-            || self.tells_log_start()
-    }
-
-    /// True if a follower still has records that its leader has dropped: DeleteRecords may wait for
-    /// it.
-    fn tells_log_start(&self) -> bool {
-        let mut answers = self.spec.partitions.iter().zip(&self.answers);
-        self.spec.replica.is_some()
-            && answers.any(|(wanted, answer)| {
-                wanted.log_start_offset != Offset::UNKNOWN
-                    && wanted.log_start_offset < answer.log_start_offset
-            })
-    }
-}
+use crate::storage::offload_bulk;
+use crate::types::{ErrorCode, TopicPartition};
 
 /// A waiter's entries in partitions, which are removed when the wait is over or given up.
 pub(super) struct Entered(Vec<(Arc<Partition>, u64)>);
@@ -183,74 +45,75 @@ impl Replicas {
     /// partition has something urgent to report, or `max_wait` is over. The future may be dropped
     /// at any time.
     pub async fn fetch(&self, spec: FetchSpec) -> Vec<FetchedPartition> {
-        self.fetch_since(&spec, self.context.clock.monotonic()).await
+        self.fetch_beside_idle(spec, None, |_| Vec::new()).await
     }
 
-    /// Does the same for a follower's session, without looking at its idle partitions. When some of them move, `join`
+    /// Does the same for a session, without looking at its idle partitions. When some of them move, `join`
     /// returns those that the fetch does not have yet, and it goes on with them. They come last in the answer.
     pub async fn fetch_beside_idle(
         &self,
         mut spec: FetchSpec,
-        idle: &IdleWatch,
+        idle: Option<&IdleWatch>,
         mut join: impl FnMut(&[usize]) -> Vec<FetchPartition>,
     ) -> Vec<FetchedPartition> {
-        let since = self.context.clock.monotonic();
-        let over = since.plus(spec.max_wait);
-        loop {
-            let joining = {
-                let fetching = async {
-                    if spec.partitions.is_empty() {
-                        tokio::time::sleep(spec.max_wait).await;
-                    }
-                    self.fetch_since(&spec, since).await
-                };
-                tokio::pin!(fetching);
-                loop {
-                    let moved = tokio::select! {
-                        biased;
-                        fetched = &mut fetching => return fetched,
-                        moved = idle.moved() => moved,
-                    };
-                    let joining = join(&moved);
-                    if !joining.is_empty() {
-                        break joining;
-                    }
-                }
-            };
-            spec.partitions.extend(joining);
-            spec.max_wait = over.since(self.context.clock.monotonic());
-        }
-    }
-
-    async fn fetch_since(&self, spec: &FetchSpec, since: Monotonic) -> Vec<FetchedPartition> {
-        let mut gathered = Gathered::read(self, spec, since);
-        if spec.max_wait.is_zero() || spec.partitions.is_empty() || gathered.is_enough() {
-            return gathered.hand_over();
-        }
-        let waiter = Arc::new(Waiter::default());
-        let partitions = gathered.found.iter().enumerate();
-        let partitions =
-            partitions.filter_map(|(index, found)| Some((index, found.as_ref().ok()?)));
-        let _entered = Entered::enter(&waiter, spec.interest(), partitions);
-        // Partitions that moved before the waiter was entered woke nobody, so begin with all.
-        let mut moved: Vec<usize> = (0..spec.partitions.len()).collect();
         let over = tokio::time::sleep(spec.max_wait);
         tokio::pin!(over);
+        let mut joining = std::mem::take(&mut spec.partitions);
+        let waits = !spec.max_wait.is_zero() && (!joining.is_empty() || idle.is_some());
+        let mut gathered = Gathered::new(&spec, self.context.clock.monotonic(), &*self.offload);
+        let (waiter, mut entered) = (Arc::new(Waiter::default()), Vec::new());
+        let mut moved = Vec::new();
         loop {
-            gathered.refresh(&moved);
-            if gathered.is_enough() {
-                return gathered.hand_over();
+            let known = gathered.len();
+            for wanted in joining.drain(..) {
+                let found = self.partition(&wanted.topic_partition);
+                gathered.add(wanted, found).await;
             }
-            moved = tokio::select! {
+            if !waits || gathered.is_enough() {
+                break;
+            }
+            if known < gathered.len() {
+                let new = known..gathered.len();
+                let found =
+                    new.clone().filter_map(|index| Some((index, gathered.partition(index)?)));
+                entered.push(Entered::enter(&waiter, spec.interest(), found));
+                // Partitions that moved before the waiter was entered woke nobody.
+                moved.extend(new);
+            }
+            for index in moved.drain(..) {
+                gathered.refresh(index).await;
+            }
+            if gathered.is_enough() {
+                break;
+            }
+            tokio::select! {
                 biased;
-                moved = waiter.moved() => moved,
                 () = &mut over => {
-                    // There is nothing to read, but the high watermark may be new.
-                    gathered.refresh(&Vec::from_iter(0..spec.partitions.len()));
-                    return gathered.hand_over();
+                    // There is not enough to read, but the high watermark may be new.
+                    for index in 0..gathered.len() {
+                        gathered.read(index).await;
+                    }
+                    break;
                 }
-            };
+                indexes = waiter.moved() => moved = indexes,
+                Some(numbers) = OptionFuture::from(idle.map(IdleWatch::moved)) => joining = join(&numbers),
+            }
         }
+        gathered.finish().await
+    }
+
+    /// Finds an offset of a partition. Records that have to be read for it are read off the async workers.
+    pub async fn list_offset(
+        &self,
+        topic_partition: &TopicPartition,
+        wanted: ListOffset,
+    ) -> Result<ListedOffset, ErrorCode> {
+        let partition = self.partition(topic_partition)?;
+        if !wanted.reads_records() {
+            return partition.list_offset(wanted);
+        }
+        let listed = offload_bulk(&*self.offload, move || partition.list_offset(wanted)).await;
+        listed.unwrap_or(Err(ErrorCode::KafkaStorageError))
     }
 
     /// Waits until all produced records may be acknowledged, each as its `acks` asks. The results

@@ -1,4 +1,4 @@
-//! The idle partitions of a follower's fetch session: the follower has everything that they have. A fetch does not look
+//! The idle partitions of a fetch session: its reader has everything that they have. A fetch does not look
 //! at them until they move, so thousands of them cost the busy ones nothing.
 
 use std::collections::BTreeMap;
@@ -10,13 +10,19 @@ use super::partition::Partition;
 use super::waiters::{Interest, Waiter};
 
 /// Watches the partitions of one session, each under a number that the session gave it.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct IdleWatch {
+    is_for_replica: bool,
     waiter: Arc<Waiter>,
     watched: Mutex<BTreeMap<usize, (Arc<Partition>, u64)>>,
 }
 
 impl IdleWatch {
+    /// A replica is woken by new records, a consumer by committed ones.
+    pub fn new(is_for_replica: bool) -> Self {
+        Self { is_for_replica, waiter: Arc::default(), watched: Mutex::default() }
+    }
+
     /// Watches a partition from now on. Returns true if it was watched before. Only then does a read that found nothing
     /// new prove anything: a partition that has moved since is among the moved ones.
     pub fn watch(&self, number: usize, partition: &Arc<Partition>) -> bool {
@@ -24,7 +30,8 @@ impl IdleWatch {
         if watched.get(&number).is_some_and(|(known, _)| Arc::ptr_eq(known, partition)) {
             return true;
         }
-        let key = partition.waiters().enter(Interest::LogEnd, &self.waiter, number);
+        let interest = if self.is_for_replica { Interest::LogEnd } else { Interest::HighWatermark };
+        let key = partition.waiters().enter(interest, &self.waiter, number);
         if let Some((former, key)) = watched.insert(number, (Arc::clone(partition), key)) {
             former.waiters().leave(key);
         }

@@ -6,7 +6,8 @@
 //! - `partition`: one replica: its log, its role and its waiters
 //! - `replicas`: all replicas of the node, as the metadata assigns them
 //! - `fetch`: reads many partitions with a long poll, and waits for acknowledgements
-//! - `idle`: the partitions of a follower's session at which a fetch need not look
+//! - `gathered`: the response to one fetch, within its limits
+//! - `idle`: the partitions of a session at which a fetch need not look
 //! - `taking_over`: lets clients wait a moment for a leader that has not taken over yet
 //! - `deletions`: deletes the oldest records of many partitions, on all their replicas
 //! - `fetcher`: the tasks that fetch from other nodes
@@ -31,6 +32,7 @@ pub mod epochs;
 mod fetch;
 mod fetcher;
 pub mod follower;
+mod gathered;
 mod hosting;
 mod idle;
 mod isr_changes;
@@ -55,7 +57,7 @@ pub(crate) mod tests;
 
 pub use deletions::Deletion;
 pub use directories::{DirectoryDescription, LogDescription};
-pub use fetch::FetchSpec;
+pub use gathered::FetchSpec;
 pub use idle::IdleWatch;
 pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions};
 pub use partition::{

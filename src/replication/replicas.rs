@@ -124,6 +124,7 @@ impl Replicas {
             parts.network,
             Arc::clone(&parts.metadata),
             parts.directories.clone(),
+            Arc::clone(&parts.offload),
         );
         Arc::new(Self {
             context,

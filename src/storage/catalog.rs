@@ -1,6 +1,7 @@
 //! Small values under keys, changed in atomic batches.
 
 use std::fmt::Debug;
+use std::ops::Range;
 
 /// The maximum size of a value: sled puts large values into separate files and never syncs those.
 pub const MAX_VALUE_BYTES: usize = 4 << 10;
@@ -105,6 +106,8 @@ pub trait Catalog: Send + Sync + Debug {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, CatalogError>;
     /// Returns all keys that begin with `prefix`, in order, with their values.
     fn scan_prefix(&self, prefix: &[u8]) -> Result<Entries, CatalogError>;
+    /// Returns the first `most` keys in `keys`, in order, with their values.
+    fn scan_range(&self, keys: Range<&[u8]>, most: usize) -> Result<Entries, CatalogError>;
     /// Makes all changes, or none if there is an error or a crash.
     fn apply(&self, batch: CatalogBatch) -> Result<(), CatalogError>;
     /// Makes all earlier changes durable.

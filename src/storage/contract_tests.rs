@@ -181,6 +181,8 @@ fn catalog_contract(catalog: &dyn Catalog) {
     catalog.apply(batch).unwrap();
     assert_eq!(catalog.get(b"b/1").unwrap(), None);
     assert_eq!(catalog.scan_prefix(b"b/").unwrap(), [(b"b/2".to_vec(), b"two".to_vec())]);
+    let count = |keys: std::ops::Range<&[u8]>, most| catalog.scan_range(keys, most).unwrap().len();
+    assert_eq!([count(b"b/2"..b"c", 9), count(b"b"..b"d", 9), count(b"b"..b"d", 1)], [1, 2, 1]);
     let mut batch = CatalogBatch::new();
     batch.delete("c");
     batch.put("big", vec![0; MAX_VALUE_BYTES + 1]);

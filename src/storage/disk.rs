@@ -159,6 +159,22 @@ pub trait DiskFile: Send + Sync + Debug {
         Ok(content)
     }
 
+    /// Reads `length` bytes at a position without waiting for the device. Fails with `WouldBlock` if the page cache
+    /// does not have them all, and with `Unsupported` if the system cannot tell.
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        let _ = (length, position);
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// False if the next use has to open the file again. That may wait for the sync of another file, which is closed
+    /// for it.
+    fn is_open(&self) -> bool {
+        true
+    }
+
+    /// Opens the file again for its next use, which reports any failure.
+    fn reopen(&self) {}
+
     /// Asks the system to drop the file's synced pages from its cache, so that the next reads come
     /// from the device. Only advice.
     fn forget_cached(&self) {}

@@ -160,6 +160,18 @@ impl DiskFile for OpenFile {
         Ok(content)
     }
 
+    #[cfg(target_os = "linux")]
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        let mut content = vec![0; length];
+        let buffers = &mut [io::IoSliceMut::new(&mut content)];
+        match rustix::io::preadv2(&self.0, buffers, position, rustix::io::ReadWriteFlags::NOWAIT) {
+            Ok(count) if count == length => Ok(content),
+            Ok(_) => Err(io::ErrorKind::WouldBlock.into()),
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => Err(io::ErrorKind::Unsupported.into()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     fn write_at(&self, parts: &[IoSlice<'_>], position: u64) -> io::Result<()> {
         // A plain write is cheaper for the system than a vectored one.
         if let [only] = parts {

@@ -1,6 +1,8 @@
 //! A catalog in memory. It loses unflushed changes in a crash and fails on demand.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -112,6 +114,13 @@ impl Catalog for MemoryCatalog {
             .collect())
     }
 
+    fn scan_range(&self, keys: Range<&[u8]>, most: usize) -> Result<Entries, CatalogError> {
+        let state = self.alive()?;
+        let entries = state.current.range(keys.start.to_vec()..);
+        let entries = entries.take_while(|(key, _)| key.as_slice() < keys.end).take(most);
+        Ok(entries.map(|(key, value)| (key.clone(), value.clone())).collect())
+    }
+
     fn apply(&self, batch: CatalogBatch) -> Result<(), CatalogError> {
         batch.check_sizes()?;
         let mut state = self.alive()?;
@@ -124,6 +133,9 @@ impl Catalog for MemoryCatalog {
     }
 
     fn flush(&self) -> Result<(), CatalogError> {
+        if let Some(disk) = &self.disk {
+            disk.wait_for_sync(Path::new("catalog"));
+        }
         let mut state = self.alive()?;
         if falls_due(&mut state.fail_flush_in) {
             return Err(CatalogError::Failed("flush fails on demand".to_owned()));

@@ -45,9 +45,11 @@ pub use config_providers::{ConfigProviders, is_about_providers};
 pub use disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, is_short_of_files};
 pub use file_disk::FileDisk;
 pub use memory_catalog::MemoryCatalog;
-pub use memory_disk::{MemoryDisk, Operation};
+pub use memory_disk::{DeviceWait, MemoryDisk, Operation};
 pub use mounted_disks::MountedDisks;
-pub use offload::{InlineOffload, Offload, OffloadError, ThreadOffload, cores, offload};
+pub use offload::{
+    InlineOffload, Offload, OffloadError, ThreadOffload, cores, offload, offload_bulk,
+};
 pub use share::share_out;
 pub use sled_catalog::SledCatalog;
 pub use text_file::read_text;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use parking_lot::{Condvar, Mutex};
+use tokio::sync::oneshot;
 
 use super::sled_catalog::panic_text;
 
@@ -18,6 +19,12 @@ type Job = Box<dyn FnOnce() + Send>;
 pub trait Offload: Send + Sync + fmt::Debug {
     /// Runs `job` once, soon; drops it without running it during a shutdown.
     fn run(&self, job: Box<dyn FnOnce() + Send>);
+
+    /// Runs a job for which no acknowledgement waits: a read of old records, or a copy. There may be any number of
+    /// them, so they must not keep the jobs of [`Offload::run`] from their threads.
+    fn run_bulk(&self, job: Box<dyn FnOnce() + Send>) {
+        self.run(job);
+    }
 }
 
 /// The reason why a job has no result.
@@ -37,14 +44,31 @@ pub async fn offload<T: Send + 'static>(
     offload: &dyn Offload,
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, OffloadError> {
-    let (sender, receiver) = tokio::sync::oneshot::channel();
-    offload.run(Box::new(move || {
-        let result = catch_unwind(AssertUnwindSafe(job))
-            .map_err(|panic| OffloadError::Panicked(panic_text(&*panic)));
-        // This fails if nobody waits for the result any more. The job has had its effect.
-        let _ = sender.send(result);
+    let (sender, receiver) = oneshot::channel();
+    offload.run(Box::new(move || send_result(job, sender)));
+    receiver.await.unwrap_or(Err(OffloadError::Stopped))
+}
+
+/// Does the same as [`offload`] by [`Offload::run_bulk`]. If the future is dropped before the job has begun, the job
+/// does not run: its client has gone.
+pub async fn offload_bulk<T: Send + 'static>(
+    offload: &dyn Offload,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, OffloadError> {
+    let (sender, receiver) = oneshot::channel();
+    offload.run_bulk(Box::new(move || {
+        if !sender.is_closed() {
+            send_result(job, sender);
+        }
     }));
     receiver.await.unwrap_or(Err(OffloadError::Stopped))
+}
+
+fn send_result<T>(job: impl FnOnce() -> T, sender: oneshot::Sender<Result<T, OffloadError>>) {
+    let result = catch_unwind(AssertUnwindSafe(job))
+        .map_err(|panic| OffloadError::Panicked(panic_text(&*panic)));
+    // This fails if nobody waits for the result any more. The job has had its effect.
+    let _ = sender.send(result);
 }
 
 /// The number of threads that this machine can run at a time; 1 if that is unknown.
@@ -64,6 +88,8 @@ impl Offload for InlineOffload {
 
 /// A pool with a fixed number of threads. Its drop waits for all jobs handed over before.
 pub struct ThreadOffload {
+    /// The pool for bulk jobs, if they have one of their own.
+    bulk: Option<Box<ThreadOffload>>,
     queue: Arc<Queue>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -83,11 +109,24 @@ struct QueueState {
 impl ThreadOffload {
     /// Starts `count` threads (at least one), named `name-0` and so on.
     pub fn start(name: &str, count: usize) -> io::Result<ThreadOffload> {
-        let mut pool = ThreadOffload { queue: Arc::default(), threads: Vec::new() };
+        Self::start_with(name, count, || {})
+    }
+
+    /// Gives bulk jobs `count` threads of their own, which let the others have the processors first.
+    pub fn with_bulk_threads(mut self, name: &str, count: usize) -> io::Result<ThreadOffload> {
+        self.bulk = Some(Box::new(Self::start_with(name, count, lower_priority)?));
+        Ok(self)
+    }
+
+    fn start_with(name: &str, count: usize, prepare: fn()) -> io::Result<ThreadOffload> {
+        let mut pool = ThreadOffload { bulk: None, queue: Arc::default(), threads: Vec::new() };
         for index in 0..count.max(1) {
             let queue = pool.queue.clone();
             let builder = thread::Builder::new().name(format!("{name}-{index}"));
-            pool.threads.push(builder.spawn(move || queue.work())?);
+            pool.threads.push(builder.spawn(move || {
+                prepare();
+                queue.work();
+            })?);
         }
         Ok(pool)
     }
@@ -95,6 +134,14 @@ impl ThreadOffload {
     /// The number of jobs that wait for a thread.
     pub fn queued(&self) -> usize {
         self.queue.state.lock().jobs.len()
+    }
+}
+
+/// Lowers the priority of the calling thread. Other systems than Linux would lower that of the whole process.
+fn lower_priority() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::process::nice(10) {
+        tracing::debug!(%error, "a thread for bulk jobs keeps its priority");
     }
 }
 
@@ -111,6 +158,10 @@ impl Offload for ThreadOffload {
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
         self.queue.state.lock().jobs.push_back(job);
         self.queue.changed.notify_one();
+    }
+
+    fn run_bulk(&self, job: Box<dyn FnOnce() + Send>) {
+        self.bulk.as_deref().unwrap_or(self).run(job);
     }
 }
 

@@ -4,6 +4,7 @@
 use std::any::Any;
 use std::fs::{self, File};
 use std::io;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -170,6 +171,13 @@ impl Catalog for SledCatalog {
                 .scan_prefix(prefix)
                 .map(|entry| entry.map(|(key, value)| (key.to_vec(), value.to_vec())))
                 .collect()
+        })
+    }
+
+    fn scan_range(&self, keys: Range<&[u8]>, most: usize) -> Result<Entries, CatalogError> {
+        self.ask(|database| {
+            let entries = database.range(keys).take(most);
+            entries.map(|entry| entry.map(|(key, value)| (key.to_vec(), value.to_vec()))).collect()
         })
     }
 

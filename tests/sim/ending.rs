@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla::log::Log;
+use ottla::log::ReadMode;
 use ottla::metadata::Image;
 use ottla::replication::Partition;
 use ottla::types::{NodeId, Offset, TopicPartition};
@@ -141,7 +142,8 @@ fn read(log: &Log, start: Offset) -> Result<Vec<(Offset, Value)>, String> {
     while from < log.log_end_offset() {
         let slice = log.read(from, log.log_end_offset(), 1 << 20, true);
         let slice = slice.map_err(|error| error.to_string())?;
-        let aborted = log.aborted_transactions(from, slice.next_offset).into_iter();
+        let aborted = log.aborted_transactions(ReadMode::Blocking, from, slice.next_offset);
+        let aborted = aborted.map_err(|error| error.to_string())?.into_iter();
         let aborted: Vec<_> = aborted.map(|it| (it.producer_id, it.first_offset)).collect();
         let read = consumer::records(&slice.records, from, &aborted);
         let (records, next) = read.map_err(|error| error.to_string())?;

@@ -78,3 +78,8 @@ fn what_was_acknowledged_is_kept() {
 fn nobody_is_fenced_who_lives() {
     seeds::run_all(Options::steady, 1);
 }
+
+#[test]
+fn slow_disks_cost_no_election_no_fencing_and_no_commit_waits() {
+    seeds::run_all(Options::slow_disks, 1);
+}

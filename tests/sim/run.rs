@@ -14,7 +14,7 @@ use crate::faults::Faults;
 use crate::invariants::Invariants;
 use crate::panics;
 use crate::trace::{self, Trace};
-use crate::workload::plan::Plan;
+use crate::workload::plan::{Plan, Sending};
 use crate::workload::recorder::Recorder;
 use crate::workload::{Surroundings, clients, rules};
 use crate::world::copies::Copies;
@@ -60,6 +60,8 @@ pub struct Options {
     pub fills: bool,
     /// True if nobody can connect to the active controller for a while, and nothing else fails.
     pub walled: bool,
+    /// True if all disks are slow for good, and nothing fails.
+    pub slow_disks: bool,
     /// True if copies of all nodes are started beside them, and nothing else fails.
     pub copied: bool,
     /// True if nothing fails for longer than a broker's session allows: then no broker may be
@@ -102,6 +104,39 @@ impl Options {
 
     /// Returns the usual run of that seed: mostly three nodes, each of which has all data.
     pub fn of(seed: u64) -> Options {
+        match mix(seed ^ 0x510e) % 16 {
+            0 => Options::slow_disks(seed),
+            _ => Options::drawn(seed),
+        }
+    }
+
+    /// Returns a run of three nodes on slow disks, whose old records are read and deleted.
+    pub fn slow_disks(seed: u64) -> Options {
+        let Plan { members, transactional, .. } = Plan::of(seed);
+        let producers = vec![Sending::Once, Sending::Idempotent];
+        let plan = Plan {
+            partitions: 3,
+            producers,
+            members,
+            transactional,
+            upkeep: true,
+            ..Plan::quiet()
+        };
+        let working = Duration::from_secs(9);
+        let steady = Options::steady(seed);
+        Options {
+            plan,
+            working,
+            faults: false,
+            steady: false,
+            slow_disks: true,
+            flush: false,
+            rolls: true,
+            ..steady
+        }
+    }
+
+    fn drawn(seed: u64) -> Options {
         let nodes = match mix(seed ^ 0x0de5) % 32 {
             0..22 => 3,
             22..28 => 4,
@@ -136,6 +171,7 @@ impl Options {
             scripted,
             fills,
             walled,
+            slow_disks: false,
             copied,
             steady: false,
             flush,
@@ -161,7 +197,7 @@ impl Options {
             steady: true,
             hasty: false,
             mixed: false,
-            ..Options::of(seed)
+            ..Options::drawn(seed)
         }
     }
 
@@ -249,6 +285,9 @@ impl Run<'_> {
             .collect();
         for machine in &machines {
             machine.slow_down(options.disk);
+            if options.slow_disks {
+                machine.keep_files_open();
+            }
             let more = options.properties();
             let properties = node::properties('n', machine.id, options.voters(), &more);
             let on = Arc::clone(machine);

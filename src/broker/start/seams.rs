@@ -16,7 +16,10 @@ use crate::types::clock::SystemClock;
 use crate::types::random::{Random, SystemRandom};
 
 /// The threads for blocking work. They wait for disks, so there are more than cores.
-const OFFLOAD_THREADS: usize = 8;
+const OFFLOAD_THREADS: usize = 16;
+
+/// The threads that read old records and write those of replicas that catch up.
+const BULK_THREADS: usize = 8;
 
 /// The threads for the quorum's blocking work: one syncs the log, the other may write a snapshot
 /// meanwhile.
@@ -62,13 +65,14 @@ impl Seams {
         };
         let most_open_files = open_files::limit();
         let for_segments = open_files::for_segments(most_open_files, 0);
+        let offload = ThreadOffload::start("ottla-blocking", OFFLOAD_THREADS)?;
         Ok(Seams {
             disk: Arc::new(BoundedDisk::new(Arc::new(FileDisk), for_segments)),
             catalog_opener: Arc::new(open_catalog),
             network: Arc::new(TcpNetwork),
             clock: Arc::new(SystemClock::new()),
             random: Arc::new(SystemRandom),
-            offload: Arc::new(ThreadOffload::start("ottla-blocking", OFFLOAD_THREADS)?),
+            offload: Arc::new(offload.with_bulk_threads("ottla-bulk", BULK_THREADS)?),
             quorum_offload: Arc::new(ThreadOffload::start("ottla-quorum", QUORUM_THREADS)?),
             boot_id: kernel_boot_id(),
             most_open_files,

@@ -75,6 +75,28 @@ impl Log {
         Ok(info)
     }
 
+    /// False if the active segment was closed for lack of files. An append opens it again, and may have to sync another
+    /// file first: so it does not belong on an async worker then.
+    pub fn is_open_for_append(&self) -> bool {
+        Active(self.segments.load()).segment().is_open()
+    }
+
+    /// Makes [`Log::is_open_for_append`] true. The next append reports what is wrong, if anything is.
+    pub async fn open_for_append(self: &Arc<Self>) {
+        if !self.is_open_for_append() {
+            let log = Arc::clone(self);
+            let job = move || log.open_for_append_blocking();
+            offload(&*self.shared.offload, job).await.unwrap_or_default();
+        }
+    }
+
+    /// As [`Log::open_for_append`], on the caller's thread.
+    pub fn open_for_append_blocking(&self) {
+        if !self.is_open_for_append() {
+            self.active().reopen();
+        }
+    }
+
     /// True if it holds no record.
     fn is_empty(&self) -> bool {
         self.log_start_offset() == self.log_end_offset()
@@ -102,6 +124,7 @@ impl Log {
         let now = self.shared.clock.wall();
         let batches = whole_batches(&records, epoch)?;
         let first = &batches[0].header;
+        let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
         let log_start = self.log_start_offset();
@@ -110,7 +133,7 @@ impl Log {
             return Err(AppendError::OffsetGap { expected: log_start, got: first.base_offset });
         }
         let anew = |writer: &mut Writer, offset| {
-            let begun = self.start_anew(writer, offset, log_start);
+            let begun = self.start_anew(&trimming, writer, offset, log_start);
             begun.map_err(|error| StorageError::Poisoned(error.to_string()))
         };
         anew(&mut writer, first.base_offset)?;

@@ -77,7 +77,7 @@ impl Log {
     /// Notes that no key occurs twice below `to`. Fails if the log's count of cuts is no longer
     /// `cuts`. A crash may lose the note: the next pass then finds nothing to do.
     pub(crate) fn note_compacted(&self, to: Offset, cuts: u64) -> Result<(), CleanError> {
-        let _writer = self.writer.lock();
+        let _trimming = self.trimming.lock();
         self.check_writable()?;
         if self.cuts() != cuts {
             return Err(CleanError::Interrupted("the log was cut"));

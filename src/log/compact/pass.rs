@@ -15,7 +15,7 @@ use crate::log::error::{ReadError, ReplaceError, StorageError};
 use crate::log::known::producers::ProducerState;
 use crate::log::partition_log::Log;
 use crate::log::replace::ReplacementFile;
-use crate::log::segment::Segment;
+use crate::log::segment::{ReadMode, Segment};
 use crate::record::{BatchHeader, RecordError, raw_records};
 use crate::types::{Offset, ProducerId, TimestampMs};
 
@@ -161,9 +161,12 @@ impl Cleaning {
             segment.next_offset() > part.first_dirty && segment.next_offset() <= part.end
         };
         let most_keys = u64::try_from(part.end.since(part.first_dirty)).unwrap_or(0);
+        let aborted = log.aborted_transactions(ReadMode::Blocking, part.first_dirty, part.end);
+        let failed =
+            |error: &_| tracing::warn!(log = %log.topic_partition, %error, "not compacted");
         let mapping = Mapping {
             map: OffsetMap::new(limits.map_bytes, limits.load_factor, most_keys, limits.hash_key),
-            passed: Passed::new(log.aborted_transactions(part.first_dirty, part.end)),
+            passed: Passed::new(aborted.inspect_err(failed).ok()?),
             producers: log.producer_states().into_iter().map(|(id, _)| (id, None)).collect(),
             segments: log.sealed_segments().into_iter().filter(dirty).collect(),
             reader: None,
@@ -234,7 +237,7 @@ impl Cleaning {
     fn map(&mut self, mut mapping: Box<Mapping>) -> Result<(Stage, u64), CleanError> {
         let Some(mut reader) = mapping.reader.take() else {
             let Some(segment) = mapping.segments.pop_front() else {
-                return Ok((self.begin_writing(*mapping), 0));
+                return Ok((self.begin_writing(*mapping)?, 0));
             };
             mapping.reader = Some(self.reader(segment, self.part.first_dirty));
             return Ok((Stage::Mapping(mapping), 0));
@@ -251,7 +254,7 @@ impl Cleaning {
         if !noted {
             self.cleaned.map_was_full = true;
             self.buffer = reader.into_buffer();
-            return Ok((self.begin_writing(*mapping), bytes));
+            return Ok((self.begin_writing(*mapping)?, bytes));
         }
         mapping.reader = Some(reader);
         Ok((Stage::Mapping(mapping), bytes))
@@ -263,7 +266,7 @@ impl Cleaning {
         BatchReader::new(segment, position, self.limits.read_bytes, buffer)
     }
 
-    fn begin_writing(&mut self, mapping: Mapping) -> Stage {
+    fn begin_writing(&mut self, mapping: Mapping) -> Result<Stage, CleanError> {
         let Mapping { map, producers, .. } = mapping;
         self.cleaned.keys = map.key_count() as u64;
         self.cleaned.map_memory_bytes = map.memory_bytes() as u64;
@@ -278,18 +281,19 @@ impl Cleaning {
         let last = |(id, state): (ProducerId, ProducerState)| {
             (id, LastOf::of(&state, producers.get(&id).copied().flatten()))
         };
-        Stage::Writing(Box::new(Writing {
+        let aborted = log.aborted_transactions(ReadMode::Blocking, Offset::ZERO, self.part.end)?;
+        Ok(Stage::Writing(Box::new(Writing {
             decision: Decision {
                 map,
                 now: self.now,
                 delete_horizon: TimestampMs(horizon),
                 producers: log.producer_states().into_iter().map(last).collect(),
-                passed: Passed::new(log.aborted_transactions(Offset::ZERO, self.part.end)),
+                passed: Passed::new(aborted),
             },
             end,
             groups: groups.into_iter().map(|group| sealed[group].to_vec()).collect(),
             group: None,
-        }))
+        })))
     }
 
     /// Writes one batch, or begins or ends a group.

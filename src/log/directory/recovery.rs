@@ -19,7 +19,7 @@ use crate::log::known::index::SegmentIndex;
 use crate::log::known::owner::LogOwner;
 use crate::log::known::producers::{Forgotten, Producers};
 use crate::log::known::recovery_summary::RecoverySummary;
-use crate::log::known::transactions::Transactions;
+use crate::log::known::transactions::{AbortedTransaction, Transactions};
 use crate::log::partition_log::{Log, LogParts};
 use crate::log::replace::swap::finish_swaps;
 use crate::log::segment::scan::Headers;
@@ -405,7 +405,7 @@ impl<'a> Recovery<'a> {
         );
         opened.ends.stored_high_watermark.store(stored_high_watermark, Ordering::Release);
         opened.ends.durable_epoch.store(durable_epoch, Ordering::Release);
-        forget_what_is_gone(&opened, &self.stored.segments)?;
+        forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
         Ok(opened)
     }
 
@@ -478,11 +478,12 @@ fn fold_producers(tail: &mut Tail, segment: &Segment, now: TimestampMs) -> Resul
     Ok(())
 }
 
-/// Deletes segments that are gone from the catalog, durably and before the log is used: its next
-/// opening must not miss the same segments once more.
+/// Deletes segments and aborted transactions that are gone from the catalog, durably and before the log is used. Its next
+/// opening must not miss the same segments once more, and new records must not be taken for aborted ones.
 fn forget_what_is_gone(
     log: &Log,
     stored: &BTreeMap<Offset, SegmentEntry>,
+    aborted: &[AbortedTransaction],
 ) -> Result<(), StorageError> {
     let kept: BTreeSet<Offset> =
         log.segments.load().iter().map(|segment| segment.base_offset()).collect();
@@ -498,6 +499,10 @@ fn forget_what_is_gone(
     log.settle(&mut writer, |batch| {
         for (base, marks) in &gone {
             stored::delete_segment_at(batch, log, *base, *marks);
+        }
+        let transactions = log.transactions.lock();
+        for aborted in aborted.iter().filter(|it| !transactions.is_aborted_at(it.last_offset)) {
+            stored::delete_aborted(batch, log, aborted);
         }
     })
 }

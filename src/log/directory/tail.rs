@@ -132,9 +132,10 @@ fn unreadable(error: ReadError) -> NoBatch {
         ReadError::Io { path, source } => {
             NoBatch::Unreadable(StorageError::Io { action: "read", path, source })
         }
-        ReadError::Corrupt { .. } | ReadError::Damaged { .. } | ReadError::OutOfRange { .. } => {
-            NoBatch::Damaged(error.to_string())
-        }
+        ReadError::Corrupt { .. }
+        | ReadError::Damaged { .. }
+        | ReadError::OutOfRange { .. }
+        | ReadError::WouldBlock => NoBatch::Damaged(error.to_string()),
     }
 }
 

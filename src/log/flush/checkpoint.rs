@@ -2,6 +2,7 @@
 //! points: note the state of the logs; sync the segments; then apply, flush and sync the catalog;
 //! then publish.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -9,7 +10,8 @@ use crate::log::error::StorageError;
 use crate::log::flush::SyncPlan;
 use crate::log::known::producers::{Forgotten, ProducerState};
 use crate::log::known::transactions::AbortedTransaction;
-use crate::log::partition_log::Log;
+use crate::log::partition_log::{Log, Trimming, Writer};
+use crate::log::segment::SegmentPoint;
 use crate::log::shared::DirectoryShared;
 use crate::log::stored;
 use crate::storage::{CatalogBatch, share_out};
@@ -54,7 +56,7 @@ pub(crate) fn checkpoint(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<
     for note in stored {
         match note {
             Put::Stored(stored) => publish(stored),
-            Put::Cut(noted) => give_back(noted),
+            Put::Outdated(noted) => give_back(noted),
         }
     }
     Ok(())
@@ -85,36 +87,40 @@ fn sync_all(shared: &DirectoryShared, noted: Vec<Noted>) -> Result<Vec<Noted>, S
 
 fn note(log: &Arc<Log>) -> Noted {
     let mut writer = log.writer.lock();
-    let plan = log.plan_sync_with(&writer);
     let changed = writer.producers.take_changed();
-    let producers = changed.into_iter().map(|id| (id, writer.producers.get(id).cloned())).collect();
-    let recovery_point = log.recovery_point();
-    let aborted = log
-        .transactions
-        .lock()
-        .aborted()
-        .filter(|aborted| aborted.last_offset >= recovery_point)
-        .copied()
-        .collect();
-    let forgotten = writer.producers.forgotten();
-    Noted { log: Arc::clone(log), plan, producers, forgotten, aborted }
+    note_with(log, &writer, changed)
+}
+
+fn note_with(log: &Arc<Log>, writer: &Writer, producers: BTreeSet<ProducerId>) -> Noted {
+    Noted {
+        log: Arc::clone(log),
+        plan: log.plan_sync_with(writer),
+        producers: producers
+            .into_iter()
+            .map(|id| (id, writer.producers.get(id).cloned()))
+            .collect(),
+        forgotten: writer.producers.forgotten(),
+        aborted: log.transactions.lock().aborted_from(log.recovery_point()).copied().collect(),
+    }
 }
 
 /// The outcome for a noted log.
 enum Put {
     /// The log is in the batch.
     Stored(StoredNote),
-    /// The log was cut after it was noted.
-    Cut(Noted),
+    /// The log was cut after it was noted, or the catalog has a later state of it.
+    Outdated(Noted),
 }
 
-/// Puts a noted log into the batch, unless it was cut since: then the cut has stored it. Takes no
+/// Puts a noted log into the batch, unless a cut or another checkpoint has stored it since. Takes no
 /// log's writer lock, because a cut holds that while it waits for the catalog.
 fn put(batch: &mut CatalogBatch, noted: Noted) -> Put {
     let log = &noted.log;
-    if log.cuts.load(Ordering::Acquire) != noted.plan.cuts || log.is_closed.load(Ordering::Acquire)
+    if log.cuts.load(Ordering::Acquire) != noted.plan.cuts
+        || log.ends.stored_recovery_point.load(Ordering::Acquire) > noted.plan.log_end.0
+        || log.is_closed.load(Ordering::Acquire)
     {
-        return Put::Cut(noted);
+        return Put::Outdated(noted);
     }
     stored::put_identity(batch, log);
     stored::put_progress(batch, log, noted.forgotten, noted.plan.log_end);
@@ -123,7 +129,12 @@ fn put(batch: &mut CatalogBatch, noted: Noted) -> Put {
     if epoch.map_or(-1, |epoch| epoch.0) != log.ends.durable_epoch.load(Ordering::Acquire) {
         stored::put_epochs(batch, log);
     }
-    for point in &noted.plan.segments {
+    // The log's start may have passed segments since they were noted.
+    let log_start = Offset(log.ends.log_start_target.load(Ordering::Acquire));
+    let is_removed = |point: &SegmentPoint| {
+        point.segment.next_offset() <= log_start && !Arc::ptr_eq(&point.segment, &log.active())
+    };
+    for point in noted.plan.segments.iter().filter(|point| !is_removed(point)) {
         stored::put_segment(batch, log, point);
     }
     for (id, state) in &noted.producers {
@@ -156,7 +167,11 @@ fn publish(stored: StoredNote) {
         point.segment.note_stored(point);
     }
     log.ends.flushed.fetch_max(plan.log_end.0, Ordering::AcqRel);
-    log.ends.recovery_point.fetch_max(plan.log_end.0, Ordering::AcqRel);
+    let before = log.ends.recovery_point.fetch_max(plan.log_end.0, Ordering::AcqRel);
+    if let Some(_trimming) = log.trimming.try_lock() {
+        // Those of this checkpoint stay until the next one, for the consumers that keep up.
+        log.transactions.lock().page_out(Offset(before).min(high_watermark));
+    }
     log.ends.stored_high_watermark.store(high_watermark.0, Ordering::Release);
     if let Some(epoch) = epoch {
         log.ends.durable_epoch.fetch_max(epoch.0, Ordering::AcqRel);
@@ -164,6 +179,25 @@ fn publish(stored: StoredNote) {
 }
 
 impl Log {
+    /// Checkpoints this log up to its present end, without waiting for the syncs of other logs. Blocks.
+    pub(crate) fn checkpoint_alone(&self, _trimming: &Trimming) -> Result<(), StorageError> {
+        let log =
+            self.me.upgrade().ok_or(StorageError::Poisoned("the log was closed".to_owned()))?;
+        let noted = {
+            let writer = self.writer.lock();
+            // The directory's checkpoint may have taken the changes, and may store them later or never.
+            note_with(&log, &writer, writer.producers.states().keys().copied().collect())
+        };
+        self.sync(&noted.plan)?;
+        let mut outcome = None;
+        self.store(|batch| outcome = Some(put(batch, noted)))?;
+        // Nothing was cut meanwhile. So if the note is outdated, a later one is durable now.
+        if let Some(Put::Stored(stored)) = outcome {
+            publish(stored);
+        }
+        Ok(())
+    }
+
     fn needs_checkpoint(&self) -> bool {
         if self.is_poisoned() || self.is_closed.load(Ordering::Acquire) {
             return false;
@@ -204,7 +238,9 @@ mod tests {
         let outcome = received.recv_timeout(Duration::from_secs(20));
         drop(writer);
         let noted = outcome.expect("the checkpoint waited 20 s for the writer of a cut log");
-        let Put::Cut(noted) = noted else { panic!("what was noted before a cut is not stored") };
+        let Put::Outdated(noted) = noted else {
+            panic!("what was noted before a cut is not stored")
+        };
         give_back(noted);
         assert!(log.needs_checkpoint(), "the producers' changes are still to be stored");
     }

@@ -247,6 +247,7 @@ impl Producers {
         if state.batches.len() == BATCHES_KEPT {
             state.batches.pop_front();
         }
+        state.batches.reserve_exact(1);
         state.batches.push_back(batch);
         state.last_seen = now;
         if transactional {
@@ -282,7 +283,8 @@ impl Producers {
         self.changed.insert(producer_id);
         self.states.entry(producer_id).or_insert_with(|| ProducerState {
             epoch,
-            batches: VecDeque::with_capacity(BATCHES_KEPT),
+            // Many producers write only once, and are remembered for a day.
+            batches: VecDeque::with_capacity(1),
             last_seen: now,
             coordinator_epoch: -1,
             transaction_start: None,

@@ -13,9 +13,15 @@ pub struct AbortedTransaction {
     pub first_offset: Offset,
     /// The offset of the marker that aborted it.
     pub last_offset: Offset,
-    /// The last stable offset when it was aborted: a reader from there on need not look further
-    /// back than this transaction's predecessors in the list.
+    /// The last stable offset when it was aborted: no transaction that is aborted later has records before it.
     pub last_stable_offset: Offset,
+}
+
+impl AbortedTransaction {
+    /// True if no transaction that was aborted later has records below `offset`.
+    pub(crate) fn is_last_below(&self, offset: Offset) -> bool {
+        self.last_stable_offset >= offset
+    }
 }
 
 /// The transactions of one log that still matter.
@@ -26,6 +32,8 @@ pub struct Transactions {
     unreplicated: BTreeMap<Offset, Offset>,
     /// By the offset of the marker.
     aborted: BTreeMap<Offset, AbortedTransaction>,
+    /// Aborted transactions whose markers lie below this offset may be missing here: the catalog has them.
+    paged_out_below: Offset,
 }
 
 impl Transactions {
@@ -38,6 +46,7 @@ impl Transactions {
             ongoing: ongoing.into_iter().collect(),
             unreplicated: BTreeMap::new(),
             aborted: aborted.into_iter().map(|entry| (entry.last_offset, entry)).collect(),
+            paged_out_below: Offset::ZERO,
         }
     }
 
@@ -89,13 +98,41 @@ impl Transactions {
         ongoing.into_iter().chain(unreplicated).min().copied()
     }
 
-    /// The aborted transactions that have records in `from..to`.
+    /// The aborted transactions in memory that have records in `from..to`.
     pub fn aborted_between(&self, from: Offset, to: Offset) -> Vec<AbortedTransaction> {
-        self.aborted
-            .range(from..)
-            .map(|(_, &entry)| entry)
-            .filter(|e| e.first_offset < to)
-            .collect()
+        let mut found = Vec::new();
+        for aborted in self.aborted_from(from) {
+            if aborted.first_offset < to {
+                found.push(*aborted);
+            }
+            if aborted.is_last_below(to) {
+                break;
+            }
+        }
+        found
+    }
+
+    /// The aborted transactions in memory whose markers lie at `from` or later.
+    pub fn aborted_from(&self, from: Offset) -> impl Iterator<Item = &AbortedTransaction> {
+        self.aborted.range(from..).map(|(_, aborted)| aborted)
+    }
+
+    pub fn paged_out_below(&self) -> Offset {
+        self.paged_out_below
+    }
+
+    /// Drops the aborted transactions whose markers lie below `offset` from memory. The catalog must have them.
+    pub fn page_out(&mut self, offset: Offset) {
+        if let Some((marker, _)) = self.aborted.range(..offset).next_back() {
+            self.paged_out_below = self.paged_out_below.max(marker.plus(1));
+            self.aborted = self.aborted.split_off(&offset);
+        }
+    }
+
+    /// Takes back all that were paged out.
+    pub fn page_in(&mut self, all: Vec<AbortedTransaction>) {
+        self.remember_aborted(all);
+        self.paged_out_below = Offset::ZERO;
     }
 
     /// Adds aborted transactions that also have records in the log.
@@ -110,7 +147,7 @@ impl Transactions {
         self.aborted.contains_key(&marker)
     }
 
-    /// All aborted transactions, by their markers.
+    /// All aborted transactions in memory, by their markers.
     pub fn aborted(&self) -> impl Iterator<Item = &AbortedTransaction> {
         self.aborted.values()
     }

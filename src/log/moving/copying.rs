@@ -103,9 +103,13 @@ impl Log {
         self.advance_log_start_blocking(source.log_start_offset())?;
         self.set_high_watermark(source.high_watermark());
         let (producers, transactions) = {
+            let trimming = source.trimming.lock();
+            source.page_in_aborted(&trimming)?;
             let writer = source.writer.lock();
             (writer.producers.clone(), source.transactions.lock().clone())
         };
+        let trimming = self.trimming.lock();
+        self.page_in_aborted(&trimming)?;
         let mut writer = self.writer.lock();
         let known: BTreeSet<_> = writer.producers.states().keys().copied().collect();
         writer.producers = producers;

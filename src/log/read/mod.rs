@@ -6,7 +6,12 @@
 //! opened have their checksums verified when they are first read. Batches that this process wrote
 //! were verified on arrival and are not read back for it: the scrubber does that, and so do
 //! followers and most consumers with what they get.
+//!
+//! - `stretch`: finds batches that are read later, while they are sent
+//! - `aborted`: finds the aborted transactions among them
+//! - `lookup`: finds records by time
 
+pub(in crate::log) mod aborted;
 pub(in crate::log) mod lookup;
 pub(in crate::log) mod stretch;
 
@@ -18,12 +23,12 @@ use bytes::Bytes;
 use crate::log::error::ReadError;
 use crate::log::known::incidents::IncidentKind;
 use crate::log::partition_log::Log;
-use crate::log::segment::Segment;
 use crate::log::segment::scan::{Located, misplaced};
+use crate::log::segment::{ReadMode, Segment};
 use crate::record::{BatchHeader, BatchSpan, HEADER_BYTES, RecordError, verify_crc};
 use crate::types::{LeaderEpoch, Offset};
 
-/// Given instead of a count of cuts while the writer is locked: noted positions are not used then.
+/// Given instead of a count of cuts while no cut can happen: noted positions are not used then.
 const UNDER_THE_LOCK: u64 = u64::MAX;
 
 /// Batches as they lie in the log.
@@ -33,20 +38,6 @@ pub struct Slice {
     pub records: Bytes,
     /// The offset at which to continue reading.
     pub next_offset: Offset,
-}
-
-/// Where the batches of a read begin.
-#[derive(Debug)]
-pub(in crate::log) struct Place {
-    segment: Arc<Segment>,
-    position: u64,
-}
-
-impl Place {
-    /// The position `length` bytes later.
-    fn position_at(&self, length: usize) -> u64 {
-        self.position + length as u64
-    }
 }
 
 impl Slice {
@@ -78,10 +69,21 @@ impl Log {
         max_bytes: usize,
         at_least_one: bool,
     ) -> Result<Slice, ReadError> {
+        self.read_in(ReadMode::Blocking, from, limit, max_bytes, at_least_one)
+    }
+
+    /// Does the same as [`Log::read`], as far as `mode` allows.
+    pub fn read_in(
+        &self,
+        mode: ReadMode,
+        from: Offset,
+        limit: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<Slice, ReadError> {
         loop {
             let cuts = self.cuts.load(Ordering::Acquire);
-            let result = self.read_published(from, limit, max_bytes, at_least_one, cuts);
-            let result = result.map(|(slice, _)| slice);
+            let result = self.read_published(mode, from, limit, max_bytes, at_least_one, cuts);
             // Bytes that were cut off during the read may have been overwritten already.
             match result {
                 Err(ReadError::Corrupt { .. }) => break,
@@ -89,11 +91,15 @@ impl Log {
                 _ => {}
             }
         }
-        // A cut in progress looks like damage too. While the writer is locked here, there is none.
-        let writer = self.writer.lock();
-        let result = self.read_published(from, limit, max_bytes, at_least_one, UNDER_THE_LOCK);
-        drop(writer);
-        result.map(|(slice, _)| slice).inspect_err(|error| self.note_corrupt(from, error))
+        if mode == ReadMode::Cached {
+            return Err(ReadError::WouldBlock);
+        }
+        // A cut in progress looks like damage too. While this is locked, there is none.
+        let trimming = self.trimming.lock();
+        let result =
+            self.read_published(mode, from, limit, max_bytes, at_least_one, UNDER_THE_LOCK);
+        drop(trimming);
+        result.inspect_err(|error| self.note_corrupt(from, error))
     }
 
     /// Logs and records damage that a reader met, once, and reports it for mending.
@@ -107,38 +113,42 @@ impl Log {
         }
     }
 
-    /// Returns the batches, and where they lie if there are any.
     fn read_published(
         &self,
+        mode: ReadMode,
         from: Offset,
         limit: Offset,
         max_bytes: usize,
         at_least_one: bool,
         cuts: u64,
-    ) -> Result<(Slice, Option<Place>), ReadError> {
+    ) -> Result<Slice, ReadError> {
         let log_end = self.log_end_offset();
         self.check_range(from, log_end)?;
         let limit = self.undamaged_limit(from, limit.min(log_end))?;
-        let nothing = (Slice { records: Bytes::new(), next_offset: from }, None);
+        let nothing = Slice { records: Bytes::new(), next_offset: from };
         if from >= limit || (max_bytes == 0 && !at_least_one) {
             return Ok(nothing);
         }
-        if let Some((slice, place)) = self.read_on(from, limit, max_bytes, cuts)? {
-            return Ok((slice, Some(place)));
+        if let Some(slice) = self.read_on(mode, from, limit, max_bytes, cuts)? {
+            return Ok(slice);
         }
-        let Some((segment, first)) = self.locate(from, cuts)? else { return Ok(nothing) };
+        let Some((segment, first)) = self.locate(mode, from, cuts)? else { return Ok(nothing) };
         if first.header.last_offset() >= limit {
             return Ok(nothing);
         }
         let first_bytes = first.header.size_bytes();
         if first_bytes > max_bytes && !at_least_one {
+            if first.header.base_offset == from && cuts != UNDER_THE_LOCK {
+                // The reader comes back for it.
+                segment.note_read_end(from, from, first.position, cuts);
+            }
             return Ok(nothing);
         }
         let available = segment.size_bytes().saturating_sub(first.position);
         let wanted = (max_bytes.max(first_bytes) as u64).min(available);
         // Also read the next header, which shows whether the last batch ends where it should.
         let with_next = wanted.saturating_add(HEADER_BYTES as u64).min(available);
-        let records = segment.bytes_at(first.position, with_next)?;
+        let records = segment.bytes_in(mode, first.position, with_next)?;
         let wanted = usize::try_from(wanted).unwrap_or(usize::MAX);
         let floor = first.header.base_offset;
         let (length, next_offset) =
@@ -146,8 +156,7 @@ impl Log {
         if cuts != UNDER_THE_LOCK {
             segment.note_read_end(from, next_offset, first.position + length as u64, cuts);
         }
-        let place = Place { segment, position: first.position };
-        Ok((Slice { records: shortened(records, length), next_offset }, Some(place)))
+        Ok(Slice { records: shortened(records, length), next_offset })
     }
 
     /// As [`Self::read_published`], where another read ended at `from`: the first batch's header is
@@ -155,11 +164,12 @@ impl Log {
     /// anything is unusual: the caller then looks at the header first.
     fn read_on(
         &self,
+        mode: ReadMode,
         from: Offset,
         limit: Offset,
         max_bytes: usize,
         cuts: u64,
-    ) -> Result<Option<(Slice, Place)>, ReadError> {
+    ) -> Result<Option<Slice>, ReadError> {
         let segments = self.segments.load();
         let after = segments.partition_point(|segment| segment.base_offset() <= from);
         let Some(segment) = after.checked_sub(1).and_then(|index| segments.get(index)) else {
@@ -169,7 +179,7 @@ impl Log {
         let available = segment.size_bytes().saturating_sub(position);
         let wanted = (max_bytes as u64).min(available);
         let with_next = wanted.saturating_add(HEADER_BYTES as u64).min(available);
-        let records = segment.bytes_at(position, with_next)?;
+        let records = segment.bytes_in(mode, position, with_next)?;
         let wanted = usize::try_from(wanted).unwrap_or(usize::MAX);
         let is_usual = |first: &BatchSpan| {
             let fits = first.size_bytes <= wanted && first.last_offset() < limit;
@@ -180,8 +190,7 @@ impl Log {
         }
         let (length, next_offset) = self.check(segment, position, from, &records, wanted, limit)?;
         segment.note_read_end(from, next_offset, position + length as u64, cuts);
-        let place = Place { segment: Arc::clone(segment), position };
-        Ok(Some((Slice { records: shortened(records, length), next_offset }, place)))
+        Ok(Some(Slice { records: shortened(records, length), next_offset }))
     }
 
     /// Returns how many bytes of `records` are whole, sound batches that end below `limit`, and the
@@ -243,13 +252,14 @@ impl Log {
     /// times.
     pub(crate) fn locate(
         &self,
+        mode: ReadMode,
         offset: Offset,
         cuts: u64,
     ) -> Result<Option<(Arc<Segment>, Located)>, ReadError> {
         let segments = self.segments.load();
         let after = segments.partition_point(|segment| segment.base_offset() <= offset);
         for segment in &segments[after.saturating_sub(1)..] {
-            if let Some(located) = segment.headers_on_from(offset, cuts).next() {
+            if let Some(located) = segment.headers_on_from(offset, cuts, mode).next() {
                 return Ok(Some((Arc::clone(segment), located?)));
             }
         }
@@ -291,26 +301,35 @@ impl Walk<'_> {
             return Some(reason);
         }
         let base = span.base_offset;
-        // Either this batch states a wrong length, or the next one is damaged.
-        let mut in_doubt = false;
-        match next {
-            Some(Ok(next)) if next.base_offset < span.next_offset() => {
-                let next = next.base_offset;
-                return Some(format!("the batch at offset {base} reaches into the one at {next}"));
-            }
-            Some(Err(_)) => in_doubt = true,
-            Some(Ok(_)) | None => {}
+        if let Some(Ok(next)) = next
+            && next.base_offset < span.next_offset()
+        {
+            let next = next.base_offset;
+            return Some(format!("the batch at offset {base} reaches into the one at {next}"));
         }
         let epoch = span.partition_leader_epoch;
         if let Some(reign) = self.reign_at(base).filter(|reign| *reign != epoch) {
             return Some(format!("it bears leader epoch {epoch}, written in {reign}"));
         }
-        if !in_doubt && self.segment.is_verified(position, position + bytes.len() as u64) {
+        if !self.needs_checksum(position, span, next) {
             return None;
         }
         let header = BatchHeader::parse(bytes);
         let verified = header.and_then(|header| verify_crc(&header, bytes));
         verified.err().map(|error| error.to_string())
+    }
+
+    /// True if the batch's checksum has to be verified: only then does [`Walk::is_damaged`] look at its bytes.
+    #[inline]
+    fn needs_checksum(
+        &self,
+        position: u64,
+        span: &BatchSpan,
+        next: Option<&Result<BatchSpan, RecordError>>,
+    ) -> bool {
+        // Either this batch states a wrong length, or the next one is damaged.
+        let in_doubt = matches!(next, Some(Err(_)));
+        in_doubt || !self.segment.is_verified(position, position + span.size_bytes as u64)
     }
 
     #[inline]

@@ -1,22 +1,19 @@
-//! Batches that were checked like those of a read, but are not held. They are read again when there is room for them.
+//! Batches that were checked like those of a read, but are not held. They are read when there is room for them.
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
+use crate::log::error::ReadError;
 use crate::log::partition_log::Log;
-use crate::log::read::{Place, Walk};
-use crate::log::segment::Segment;
+use crate::log::read::Walk;
+use crate::log::segment::{MAX_CACHED_READ_BYTES, ReadMode, Segment};
 use crate::record::{BatchSpan, HEADER_BYTES};
-use crate::storage::offload;
+use crate::storage::{Offload, offload_bulk};
 use crate::types::{Offset, Source, Unread};
-
-/// The most that is held at once while batches are checked.
-const CHECKED_AT_ONCE: usize = 256 << 10;
 
 /// Bytes that are read at once where batches are small.
 const WINDOW_BYTES: usize = 32 << 10;
@@ -29,124 +26,158 @@ pub struct Stretch {
     pub next_offset: Offset,
 }
 
-/// The place of a stretch.
+/// The place of a stretch. Its file stays readable when retention or compaction remove the segment.
 #[derive(Debug)]
-struct InLog {
-    log: Arc<Log>,
-    place: Place,
-    /// How often the log was cut before.
+struct InSegment {
+    segment: Arc<Segment>,
+    position: u64,
+    /// How often the segment was cut before.
     cuts: u64,
+    offload: Arc<dyn Offload>,
 }
 
 impl Log {
-    /// Finds what a read with these limits would return, from `from` on, without the first batch if that is too large.
-    /// Batches without records at the beginning are skipped if others follow. Returns none if there is nothing, and where
-    /// a read would fail.
-    pub fn find(&self, from: Offset, limit: Offset, max_bytes: usize) -> Option<Stretch> {
-        let cuts = self.cuts.load(Ordering::Acquire);
-        // The checksums of what this process wrote are not looked at again, so known damage has to be left out.
-        let limit = self.undamaged_limit(from, limit.min(self.log_end_offset())).ok()?;
-        let (mut begin, mut length, mut next_offset) = (None::<Place>, 0, from);
-        while next_offset < limit && length < max_bytes {
-            let room_bytes = max_bytes - length;
-            if let Some(Place { segment, position }) = &begin {
-                let at = position + length as u64;
-                let (passed, next) = self.pass_over(segment, at, next_offset, limit, room_bytes);
-                if passed > 0 {
-                    length += passed;
-                    next_offset = next;
-                    continue;
-                }
-            }
-            let most = if begin.is_none() { 1 } else { CHECKED_AT_ONCE.min(room_bytes) };
-            let Ok((slice, Some(place))) =
-                self.read_published(next_offset, limit, most, true, cuts)
-            else {
-                break;
-            };
-            let follows = begin.as_ref().is_none_or(|begin| {
-                Arc::ptr_eq(&begin.segment, &place.segment)
-                    && begin.position_at(length) == place.position
-            });
-            if slice.records.is_empty() || slice.records.len() > room_bytes || !follows {
-                break;
-            }
-            if begin.is_some() || !slice.has_no_record() {
-                length += slice.records.len();
-                begin.get_or_insert(place);
-            }
-            next_offset = slice.next_offset;
-        }
-        let place = begin?;
-        place.segment.note_read_end(from, next_offset, place.position_at(length), cuts);
-        let source = InLog { log: self.me.upgrade()?, place, cuts };
-        // What was withdrawn meanwhile may have been overwritten.
-        let is_cut = self.cuts.load(Ordering::Acquire) != cuts;
-        let records = Unread::new(Arc::new(source), length);
-        (!is_cut).then_some(Stretch { records, next_offset })
-    }
-
-    /// Passes over the batches from `position` on whose checksums need no check, and reads little more than their
-    /// headers. Returns their size, and the offset after them.
-    fn pass_over(
+    /// Finds what [`Log::read_in`] would return. Only a read reports damage, so a caller that gets an error reads.
+    pub fn find(
         &self,
-        segment: &Segment,
-        position: u64,
+        mode: ReadMode,
         from: Offset,
         limit: Offset,
         max_bytes: usize,
-    ) -> (usize, Offset) {
-        let mut walk = Walk { log: self, segment, floor: from, reign: None };
-        let (mut length, mut window) = (0, Bytes::new());
-        let mut is_large = true;
+        at_least_one: bool,
+    ) -> Result<Option<Stretch>, ReadError> {
         loop {
-            let at = position + length as u64;
-            if window.len() < HEADER_BYTES {
-                let wanted = if is_large { HEADER_BYTES } else { WINDOW_BYTES };
-                let left = segment.size_bytes().saturating_sub(at);
-                let Ok(bytes) = segment.bytes_at(at, left.min(wanted as u64)) else { break };
-                window = bytes;
+            let cuts = self.cuts();
+            let found = self.find_published(mode, from, limit, max_bytes, at_least_one, cuts);
+            // What was withdrawn meanwhile may have been overwritten.
+            if self.cuts() == cuts {
+                return found;
             }
-            let Ok(span) = BatchSpan::parse(&window) else { break };
-            let end = at + span.size_bytes as u64;
-            if length + span.size_bytes > max_bytes
-                || span.last_offset() >= limit
-                || end > segment.size_bytes()
-                || !segment.is_verified(at, end)
-                || walk.is_damaged(at, &span, &[], None).is_some()
-            {
-                break;
-            }
-            length += span.size_bytes;
-            walk.floor = span.next_offset();
-            window = window.slice(span.size_bytes.min(window.len())..);
-            is_large = span.size_bytes > WINDOW_BYTES / 8;
         }
-        (length, walk.floor)
+    }
+
+    fn find_published(
+        &self,
+        mode: ReadMode,
+        from: Offset,
+        limit: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+        cuts: u64,
+    ) -> Result<Option<Stretch>, ReadError> {
+        let log_end = self.log_end_offset();
+        self.check_range(from, log_end)?;
+        // The checksums of what this process wrote are not looked at again, so known damage has to be left out.
+        let limit = self.undamaged_limit(from, limit.min(log_end))?;
+        if from >= limit || (max_bytes == 0 && !at_least_one) {
+            return Ok(None);
+        }
+        let Some((segment, first)) = self.locate(mode, from, cuts)? else { return Ok(None) };
+        let (segment_cuts, position) = (segment.cuts(), first.position);
+        let max_bytes = max_bytes.max(if at_least_one { first.header.size_bytes() } else { 0 });
+        let available = segment.size_bytes().saturating_sub(position);
+        if mode == ReadMode::Cached && available.min(max_bytes as u64) > MAX_CACHED_READ_BYTES {
+            return Err(ReadError::WouldBlock);
+        }
+        let mut walk =
+            Walk { log: self, segment: &segment, floor: first.header.base_offset, reign: None };
+        let length = walk.pass_over(mode, position, limit, max_bytes)?;
+        if length == 0 {
+            return Ok(None);
+        }
+        let (next_offset, end) = (walk.floor, position + length as u64);
+        segment.note_verified(position, end);
+        segment.note_read_end(from, next_offset, end, cuts);
+        let offload = Arc::clone(&self.shared.offload);
+        let source = InSegment { segment, position, cuts: segment_cuts, offload };
+        Ok(Some(Stretch { records: Unread::new(Arc::new(source), length), next_offset }))
     }
 }
 
-impl Source for InLog {
+impl Walk<'_> {
+    /// Passes over the sound batches from `position` on, and returns their size. Reads little more than the headers of
+    /// those whose checksums need no check.
+    fn pass_over(
+        &mut self,
+        mode: ReadMode,
+        position: u64,
+        limit: Offset,
+        max_bytes: usize,
+    ) -> Result<usize, ReadError> {
+        let (segment, size_bytes) = (self.segment, self.segment.size_bytes());
+        let read = |at: u64, length: usize| {
+            segment.bytes_in(mode, at, size_bytes.saturating_sub(at).min(length as u64))
+        };
+        let (mut length, mut window) = (0, read(position, HEADER_BYTES)?);
+        let mut found = BatchSpan::parse(&window);
+        let wrong = loop {
+            let span = match found {
+                Ok(span) => span,
+                Err(error) => break Some(error.to_string()),
+            };
+            let at = position + length as u64;
+            let end = at + span.size_bytes as u64;
+            if length + span.size_bytes > max_bytes || span.last_offset() >= limit {
+                break None;
+            }
+            if end > size_bytes {
+                break Some(format!("the batch ends at {end}, the segment at {size_bytes}"));
+            }
+            let mut behind = window.slice(span.size_bytes.min(window.len())..);
+            if behind.len() < HEADER_BYTES && end < size_bytes {
+                let is_large = span.size_bytes > WINDOW_BYTES / 8;
+                behind = read(end, if is_large { HEADER_BYTES } else { WINDOW_BYTES })?;
+            }
+            let next = (end < size_bytes).then(|| BatchSpan::parse(&behind));
+            let bytes = match window.len() >= span.size_bytes {
+                true => window.slice(..span.size_bytes),
+                false if self.needs_checksum(at, &span, next.as_ref()) => {
+                    read(at, span.size_bytes)?
+                }
+                false => Bytes::new(),
+            };
+            if let Some(wrong) = self.is_damaged(at, &span, &bytes, next.as_ref()) {
+                break Some(wrong);
+            }
+            length += span.size_bytes;
+            self.floor = span.next_offset();
+            let Some(next) = next else { break None };
+            (found, window) = (next, behind);
+        };
+        match wrong {
+            Some(wrong) if length == 0 => Err(segment.corrupt(position, wrong)),
+            Some(_) | None => Ok(length),
+        }
+    }
+}
+
+impl Source for InSegment {
     fn read(self: Arc<Self>, at: usize, length: usize) -> BoxFuture<'static, io::Result<Bytes>> {
-        let shared = Arc::clone(&self.log.shared);
         let reading = async move {
-            offload(&*shared.offload, move || self.read_now(at, length))
-                .await
-                .unwrap_or_else(|error| Err(io::Error::other(error)))
+            // A client that takes whatever it gets would otherwise keep this worker for its whole response.
+            tokio::task::yield_now().await;
+            let read = match self.read_in(ReadMode::Cached, at, length) {
+                Err(ReadError::WouldBlock) => {
+                    let source = Arc::clone(&self);
+                    let job = move || source.read_in(ReadMode::Blocking, at, length);
+                    offload_bulk(&*self.offload, job).await.map_err(io::Error::other)?
+                }
+                read => read,
+            };
+            if self.segment.cuts() != self.cuts {
+                let path = self.segment.path().display();
+                return Err(io::Error::other(format!(
+                    "{path} was truncated while it was being sent"
+                )));
+            }
+            read.map_err(io::Error::other)
         };
         reading.boxed()
     }
 }
 
-impl InLog {
-    fn read_now(&self, at: usize, length: usize) -> io::Result<Bytes> {
-        let position = self.place.position_at(at);
-        let bytes = self.place.segment.bytes_at(position, length as u64);
-        let bytes = bytes.map_err(io::Error::other)?;
-        if self.log.cuts.load(Ordering::Acquire) != self.cuts {
-            let log = &self.log.topic_partition;
-            return Err(io::Error::other(format!("{log} was truncated while it was being sent")));
-        }
-        Ok(bytes)
+impl InSegment {
+    fn read_in(&self, mode: ReadMode, at: usize, length: usize) -> Result<Bytes, ReadError> {
+        self.segment.bytes_in(mode, self.position + at as u64, length as u64)
     }
 }

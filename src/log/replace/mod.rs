@@ -4,14 +4,14 @@
 //!
 //! 1. The file is written beside the segments as `<base>.log.cleaned` and synced. A failure up to
 //!    here has changed nothing.
-//! 2. Under the writer's lock, after a check that the old segments are still those of the log, it
+//! 2. After a check that the old segments are still those of the log, it
 //!    is renamed to `<base>.log.swap`, durably. Such a file is always fit to take its place.
 //! 3. One durable batch of the catalog decides: it adds the new segment, deletes the old ones, and
 //!    `w <base>` says that the files are to follow.
 //! 4. The files follow, `w` is deleted, and the new list of segments is published. Readers of an
 //!    old segment still have its file open.
 //!
-//! `swap` finishes a replacement after a crash.
+//! Appends go on meanwhile. `swap` finishes a replacement after a crash.
 
 pub(in crate::log) mod swap;
 
@@ -23,7 +23,7 @@ use bytes::BytesMut;
 
 use crate::log::error::{ReplaceError, StorageError};
 use crate::log::known::transactions::AbortedTransaction;
-use crate::log::partition_log::{Log, Writer};
+use crate::log::partition_log::Log;
 use crate::log::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, Segment, file_name};
 use crate::log::stored;
 use crate::record::BatchHeader;
@@ -214,13 +214,15 @@ impl Log {
         mut new: ReplacementFile,
     ) -> Result<Replaced, ReplaceError> {
         new.finish()?;
-        let writer = self.writer.lock();
+        let _trimming = self.trimming.lock();
         let first = self.check_replaceable(old, &new)?;
         self.rename_to_swap(&mut new)?;
+        // Readers of the old segments need them for longer than the catalog has them.
+        self.transactions.lock().remember_aborted(new.gone.iter().copied());
         // A checkpoint that noted the old segments must not store them after this.
-        let cuts = self.cuts.fetch_add(1, Ordering::AcqRel) + 1;
+        self.cuts.fetch_add(1, Ordering::AcqRel);
         let segment = Arc::clone(&new.segment);
-        self.decide(&writer, old, &segment, &new.gone)?;
+        self.decide(old, &segment, &new.gone)?;
         let moved = self.move_files(old, &new);
         moved.map_err(|error| self.poison_always(error))?;
 
@@ -228,9 +230,12 @@ impl Log {
         let base = segment.base_offset();
         let forgotten = self.shared.gate.lazily(|batch| stored::delete_swap(batch, id, base));
         forgotten.map_err(|error| self.poison_always(StorageError::Catalog(error)))?;
+        let writer = self.writer.lock();
         let mut segments = Vec::clone(&self.segments.load());
         segments.splice(first..first + old.len(), [Arc::clone(&segment)]);
         self.segments.store(Arc::new(segments));
+        // A reader that has read the old segments and misses their aborted transactions sees this, and reads again.
+        let cuts = self.cuts.fetch_add(1, Ordering::AcqRel) + 1;
         self.transactions.lock().forget_aborted(&new.gone);
         self.names.note_change();
         drop(writer);
@@ -264,7 +269,9 @@ impl Log {
         if first + old.len() == segments.len() {
             return Err(ReplaceError::Stale("the segment is written to"));
         }
-        if newest.next_offset() > self.recovery_point() {
+        // A checkpoint would store such segments again while they are being replaced.
+        let is_due = |segment: &Arc<Segment>| segment.is_dirty() || segment.is_unstored();
+        if newest.next_offset() > self.recovery_point() || old.iter().any(is_due) {
             return Err(ReplaceError::Stale("the segment is not checkpointed yet"));
         }
         let (from, to) = (oldest.base_offset(), newest.next_offset());
@@ -290,12 +297,11 @@ impl Log {
     /// them.
     fn decide(
         &self,
-        writer: &Writer,
         old: &[Arc<Segment>],
         new: &Arc<Segment>,
         gone: &[AbortedTransaction],
     ) -> Result<(), StorageError> {
-        let point = new.point();
+        let (point, forgotten) = (new.point(), self.writer.lock().producers.forgotten());
         self.store(|batch| {
             for segment in old {
                 stored::delete_segment(batch, self, segment);
@@ -305,7 +311,7 @@ impl Log {
             }
             stored::put_segment(batch, self, &point);
             let same = Offset(self.ends.stored_recovery_point.load(Ordering::Acquire));
-            stored::put_progress(batch, self, writer.producers.forgotten(), same);
+            stored::put_progress(batch, self, forgotten, same);
             let id = self.topic_id_partition();
             stored::put_swap(batch, id, new.base_offset(), new.next_offset());
         })?;

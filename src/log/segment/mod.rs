@@ -23,6 +23,21 @@ use crate::types::{Offset, TimestampMs};
 /// Bytes that are read and written at once when a segment's end is rewritten.
 const REWRITTEN_AT_A_TIME: u64 = 1 << 20;
 
+/// The most that one read copies on an async worker. A fetch with Kafka's default limits is below it.
+pub(crate) const MAX_CACHED_READ_BYTES: u64 = 2 << 20;
+
+/// Where the system cannot tell what its page cache has, it is taken to have so much of the end of an active segment.
+const TAIL_BYTES: u64 = 8 << 20;
+
+/// Tells if a read may wait for the disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadMode {
+    /// For the async workers: the read fails with [`ReadError::WouldBlock`] instead.
+    Cached,
+    /// For the threads of an offload.
+    Blocking,
+}
+
 /// The ending of a segment's file name.
 pub const LOG_SUFFIX: &str = ".log";
 /// The ending that is added to the name of a file that will be removed.
@@ -89,6 +104,7 @@ pub struct Segment {
     idle_since: AtomicI64,
     /// True if room was reserved behind its end.
     is_allocated: AtomicBool,
+    is_sealed: AtomicBool,
     /// Its size according to the catalog; `u64::MAX` if the catalog does not know the segment.
     stored_bytes: AtomicU64,
     /// Number of its index marks in the catalog, and the most that there may have been.
@@ -125,6 +141,7 @@ impl Segment {
             first_timestamp: AtomicI64::new(TimestampMs::NONE.0),
             idle_since: AtomicI64::new(TimestampMs::NONE.0),
             is_allocated: AtomicBool::new(false),
+            is_sealed: AtomicBool::new(false),
             stored_bytes: AtomicU64::new(u64::MAX),
             stored_marks: AtomicUsize::new(0),
             most_marks: AtomicUsize::new(0),
@@ -340,7 +357,23 @@ impl Segment {
 
     /// Notes that nothing more will be appended: the index keeps only its marks.
     pub fn seal(&self) {
+        self.is_sealed.store(true, Ordering::Relaxed);
         self.index.write().seal();
+    }
+
+    /// The number of times that the segment was cut.
+    pub(crate) fn cuts(&self) -> u64 {
+        *self.cuts.lock()
+    }
+
+    /// See [`DiskFile::is_open`].
+    pub(crate) fn is_open(&self) -> bool {
+        self.file.is_open()
+    }
+
+    /// See [`DiskFile::reopen`].
+    pub(crate) fn reopen(&self) {
+        self.file.reopen();
     }
 
     /// Unpublishes the bytes from `size_bytes` on, where a batch must begin, and rebuilds the end
@@ -393,6 +426,40 @@ impl Segment {
             }
             Err(source) => Err(ReadError::Io { path: self.path.clone(), source }),
         }
+    }
+
+    /// Does the same as [`Segment::bytes_at`], as far as `mode` allows.
+    pub(crate) fn bytes_in(
+        &self,
+        mode: ReadMode,
+        position: u64,
+        length: u64,
+    ) -> Result<Bytes, ReadError> {
+        if mode == ReadMode::Blocking {
+            return self.bytes_at(position, length);
+        }
+        if length > MAX_CACHED_READ_BYTES {
+            return Err(ReadError::WouldBlock);
+        }
+        // What waits for its sync is in the page cache, and a plain read is the cheaper one.
+        if position >= self.synced_bytes.load(Ordering::Acquire) && self.file.is_open() {
+            return self.bytes_at(position, length);
+        }
+        match self.file.read_cached_at(usize::try_from(length).unwrap_or(usize::MAX), position) {
+            Ok(bytes) => Ok(bytes.into()),
+            Err(error) if error.kind() == io::ErrorKind::Unsupported && self.is_tail(position) => {
+                self.bytes_at(position, length)
+            }
+            // A blocking read tells what is wrong, if anything is.
+            Err(_) => Err(ReadError::WouldBlock),
+        }
+    }
+
+    /// True if the position lies among the last bytes that this process has appended to the log.
+    fn is_tail(&self, position: u64) -> bool {
+        !self.is_sealed.load(Ordering::Relaxed)
+            && position >= self.own_from.load(Ordering::Acquire)
+            && position + TAIL_BYTES >= self.size_bytes()
     }
 
     /// Fills `buffer` from `position` on.

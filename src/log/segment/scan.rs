@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::log::error::ReadError;
 use crate::log::known::index::SegmentIndex;
-use crate::log::segment::Segment;
+use crate::log::segment::{ReadMode, Segment};
 use crate::record::{BatchHeader, BatchSpan, HEADER_BYTES};
 use crate::types::Offset;
 
@@ -41,22 +41,24 @@ pub(crate) fn misplaced(segment: &Segment, span: &BatchSpan, floor: Offset) -> O
 impl Segment {
     /// As [`Segment::headers_from`], but begins directly where a read ended, if one ended at
     /// `offset` and the log's count of cuts was `cuts` then as now.
-    pub(crate) fn headers_on_from(&self, offset: Offset, cuts: u64) -> Headers<'_> {
+    pub(crate) fn headers_on_from(&self, offset: Offset, cuts: u64, mode: ReadMode) -> Headers<'_> {
         match self.read_end_at(offset, cuts) {
             Some(position) => {
-                Headers::one_by_one(self, position, self.size_bytes()).not_before(offset)
+                Headers { mode, ..Headers::one_by_one(self, position, self.size_bytes()) }
+                    .not_before(offset)
             }
-            None => self.headers_from(offset),
+            None => self.headers_from(offset, mode),
         }
     }
 
     /// Iterates over the published batches, from the one that holds `offset`, or the first after
     /// it.
-    pub fn headers_from(&self, offset: Offset) -> Headers<'_> {
+    pub fn headers_from(&self, offset: Offset, mode: ReadMode) -> Headers<'_> {
         let entry = self.with_index(|index| index.entry_before(offset));
         let (position, floor) =
             entry.map_or((0, self.base_offset), |entry| (entry.position, entry.offset));
-        let mut headers = Headers::new(self, position, self.size_bytes()).not_before(floor);
+        let mut headers =
+            Headers { mode, ..Headers::new(self, position, self.size_bytes()) }.not_before(floor);
         headers.skip_to(offset);
         headers
     }
@@ -88,6 +90,7 @@ pub struct Headers<'a> {
     /// The offset after the previous batch.
     floor: Offset,
     window_bytes: u64,
+    mode: ReadMode,
     /// An error that was met while batches were skipped.
     failed: Option<ReadError>,
 }
@@ -103,6 +106,7 @@ impl<'a> Headers<'a> {
             window_start: position,
             floor: segment.base_offset(),
             window_bytes: WINDOW_BYTES,
+            mode: ReadMode::Blocking,
             failed: None,
         }
     }
@@ -147,7 +151,10 @@ impl<'a> Headers<'a> {
         if self.segment.is_verified(passed.position, passed.end()) {
             return None;
         }
-        self.segment.batch_at(passed.position, &passed.header).err()
+        match self.mode {
+            ReadMode::Cached => Some(ReadError::WouldBlock),
+            ReadMode::Blocking => self.segment.batch_at(passed.position, &passed.header).err(),
+        }
     }
 
     fn pass(&mut self, located: &Located) {
@@ -160,7 +167,7 @@ impl<'a> Headers<'a> {
         let window_end = self.window_start + self.window.len() as u64;
         if self.position < self.window_start || self.position + header_bytes > window_end {
             let length = self.window_bytes.min(self.end - self.position);
-            self.window = self.segment.bytes_at(self.position, length)?;
+            self.window = self.segment.bytes_in(self.mode, self.position, length)?;
             self.window_start = self.position;
         }
         let at = usize::try_from(self.position - self.window_start).unwrap_or(usize::MAX);

@@ -18,6 +18,7 @@
 pub(in crate::log) mod format;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::atomic::Ordering;
 
 use uuid::Uuid;
@@ -359,6 +360,18 @@ pub fn load_log(catalog: &dyn Catalog, id: TopicIdPartition) -> Result<StoredLog
     }
 }
 
+/// Loads the first `most` aborted transactions of a log whose markers lie in `markers`.
+pub(crate) fn load_aborted(
+    log: &Log,
+    markers: Range<Offset>,
+    most: usize,
+) -> Result<Vec<AbortedTransaction>, LoadError> {
+    let [from, to] = [markers.start, markers.end]
+        .map(|marker| key(log, b't', &[&marker.0.max(0).to_be_bytes()]));
+    let entries = log.shared.gate.catalog().scan_range(&from[..]..&to[..], most)?;
+    entries.iter().map(|(_, value)| Ok(aborted_transaction(value)?)).collect()
+}
+
 /// Loads the entries under `prefix`. Returns an error for each that cannot be read.
 fn load_into(
     logs: &mut BTreeMap<TopicIdPartition, StoredLog>,
@@ -445,15 +458,7 @@ fn load_value(
             let state = producer_state(from_bytes::<ProducerEntry>(value)?);
             log.producers.insert(ProducerId(id), state);
         }
-        (b't', Some(_)) => {
-            let entry = from_bytes::<AbortedEntry>(value)?;
-            log.aborted.push(AbortedTransaction {
-                producer_id: ProducerId(entry.producer_id),
-                first_offset: Offset(entry.first_offset),
-                last_offset: Offset(entry.last_offset),
-                last_stable_offset: Offset(entry.last_stable_offset),
-            });
-        }
+        (b't', Some(_)) => log.aborted.push(aborted_transaction(value)?),
         (b'c', _) => log.compacted = Some(Offset(from_bytes::<Compacted>(value)?.first_dirty)),
         (b'w', Some(base)) => {
             let swap = from_bytes::<PendingSwap>(value)?;
@@ -462,6 +467,16 @@ fn load_value(
         (_, _) => return Ok(false),
     }
     Ok(true)
+}
+
+fn aborted_transaction(value: &[u8]) -> Result<AbortedTransaction, FormatError> {
+    let entry = from_bytes::<AbortedEntry>(value)?;
+    Ok(AbortedTransaction {
+        producer_id: ProducerId(entry.producer_id),
+        first_offset: Offset(entry.first_offset),
+        last_offset: Offset(entry.last_offset),
+        last_stable_offset: Offset(entry.last_stable_offset),
+    })
 }
 
 fn producer_state(entry: ProducerEntry) -> ProducerState {

@@ -120,7 +120,7 @@ fn read_committed(log: &Log, step: usize) -> (View, BTreeSet<i64>) {
         if slice.records.is_empty() {
             break;
         }
-        let mut aborted = log.aborted_transactions(next, slice.next_offset);
+        let mut aborted = aborted_between(log, next, slice.next_offset);
         aborted.sort_by_key(|aborted| aborted.first_offset);
         let mut aborted = aborted.into_iter().peekable();
         let mut skipped = BTreeSet::new();

@@ -1,7 +1,5 @@
 //! The number and the time of syncs, counted on the disk instead of timed.
 
-use std::io::{self, IoSlice};
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -11,18 +9,10 @@ use parking_lot::{Condvar, Mutex};
 use super::world::*;
 use crate::log::flush::timed::start_due;
 use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory, StorageError};
-use crate::storage::{
-    DirEntry, DirLock, Disk, DiskFile, InlineOffload, OpenMode, Origin, Space, ThreadOffload,
-};
+use crate::storage::{DeviceWait, InlineOffload, ThreadOffload};
 use crate::types::Offset;
 
-/// A disk that counts the syncs of segments and can hold them up.
-#[derive(Debug)]
-struct WatchedDisk {
-    inner: Arc<dyn Disk>,
-    syncs: Arc<Syncs>,
-}
-
+/// Counts the syncs of segments, and can hold them up.
 #[derive(Debug, Default)]
 struct Syncs {
     begun: AtomicUsize,
@@ -35,81 +25,17 @@ impl Syncs {
         self.begun.load(Ordering::SeqCst)
     }
 
+    fn begin(&self) {
+        self.begun.fetch_add(1, Ordering::SeqCst);
+        let mut is_held = self.is_held.lock();
+        while *is_held {
+            self.released.wait(&mut is_held);
+        }
+    }
+
     fn hold(&self, is_held: bool) {
         *self.is_held.lock() = is_held;
         self.released.notify_all();
-    }
-}
-
-#[derive(Debug)]
-struct WatchedFile {
-    inner: Arc<dyn DiskFile>,
-    syncs: Option<Arc<Syncs>>,
-}
-
-impl DiskFile for WatchedFile {
-    fn size_bytes(&self) -> io::Result<u64> {
-        self.inner.size_bytes()
-    }
-    fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        self.inner.read_at(buffer, position)
-    }
-    fn write_at(&self, parts: &[IoSlice<'_>], position: u64) -> io::Result<()> {
-        self.inner.write_at(parts, position)
-    }
-    fn set_len(&self, size_bytes: u64) -> io::Result<()> {
-        self.inner.set_len(size_bytes)
-    }
-    fn sync_data(&self) -> io::Result<()> {
-        if let Some(syncs) = &self.syncs {
-            syncs.begun.fetch_add(1, Ordering::SeqCst);
-            let mut is_held = syncs.is_held.lock();
-            while *is_held {
-                syncs.released.wait(&mut is_held);
-            }
-        }
-        self.inner.sync_data()
-    }
-}
-
-impl Disk for WatchedDisk {
-    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
-        let is_segment = path.extension().is_some_and(|extension| extension == "log");
-        let syncs = is_segment.then(|| Arc::clone(&self.syncs));
-        Ok(Arc::new(WatchedFile { inner: self.inner.open(path, mode)?, syncs }))
-    }
-    fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
-        self.inner.list(path)
-    }
-    fn create_dir(&self, path: &Path) -> io::Result<()> {
-        self.inner.create_dir(path)
-    }
-    fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        self.inner.create_dir_all(path)
-    }
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.inner.rename(from, to)
-    }
-    fn remove_file(&self, path: &Path) -> io::Result<()> {
-        self.inner.remove_file(path)
-    }
-    fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
-        self.inner.remove_dir_all(path)
-    }
-    fn exists(&self, path: &Path) -> bool {
-        self.inner.exists(path)
-    }
-    fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        self.inner.sync_dir(path)
-    }
-    fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
-        self.inner.lock(path)
-    }
-    fn origin(&self, path: &Path) -> io::Result<Origin> {
-        self.inner.origin(path)
-    }
-    fn space(&self, path: &Path) -> io::Result<Space> {
-        self.inner.space(path)
     }
 }
 
@@ -117,7 +43,12 @@ impl Disk for WatchedDisk {
 fn watched(world: &World, threads: usize) -> (Arc<LogDirectory>, Arc<Log>, Arc<Syncs>) {
     let syncs = Arc::<Syncs>::default();
     let mut environment = world.environment();
-    environment.disk = Arc::new(WatchedDisk { inner: environment.disk, syncs: Arc::clone(&syncs) });
+    let watching = Arc::clone(&syncs);
+    world.disk.on_device_wait(move |wait, path| {
+        if wait == DeviceWait::Sync && path.extension().is_some_and(|ending| ending == "log") {
+            watching.begin();
+        }
+    });
     environment.offload = match threads {
         0 => Arc::new(InlineOffload),
         threads => Arc::new(ThreadOffload::start("test", threads).unwrap()),

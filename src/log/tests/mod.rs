@@ -20,9 +20,12 @@
 //! - `verifying`: each kind of damage at each place is found, and nothing else
 //! - `mending`: a copy with what is missing, while everything around fails
 //! - `restarting`: crashes, recovery, markers
+//! - `slow_disk`: appends and cached reads wait for no sync and no read of the disk
+//! - `aborted`: aborted transactions, in memory and in the catalog
 //! - `together`: appends that come at the same time
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod aborted;
 mod appending;
 mod brought_along;
 mod compacting;
@@ -43,6 +46,7 @@ mod replacing;
 mod reserving;
 mod restarting;
 mod rolling;
+mod slow_disk;
 mod together;
 mod truncating;
 mod validating;

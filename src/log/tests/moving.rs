@@ -99,7 +99,7 @@ impl Open {
 /// Everything by which two logs are compared.
 fn all_of(log: &Log) -> impl PartialEq + std::fmt::Debug + use<> {
     let ends = (log.log_start_offset(), log.high_watermark(), log.log_end_offset());
-    let aborted = log.aborted_transactions(Offset::ZERO, Offset(i64::MAX));
+    let aborted = aborted_between(log, Offset::ZERO, Offset(i64::MAX));
     (ends, log.epochs(), log.producer_states(), aborted, offsets(&read_all(log, 1_000)))
 }
 
@@ -224,14 +224,15 @@ fn a_copy_of_what_the_cleaner_has_removed_since_hides_what_was_hidden() {
     log.is_copied_no_more();
     pass(&log, LIMITS, now, 1_000).unwrap().expect("until the copy is given up");
     // A later pass does the same once no batch of the transaction is left.
-    let gone = log.aborted_transactions(Offset::ZERO, Offset(100));
+    let gone = aborted_between(&log, Offset::ZERO, Offset(100));
+    log.page_in_aborted(&log.trimming.lock()).unwrap();
     log.transactions.lock().forget_aborted(&gone);
 
     while future.copy_from(&log, 1_000).unwrap() > 0 {}
     let moved = open.promote(&log, &future).unwrap();
     assert_eq!(offsets(&read_all(&moved, 1))[0], 0, "here they are still");
     let hidden = |log: &Log| {
-        let aborted = log.aborted_transactions(Offset::ZERO, Offset(100));
+        let aborted = aborted_between(log, Offset::ZERO, Offset(100));
         aborted.iter().map(|it| (it.producer_id.0, it.first_offset.0)).collect::<Vec<_>>()
     };
     assert_eq!(hidden(&moved), [(2, 0)]);

@@ -1,9 +1,7 @@
 //! Reads from a log.
 
-use futures::FutureExt;
-
 use super::world::*;
-use crate::log::{AppendOrigin, LogConfig, ReadError};
+use crate::log::{AppendOrigin, LogConfig, ReadError, ReadMode};
 use crate::record::HEADER_BYTES;
 use crate::types::{Offset, TimestampMs, Unread};
 
@@ -63,8 +61,9 @@ fn a_read_holds_no_more_memory_than_twice_its_records() {
 /// Reads all of `unread`, `step` bytes at a time.
 fn contents(mut unread: Unread, step: usize) -> std::io::Result<Vec<u8>> {
     let mut contents = Vec::new();
+    let runtime = tokio::runtime::Builder::new_current_thread().build()?;
     while !unread.is_empty() {
-        contents.extend_from_slice(&unread.take(step).now_or_never().unwrap()?);
+        contents.extend_from_slice(&runtime.block_on(unread.take(step))?);
     }
     Ok(contents)
 }
@@ -83,9 +82,11 @@ fn what_is_found_is_what_a_read_returns() {
         for (limit, max_bytes) in
             [(end, 1), (end, 300_000), (end, 2 << 20), (Offset(9_000), 1 << 20)]
         {
-            let slice = log.read(from, limit, max_bytes, false).unwrap();
+            let at_least_one = from.0 % 2 == 0;
+            let slice = log.read(from, limit, max_bytes, at_least_one).unwrap();
             let what = (from, limit, max_bytes);
-            let Some(found) = log.find(from, limit, max_bytes) else {
+            let found = log.find(ReadMode::Blocking, from, limit, max_bytes, at_least_one);
+            let Some(found) = found.unwrap() else {
                 assert!(slice.records.is_empty(), "{what:?}");
                 continue;
             };
@@ -101,11 +102,11 @@ fn nothing_is_sent_of_what_was_truncated_meanwhile() {
     let (_directory, log) = one_log(&world);
     log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
     log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
-    let found = log.find(Offset(0), Offset(6), 1 << 20).unwrap();
+    let found = log.find(ReadMode::Cached, Offset(0), Offset(6), 1 << 20, true).unwrap().unwrap();
     log.truncate_to_blocking(Offset(3)).unwrap();
     log.append_as_leader(batch(4), EPOCH, AppendOrigin::Client).unwrap();
     let error = contents(found.records, 1 << 20).unwrap_err().to_string();
-    assert_eq!(error, "orders-0 was truncated while it was being sent");
+    assert!(error.ends_with("0.log was truncated while it was being sent"), "{error}");
 }
 
 #[test]

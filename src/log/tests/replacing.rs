@@ -45,7 +45,7 @@ fn thinned(log: &Arc<Log>, old: &[Arc<Segment>]) -> Result<ReplacementFile, Repl
 }
 
 /// Replaces the second to the fourth segment by one.
-fn replace(log: &Arc<Log>) -> Result<Replaced, ReplaceError> {
+pub(super) fn replace(log: &Arc<Log>) -> Result<Replaced, ReplaceError> {
     let old = log.sealed_segments()[1..4].to_vec();
     let new = thinned(log, &old)?;
     log.replace_segments(&old, new)

@@ -122,17 +122,17 @@ fn open_transactions_hold_the_last_stable_offset_back() {
     assert_eq!(log.last_stable_offset(), Offset(3), "the marker is not committed yet");
     log.set_high_watermark(Offset(8));
     assert_eq!(log.last_stable_offset(), Offset(8));
-    let aborted = log.aborted_transactions(Offset(0), Offset(8));
+    let aborted = aborted_between(&log, Offset(0), Offset(8));
     assert_eq!((aborted[0].first_offset, aborted[0].last_offset), (Offset(3), Offset(7)));
 
     directory.checkpoint_blocking().unwrap();
     log.truncate_to_blocking(Offset(7)).unwrap();
     assert_eq!(log.last_stable_offset(), Offset(3), "without its marker it is open again");
-    assert!(log.aborted_transactions(Offset(0), Offset(8)).is_empty());
+    assert!(aborted_between(&log, Offset(0), Offset(8)).is_empty());
     let log = world.kill().open().log(&orders()).unwrap();
     log.set_high_watermark(Offset(7));
     assert_eq!(log.last_stable_offset(), Offset(3));
-    assert!(log.aborted_transactions(Offset(0), Offset(8)).is_empty());
+    assert!(aborted_between(&log, Offset(0), Offset(8)).is_empty());
     log.advance_log_start_blocking(Offset(5)).unwrap();
     assert_eq!(log.last_stable_offset(), Offset(5), "its first records are gone");
 }

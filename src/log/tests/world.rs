@@ -7,7 +7,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::log::{
-    AppendOrigin, Log, LogConfig, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError,
+    AbortedTransaction, AppendOrigin, Log, LogConfig, LogDirectory, LogDirectoryOptions,
+    LogEnvironment, OpenError, ReadMode,
 };
 use crate::record::{BatchBuilder, Record, batches};
 use crate::storage::{Catalog, CatalogError, InlineOffload, MemoryCatalog, MemoryDisk};
@@ -160,6 +161,10 @@ pub fn read_all(log: &Log, step: usize) -> Vec<Record> {
         next = slice.next_offset;
     }
     records
+}
+
+pub fn aborted_between(log: &Log, from: Offset, to: Offset) -> Vec<AbortedTransaction> {
+    log.aborted_transactions(ReadMode::Blocking, from, to).unwrap()
 }
 
 pub fn offsets(records: &[Record]) -> Vec<i64> {

@@ -2,7 +2,9 @@
 //! Retention never removes uncommitted records.
 //!
 //! - `truncate`: moves the end back, or empties the log
+//! - `log_start`: moves the start forward
 //! - `retention`: removes old segments, and forgets producers that fell silent
 
+pub(in crate::log) mod log_start;
 pub(in crate::log) mod retention;
 pub(in crate::log) mod truncate;

@@ -23,6 +23,7 @@ impl Log {
 
     /// As [`Log::delete_old_segments`], on the caller's thread.
     pub fn delete_old_segments_blocking(&self, now: TimestampMs) -> Result<usize, StorageError> {
+        let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         let config = self.config();
@@ -39,9 +40,10 @@ impl Log {
                 other => StorageError::Poisoned(other.to_string()),
             })?;
         }
+        drop(writer);
         let log_start = segments[deletable - 1].next_offset();
         tracing::debug!(log = %self.topic_partition, segments = deletable, %log_start, "retention");
-        self.move_log_start(&mut writer, log_start.max(self.log_start_offset()))?;
+        self.move_log_start(&trimming, log_start.max(self.log_start_offset()))?;
         Ok(deletable)
     }
 

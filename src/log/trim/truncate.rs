@@ -1,4 +1,4 @@
-//! Moves the ends of a log, always in this order: the catalog is updated durably, then the files
+//! Moves the end of a log back, or empties it, always in this order: the catalog is updated durably, then the files
 //! follow. A crash in between leaves more bytes than the catalog knows, never fewer.
 
 use std::sync::Arc;
@@ -8,9 +8,9 @@ use crate::log::error::{ReadError, StorageError, TruncateError};
 use crate::log::known::applied::{note_producer, seen_at};
 use crate::log::known::incidents::IncidentKind;
 use crate::log::known::transactions::{AbortedTransaction, Transactions};
-use crate::log::partition_log::{Log, Writer};
-use crate::log::segment::Segment;
+use crate::log::partition_log::{Log, Trimming, Writer};
 use crate::log::segment::scan::Headers;
+use crate::log::segment::{ReadMode, Segment};
 use crate::log::stored;
 use crate::storage::{CatalogBatch, offload};
 use crate::types::{Offset, ProducerId};
@@ -35,6 +35,7 @@ impl Log {
 
     /// As [`Log::truncate_to`], on the caller's thread.
     pub fn truncate_to_blocking(&self, offset: Offset) -> Result<(), TruncateError> {
+        let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         let log_end = self.log_end_offset();
@@ -52,6 +53,7 @@ impl Log {
             return Err(TruncateError::OutOfRange { offset, log_start, log_end });
         }
         let cut = self.find_cut(offset)?;
+        self.page_in_aborted(&trimming)?;
         tracing::info!(log = %self.topic_partition, from = %log_end, to = %cut.log_end, "truncating");
         self.cut(&mut writer, &cut).inspect_err(|error| self.poison_because(&error.to_string()))
     }
@@ -60,16 +62,17 @@ impl Log {
         let segments = self.segments.load();
         let kept = segments.partition_point(|segment| segment.base_offset() <= offset).max(1);
         let last = &segments[kept - 1];
-        let (last_size_bytes, log_end) = match last.headers_from(offset).next().transpose()? {
-            Some(located) if located.header.base_offset > offset => {
-                (located.position, self.end_before_gap(last, offset)?)
-            }
-            Some(located) => {
-                let batch_start = located.header.base_offset.max(self.log_start_offset());
-                (located.position, offset.min(batch_start))
-            }
-            None => (last.size_bytes(), offset),
-        };
+        let (last_size_bytes, log_end) =
+            match last.headers_from(offset, ReadMode::Blocking).next().transpose()? {
+                Some(located) if located.header.base_offset > offset => {
+                    (located.position, self.end_before_gap(last, offset)?)
+                }
+                Some(located) => {
+                    let batch_start = located.header.base_offset.max(self.log_start_offset());
+                    (located.position, offset.min(batch_start))
+                }
+                None => (last.size_bytes(), offset),
+            };
         Ok(Cut { kept, last_size_bytes, log_end })
     }
 
@@ -236,21 +239,25 @@ impl Log {
         &self,
         offset: Offset,
     ) -> Result<(), TruncateError> {
+        let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();
         self.check_open()?;
         tracing::info!(log = %self.topic_partition, at = %offset, "the log is emptied, and begins anew");
-        self.start_anew(&mut writer, offset, offset)
+        self.start_anew(&trimming, &mut writer, offset, offset)
     }
 
     /// Empties the log. The next batch is appended at `offset`, and records are kept from
     /// `log_start` on, which may lie within that batch. A failure poisons the log.
     pub(crate) fn start_anew(
         &self,
+        trimming: &Trimming,
         writer: &mut Writer,
         offset: Offset,
         log_start: Offset,
     ) -> Result<(), TruncateError> {
-        self.replace_by_nothing(writer, offset, log_start)
+        self.page_in_aborted(trimming)
+            .map_err(TruncateError::from)
+            .and_then(|()| self.replace_by_nothing(writer, offset, log_start))
             .inspect_err(|error| self.poison_because(&error.to_string()))
     }
 
@@ -313,82 +320,6 @@ impl Log {
         ends.log_end.store(offset.0, Ordering::Release);
         self.cuts.fetch_add(1, Ordering::AcqRel);
         self.sync_directory()?;
-        Ok(())
-    }
-
-    /// Deletes the records below `offset` and removes the segments that hold nothing else. The high
-    /// watermark is never below the log start, so it may rise too.
-    pub async fn advance_log_start(self: &Arc<Self>, offset: Offset) -> Result<(), TruncateError> {
-        let log = Arc::clone(self);
-        offload(&*self.shared.offload, move || log.advance_log_start_blocking(offset))
-            .await
-            .map_err(StorageError::from)?
-    }
-
-    /// As [`Log::advance_log_start`], on the caller's thread.
-    pub fn advance_log_start_blocking(&self, offset: Offset) -> Result<(), TruncateError> {
-        if offset > self.recovery_point() && offset <= self.log_end_offset() {
-            // Then little is left to sync while appends wait.
-            self.flush_blocking()?;
-        }
-        let mut writer = self.writer.lock();
-        self.check_open()?;
-        let (log_start, log_end) = (self.log_start_offset(), self.log_end_offset());
-        if offset > log_end {
-            return Err(TruncateError::OutOfRange { offset, log_start, log_end });
-        }
-        if offset <= log_start {
-            return Ok(());
-        }
-        self.move_log_start(&mut writer, offset)?;
-        Ok(())
-    }
-
-    pub(crate) fn move_log_start(
-        &self,
-        writer: &mut Writer,
-        offset: Offset,
-    ) -> Result<(), StorageError> {
-        let mut segments = Vec::clone(&self.segments.load());
-        let sealed = segments.len() - 1;
-        let removed: Vec<Arc<Segment>> = segments
-            .iter()
-            .take(sealed)
-            .take_while(|segment| segment.next_offset() <= offset)
-            .cloned()
-            .collect();
-        segments.drain(..removed.len());
-
-        let ends = &self.ends;
-        ends.log_start_target.store(offset.0, Ordering::Release);
-        self.epochs.write().truncate_start(offset);
-        if offset > self.recovery_point() {
-            // The stored producers belong to the recovery point, which is never below the start.
-            self.settle(writer, |_| {})?;
-        }
-        self.store(|batch| {
-            // A checkpoint may have stored more than it has published yet.
-            let same = Offset(self.ends.stored_recovery_point.load(Ordering::Acquire));
-            stored::put_progress(batch, self, writer.producers.forgotten(), same);
-            stored::put_epochs(batch, self);
-            for aborted in self.transactions.lock().aborted().filter(|a| a.last_offset < offset) {
-                stored::delete_aborted(batch, self, aborted);
-            }
-            for segment in &removed {
-                stored::delete_segment(batch, self, segment);
-            }
-        })?;
-
-        ends.high_watermark.fetch_max(offset.0, Ordering::AcqRel);
-        ends.log_start.store(offset.0, Ordering::Release);
-        self.transactions.lock().truncate_start(offset);
-        self.segments.store(Arc::new(segments));
-        for segment in &removed {
-            self.discard_segment(segment).map_err(|error| self.poison_always(error))?;
-        }
-        if !removed.is_empty() {
-            self.names.note_change();
-        }
         Ok(())
     }
 

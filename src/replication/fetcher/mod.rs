@@ -4,6 +4,7 @@
 //! - `target`: one leader node: the partitions to fetch from it, and the task that does so
 //! - `lane`: one fetch under way on a connection of its own
 //! - `quiet`: the lane of the partitions without new records
+//! - `disk_work`: what waits for the disk, beside the fetches of other partitions
 //! - `session`: the follower's side of a fetch session, so that a fetch names only changes
 //! - `request`: makes requests, and matches responses with them
 //!
@@ -11,6 +12,7 @@
 //!
 //! [`FollowerState`]: super::follower::FollowerState
 
+mod disk_work;
 mod lane;
 mod quiet;
 mod request;
@@ -21,7 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 
 use self::target::Target;
@@ -30,7 +32,12 @@ use super::partition::Partition;
 use crate::log::LogDirectory;
 use crate::metadata::{Image, MetadataSource};
 use crate::net::{HostPort, Network};
+use crate::storage::Offload;
 use crate::types::NodeId;
+
+/// After a failover or a round of retention, thousands of logs may be trimmed. The other threads for blocking work stay
+/// free.
+const TRIMS_AT_A_TIME: usize = 4;
 
 /// The way to other nodes, shared by all fetches.
 pub(super) struct Way {
@@ -38,6 +45,9 @@ pub(super) struct Way {
     network: Arc<dyn Network>,
     metadata: Arc<dyn MetadataSource>,
     directories: Vec<Arc<LogDirectory>>,
+    offload: Arc<dyn Offload>,
+    /// The turns to truncate a log or move its start.
+    trims: Semaphore,
 }
 
 impl Way {
@@ -46,8 +56,10 @@ impl Way {
         network: Arc<dyn Network>,
         metadata: Arc<dyn MetadataSource>,
         directories: Vec<Arc<LogDirectory>>,
+        offload: Arc<dyn Offload>,
     ) -> Arc<Self> {
-        Arc::new(Self { context, network, metadata, directories })
+        let trims = Semaphore::new(TRIMS_AT_A_TIME);
+        Arc::new(Self { context, network, metadata, directories, offload, trims })
     }
 
     fn is_any_directory_full(&self) -> bool {

@@ -53,8 +53,8 @@ impl QuietLane {
         let id = id_of(partition);
         let Some(waiting) = self.waiting.get(&id) else { return false };
         let keeps = waiting.is_current();
-        if !keeps {
-            self.leave(id);
+        if !keeps && let Some((fetch, _)) = self.leave(id) {
+            fetch.partition.fetch_lost(&fetch.ask, false);
         }
         keeps
     }

@@ -1,20 +1,19 @@
 //! One leader node: the partitions to fetch from it, and the task that does so.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
-use futures::stream::{FuturesUnordered, StreamExt};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Way;
+use super::disk_work::{DiskWork, Ended};
 use super::lane::{FetchError, Lane, Returned};
 use super::quiet::QuietLane;
 use super::request::{Matched, PartitionFetch, match_answers};
-use crate::replication::partition::{Followed, FollowedRecords, Partition};
+use crate::replication::partition::{Followed, Partition};
 use crate::types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition};
 
 /// Partitions with new records use whichever of these lanes is free. Those without share the long poll of a
@@ -22,6 +21,12 @@ use crate::types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition};
 const BUSY_LANES: [usize; 2] = [0, 1];
 /// Replicas that catch up have a lane of their own while others are in sync. Clients wait for these.
 const CATCH_UP_LANE: usize = 2;
+/// The leader answers at once while a follower's log starts before its own. So partitions whose start is moving do not
+/// share a lane with others.
+const MOVING_START_LANE: usize = 3;
+/// If such a partition finds no records, it pauses for as long as it has had none, within these limits.
+const MOVING_START_PAUSE: (Duration, Duration) =
+    (Duration::from_millis(1), Duration::from_millis(50));
 
 /// The lane that brought an answer.
 #[derive(Clone, Copy)]
@@ -96,10 +101,10 @@ impl Target {
 
     /// Finds the partitions that could fetch now, busy and quiet ones, those that must be synced
     /// first, and the end of the next pause. Drops partitions that follow another leader, or wait in the quiet lane.
-    fn due(&self, quiet: &mut QuietLane) -> Due {
+    fn due(&self, quiet: &mut QuietLane, disk_work: &DiskWork) -> Due {
         let mut due = Due::default();
         let now = self.clock.monotonic();
-        self.members.lock().retain(|_, member| {
+        self.members.lock().retain(|name, member| {
             let partition = &member.partition;
             if partition.followed_leader() != Some(self.leader) {
                 return false;
@@ -109,6 +114,9 @@ impl Target {
             }
             due.is_any_in_sync |= partition.is_in_sync();
             let is_quiet = now.since(member.active_at) >= QUIET_AFTER;
+            if disk_work.holds(name) {
+                return true;
+            }
             if !partition.may_ask() {
                 due.are_others_quiet |= is_quiet && partition.is_fetching();
                 let wait = partition.pause_left();
@@ -119,6 +127,11 @@ impl Target {
                 due.unsynced.push(Arc::clone(partition));
             } else if member.catches_up && !partition.is_in_sync() {
                 due.behind.push(Arc::clone(partition));
+            } else if let Some(not_before) = disk_work.moves_start_of(name) {
+                match now < not_before {
+                    true => due.next_pause_end = earlier(due.next_pause_end, Some(not_before)),
+                    false => due.moving_start.push(Arc::clone(partition)),
+                }
             } else if !is_quiet {
                 due.busy.push(Arc::clone(partition));
             } else {
@@ -126,6 +139,9 @@ impl Target {
             }
             true
         });
+        if !disk_work.has_room_to_catch_up() {
+            due.behind.clear();
+        }
         if !due.is_any_in_sync {
             due.busy.append(&mut due.behind);
         }
@@ -150,6 +166,12 @@ impl Target {
         handed.collect()
     }
 
+    /// The time for which a partition has had no new records.
+    fn quiet_for(&self, name: &TopicPartition) -> Duration {
+        let active_at = self.members.lock().get(name).map(|member| member.active_at);
+        active_at.map_or(Duration::ZERO, |at| self.clock.monotonic().since(at))
+    }
+
     fn note_active(&self, name: &TopicPartition) {
         if let Some(member) = self.members.lock().get_mut(name) {
             member.active_at = self.clock.monotonic();
@@ -163,6 +185,7 @@ struct Due {
     quiet: Vec<Arc<Partition>>,
     /// Those that catch up while others are in sync.
     behind: Vec<Arc<Partition>>,
+    moving_start: Vec<Arc<Partition>>,
     is_any_in_sync: bool,
     /// True if there are quiet partitions in other lanes.
     are_others_quiet: bool,
@@ -183,9 +206,13 @@ pub(super) async fn run(target: Arc<Target>, way: Arc<Way>) {
         target,
         way,
         quiet: QuietLane::default(),
-        lanes: [Lane::default(), Lane::default(), Lane::in_small_portions()],
-        syncing: BTreeSet::new(),
-        syncs: FuturesUnordered::new(),
+        lanes: [
+            Lane::default(),
+            Lane::default(),
+            Lane::in_small_portions(),
+            Lane::in_small_portions(),
+        ],
+        disk_work: DiskWork::default(),
         failures: 0,
         not_before: None,
         rotation: 0,
@@ -199,9 +226,8 @@ struct Fetching {
     target: Arc<Target>,
     way: Arc<Way>,
     quiet: QuietLane,
-    lanes: [Lane; 3],
-    syncing: BTreeSet<TopicPartition>,
-    syncs: FuturesUnordered<BoxFuture<'static, TopicPartition>>,
+    lanes: [Lane; 4],
+    disk_work: DiskWork,
     failures: u32,
     not_before: Option<Monotonic>,
     rotation: usize,
@@ -213,9 +239,10 @@ impl Fetching {
         let wake_at = self.send_off();
         let target = Arc::clone(&self.target);
         let pause = sleep(wake_at.map(|wake_at| wake_at.since(self.now())));
-        let [first, second, behind] = &mut self.lanes;
+        let [first, second, behind, moving_start] = &mut self.lanes;
         let (from, returned) = tokio::select! {
             biased;
+            ended = self.disk_work.ended() => return self.go_on_after(ended),
             landed = first.landing() => (From::Lane(BUSY_LANES[0]), landed),
             landed = second.landing() => (From::Lane(BUSY_LANES[1]), landed),
             (landed, members) = self.quiet.landing() => {
@@ -224,10 +251,7 @@ impl Fetching {
                 (From::Quiet, landed)
             }
             landed = behind.landing() => (From::Lane(CATCH_UP_LANE), landed),
-            Some(synced) = self.syncs.next() => {
-                self.syncing.remove(&synced);
-                return;
-            }
+            landed = moving_start.landing() => (From::Lane(MOVING_START_LANE), landed),
             () = target.changed.notified() => {
                 if target.try_again.swap(false, Ordering::AcqRel) {
                     self.failures = 0;
@@ -253,12 +277,19 @@ impl Fetching {
         if self.not_before.is_some_and(|until| until > now) {
             return self.not_before;
         }
-        let mut due = self.target.due(&mut self.quiet);
-        for partition in due.unsynced.drain(..) {
-            self.sync(partition);
+        if !self.disk_work.has_room() {
+            return None;
         }
-        if !due.behind.is_empty() && self.lanes[CATCH_UP_LANE].is_free() {
-            self.launch(CATCH_UP_LANE, &due.behind);
+        let mut due = self.target.due(&mut self.quiet, &self.disk_work);
+        for partition in due.unsynced.drain(..) {
+            self.disk_work.sync(partition);
+        }
+        for (lane, partitions) in
+            [(CATCH_UP_LANE, &due.behind), (MOVING_START_LANE, &due.moving_start)]
+        {
+            if self.lanes[lane].is_free() {
+                self.launch(lane, partitions);
+            }
         }
         let free = BUSY_LANES.into_iter().find(|lane| self.lanes[*lane].is_free());
         if self.quiet.is_free() {
@@ -308,18 +339,6 @@ impl Fetching {
         let begin = self.rotation % asked.len();
         asked.rotate_left(begin);
         self.lanes[lane].launch(&self.way, leader, asked);
-    }
-
-    fn sync(&mut self, partition: Arc<Partition>) {
-        let name = partition.topic_partition().clone();
-        if self.syncing.insert(name.clone()) {
-            self.syncs.push(Box::pin(async move {
-                if partition.sync().await.is_err() {
-                    tokio::time::sleep(PAUSE_MAX).await;
-                }
-                name
-            }));
-        }
     }
 
     fn unreachable(&mut self, asked: &[PartitionFetch], error: &FetchError) {
@@ -374,21 +393,32 @@ impl Fetching {
         if has_strangers {
             self.quiet.begin_session_anew();
         }
+        let (mut catching_up, mut closed) = (Vec::new(), Vec::new());
         for (asked, answer) in asked.iter().zip(answers) {
+            let partition = &asked.partition;
             let Some(answer) = answer else {
-                asked.partition.fetch_lost(&asked.ask, pauses);
+                partition.fetch_lost(&asked.ask, pauses);
                 continue;
             };
             let length = answer.records.len();
-            self.take_one(from, asked, answer).await;
-            if !asked.partition.is_in_sync() {
-                self.target.note_size(asked.partition.topic_partition(), length);
-            }
             size_bytes += length;
-            if length >= YIELD_AFTER_BYTES {
-                tokio::task::yield_now().await;
+            if !partition.is_in_sync() {
+                self.target.note_size(partition.topic_partition(), length);
+            }
+            if length >= MUCH_BYTES && !partition.is_in_sync() {
+                // A write to a file that is being synced may take as long as the sync.
+                catching_up.push((asked.clone(), answer));
+            } else if length > 0 && !partition.log().is_open_for_append() {
+                closed.push((asked.clone(), answer));
+            } else {
+                self.take_one(from, asked, partition.followed(&asked.ask, answer)).await;
+                if length >= YIELD_AFTER_BYTES {
+                    tokio::task::yield_now().await;
+                }
             }
         }
+        self.disk_work.append(&self.way, catching_up, true);
+        self.disk_work.append(&self.way, closed, false);
         let max_bytes = self.lane(from).portion.max_bytes(&self.way.context.options);
         if size_bytes >= max_bytes as usize / 2 {
             // The response was full, so the next fetch begins with another partition.
@@ -396,36 +426,56 @@ impl Fetching {
         }
     }
 
-    async fn take_one(&mut self, from: From, asked: &PartitionFetch, answer: FollowedRecords) {
+    async fn take_one(&mut self, from: From, asked: &PartitionFetch, mut next: Followed) {
+        if next == Followed::Locate {
+            let node = self.way.context.node;
+            let bounds = self.lane(from).locate(node, asked).await;
+            next = asked.partition.located(asked.ask.leader_epoch, bounds);
+        }
+        self.go_on(asked, next);
+    }
+
+    /// Takes a partition's next step after an answer.
+    fn go_on(&mut self, asked: &PartitionFetch, next: Followed) {
         let partition = &asked.partition;
-        let mut next = partition.followed(&asked.ask, answer);
-        loop {
-            match next {
-                Followed::Done { appended: true } => {
-                    return self.target.note_active(partition.topic_partition());
-                }
-                Followed::Done { appended: false } => return,
-                Followed::AdvanceStart { appended, log_start } => {
-                    if !partition.follow_log_start(log_start).await {
-                        // In a new session the leader reports its log start again.
-                        self.quiet.begin_session_anew();
-                    }
-                    next = Followed::Done { appended };
-                }
-                Followed::BeginWith { records, leader_epoch } => {
-                    next = partition.begin_with(records, leader_epoch).await;
-                }
-                Followed::Cut(cut) => {
-                    partition.cut(cut).await;
-                    self.target.note_active(partition.topic_partition());
-                    return;
-                }
-                Followed::Locate => {
-                    let node = self.way.context.node;
-                    let bounds = self.lane(from).locate(node, asked).await;
-                    next = partition.located(asked.ask.leader_epoch, bounds);
-                }
+        let name = partition.topic_partition();
+        if matches!(
+            next,
+            Followed::Done { appended: true } | Followed::AdvanceStart { appended: true, .. }
+        ) {
+            self.target.note_active(name);
+        }
+        match next {
+            Followed::Done { .. } => {}
+            Followed::AdvanceStart { appended, log_start } => {
+                let (shortest, longest) = MOVING_START_PAUSE;
+                let pause = match appended {
+                    true => Duration::ZERO,
+                    false => self.target.quiet_for(name).clamp(shortest, longest),
+                };
+                let not_before = self.now().plus(pause);
+                self.disk_work.move_start(&self.way, partition, log_start, not_before);
             }
+            Followed::BeginWith { records, leader_epoch } => {
+                self.disk_work.begin_with(partition, records, leader_epoch);
+            }
+            Followed::Cut(cut) => self.disk_work.cut(&self.way, partition, cut),
+            // An answer with records has no such error. The next one will tell.
+            Followed::Locate => {
+                _ = partition.located(asked.ask.leader_epoch, Err(ErrorCode::OffsetOutOfRange));
+            }
+        }
+    }
+
+    fn go_on_after(&mut self, ended: Ended) {
+        match ended {
+            Ended::Appended(appended) => {
+                appended.into_iter().for_each(|(asked, next)| self.go_on(&asked, next));
+            }
+            Ended::Changed(partition) => self.target.note_active(&partition),
+            // In a new session the leader reports its log start again.
+            Ended::StartMoved { has_failed: true, .. } => self.quiet.begin_session_anew(),
+            Ended::StartMoved { has_failed: false, .. } => {}
         }
     }
 }

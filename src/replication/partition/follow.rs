@@ -166,6 +166,21 @@ impl Partition {
         }
     }
 
+    /// Does the same as [`Partition::followed`] on a thread that may wait for the disk. A change of the role waits for its
+    /// turn meanwhile, and not for the role's lock, which would hold up an async worker.
+    pub(in crate::replication) fn followed_blocking(
+        &self,
+        ask: &FetchAsk,
+        followed: FollowedRecords,
+    ) -> Followed {
+        let Ok(_changing) = self.changing.try_lock() else {
+            self.fetch_lost(ask, false);
+            return Followed::Done { appended: false };
+        };
+        self.log().open_for_append_blocking();
+        self.followed(ask, followed)
+    }
+
     fn append_followed(
         &self,
         state: &Mutex<FollowerState>,
@@ -215,11 +230,11 @@ impl Partition {
         self: &Arc<Self>,
         records: Bytes,
         leader_epoch: LeaderEpoch,
-    ) -> Followed {
+    ) {
         let _changing = self.changing.lock().await;
         let follows = |state: &mut FollowerState, _| state.leader_epoch() == leader_epoch;
         if self.with_follower(follows) != Some(true) {
-            return Followed::Done { appended: false };
+            return;
         }
         let begun = self.log().append_around_start(records, leader_epoch).await;
         if let Err(error) = &begun {
@@ -227,7 +242,6 @@ impl Partition {
             let now = self.node.clock.monotonic();
             self.with_follower(|state, _| state.failed(now)).unwrap_or_default();
         }
-        Followed::Done { appended: begun.is_ok() }
     }
 
     /// Truncates the log, if that is still wanted.

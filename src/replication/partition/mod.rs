@@ -2,7 +2,7 @@
 //!
 //! - `roles`: becoming leader, follower or neither
 //! - `produce`: appends as leader, and acknowledges
-//! - `read`: reads for consumers and followers, and finds offsets
+//! - `read`: decides what consumers and followers may read, and finds offsets; `records`: reads it
 //! - `follow`: appends as follower
 //! - `forget`: deletes the oldest records
 //! - `reign`: one reign of this node, as a coordinator sees it
@@ -19,6 +19,7 @@ mod follow;
 mod forget;
 mod produce;
 mod read;
+mod records;
 mod reign;
 mod roles;
 mod switch;
@@ -45,10 +46,11 @@ pub use describe::{FollowerDescription, PartitionDescription};
 pub(super) use follow::{Followed, FollowedRecords};
 use produce::Appends;
 pub use produce::{ProduceError, Produced};
+pub(super) use read::Reader;
 pub use read::{
     Asker, CurrentLeader, FetchPartition, FetchedPartition, Isolation, ListOffset, ListedOffset,
 };
-pub(super) use read::{ReadLimits, Reader};
+pub(super) use records::ReadLimits;
 pub use reign::Movements;
 pub(super) use roles::Registration;
 pub(super) use switch::SwitchError;

@@ -97,14 +97,14 @@ impl Partition {
     }
 
     /// Does the same as [`Partition::produce_as`], but small batches that come at the same time share
-    /// one write. If the future is dropped after it was polled, the records are appended all the
-    /// same.
+    /// one write. If the future is dropped, the records may be appended all the same.
     pub async fn produce_together(
         self: &Arc<Self>,
         records: Bytes,
         acks: i16,
         origin: AppendOrigin,
     ) -> Result<Produced, ProduceError> {
+        self.log().open_for_append().await;
         if records.len() > TOGETHER_BYTES {
             return self.produce_as(records, acks, origin);
         }

@@ -1,4 +1,4 @@
-//! Reads for consumers and followers, and finds the offsets that they ask for (rules `ends`,
+//! Decides who may read up to which offset, and finds the offsets that readers ask for (rules `ends`,
 //! `divergence`, `joining` and `reading`).
 
 use std::sync::Arc;
@@ -6,8 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 
+use super::records::{Batches, ReadLimits, Records};
 use super::{Partition, Role, Standing};
-use crate::log::{AbortedTransaction, FoundByTime, ReadError, Slice};
+use crate::log::{AbortedTransaction, FoundByTime, ReadError, ReadMode};
 use crate::replication::epochs::{EpochEnd, FetchPosition, check_leader_epoch, divergence};
 use crate::replication::leader::{FollowerFetch, FollowerProgress, LeaderState};
 use crate::replication::throttle::Side;
@@ -70,6 +71,10 @@ pub struct FetchedPartition {
     pub records: Bytes,
     /// The batches after them, if there are more than are held.
     pub unread: Option<Unread>,
+    /// The offset after the records; unknown with an error.
+    pub next_offset: Offset,
+    /// True if there are records, and the reader could have had more but for the limits on their size.
+    pub has_more: bool,
     /// The point where the reader's log has diverged from ours (rule `divergence`).
     pub diverging_epoch: Option<EpochEnd>,
     /// The aborted transactions among the records, for readers of committed data only.
@@ -78,8 +83,8 @@ pub struct FetchedPartition {
     pub preferred_read_replica: Option<NodeId>,
     /// The present leader, if the error says that this node does not lead (KIP-951).
     pub current_leader: Option<CurrentLeader>,
-    /// True if the reader is an in-sync follower that has everything, and everything is committed. Nothing will be new
-    /// for it until the partition moves.
+    /// True if nothing will be new for the reader until the partition moves. A follower is in sync then, and everything
+    /// is committed.
     pub is_idle: bool,
 }
 
@@ -93,6 +98,8 @@ impl FetchedPartition {
             log_start_offset: Offset::UNKNOWN,
             records: Bytes::new(),
             unread: None,
+            next_offset: Offset::UNKNOWN,
+            has_more: false,
             diverging_epoch: None,
             aborted: None,
             preferred_read_replica: None,
@@ -124,26 +131,15 @@ pub(in crate::replication) enum Reader {
     Consumer { isolation: Isolation, rack: Option<Arc<str>>, every_batch: bool },
 }
 
-/// The limits of one read.
-#[derive(Debug, Clone, Copy)]
-pub(in crate::replication) struct ReadLimits {
-    pub(in crate::replication) max_bytes: usize,
-    pub(in crate::replication) at_least_one: bool,
-    /// The most that is held in memory, except for one batch.
-    pub(in crate::replication) held_bytes: usize,
-}
-
-/// The records of a partition, and what is known of them.
-#[derive(Debug)]
-struct Read {
-    slice: Slice,
-    unread: Option<Unread>,
-}
-
-impl Read {
-    /// There are no records from `from` on.
-    fn nothing(from: Offset) -> Self {
-        Self { slice: Slice { records: Bytes::new(), next_offset: from }, unread: None }
+impl Reader {
+    fn batches(&self) -> Batches {
+        match self {
+            Reader::Follower { .. } => Batches::Replicated,
+            Reader::Consumer { isolation, every_batch, .. } => Batches::Consumed {
+                skips_empty: !every_batch,
+                lists_aborted: *isolation == Isolation::ReadCommitted,
+            },
+        }
     }
 }
 
@@ -200,6 +196,11 @@ impl ListOffset {
     pub const LATEST_TIERED: TimestampMs = TimestampMs(-5);
     /// The first offset not yet in tiered storage (KIP-1023): there is none.
     pub const EARLIEST_PENDING_UPLOAD: TimestampMs = TimestampMs(-6);
+
+    /// True if records have to be read for the answer, which may take long.
+    pub fn reads_records(&self) -> bool {
+        self.timestamp.0 >= 0 || self.timestamp == Self::MAX_TIMESTAMP
+    }
 }
 
 impl ListedOffset {
@@ -212,54 +213,61 @@ impl ListedOffset {
 }
 
 impl Partition {
-    /// Reads one partition for a fetch. A follower's fetch counts as its progress.
+    /// Reads one partition for a fetch. A follower's fetch counts as its progress. Returns none if `mode` does not allow
+    /// the read.
     pub(in crate::replication) fn read(
         self: &Arc<Self>,
+        mode: ReadMode,
         wanted: &FetchPartition,
         reader: &Reader,
         limits: ReadLimits,
-    ) -> FetchedPartition {
-        self.try_read(wanted, reader, limits).unwrap_or_else(|error| {
+    ) -> Option<FetchedPartition> {
+        self.try_read(mode, wanted, reader, limits).unwrap_or_else(|error| {
             let tells_leader =
                 matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
-            FetchedPartition::failed(error, tells_leader.then(|| self.current_leader()))
+            Some(FetchedPartition::failed(error, tells_leader.then(|| self.current_leader())))
         })
     }
 
     fn try_read(
         self: &Arc<Self>,
+        mode: ReadMode,
         wanted: &FetchPartition,
         reader: &Reader,
         limits: ReadLimits,
-    ) -> Result<FetchedPartition, ErrorCode> {
+    ) -> Result<Option<FetchedPartition>, ErrorCode> {
         self.check_live()?;
         if wanted.topic_id != TopicId::ZERO && wanted.topic_id != self.topic_id {
             return Err(ErrorCode::InconsistentTopicId);
         }
         self.check_role(wanted.current_leader_epoch, reader)?;
         let diverging = self.check_position(wanted)?;
+        let nothing = Records::none(wanted.fetch_offset);
         if diverging.is_some() {
             let bounds = self.bounds(wanted, reader, false)?;
-            let nothing = Read::nothing(wanted.fetch_offset);
-            return Ok(self.fetched(wanted, reader, &bounds, nothing, diverging));
+            return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, diverging)));
         }
         let bounds = self.bounds(wanted, reader, true)?;
         if bounds.preferred.is_some() || bounds.limit <= wanted.fetch_offset {
             if self.gets_nothing_more(reader) {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
-            let nothing = Read::nothing(wanted.fetch_offset);
-            return Ok(self.fetched(wanted, reader, &bounds, nothing, None));
+            return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, None)));
         }
         if self.holds_back(reader) {
-            let nothing = Read::nothing(wanted.fetch_offset);
-            return Ok(self.fetched(wanted, reader, &bounds, nothing, None));
+            return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, None)));
         }
-        let read = self
-            .read_log(wanted.fetch_offset, bounds.limit, reader, limits)
-            .and_then(|read| self.checked(read, wanted.fetch_offset, reader))
-            .map_err(|error| self.unreadable(&error))?;
-        Ok(self.fetched(wanted, reader, &bounds, read, None))
+        let offsets = wanted.fetch_offset..bounds.limit;
+        let records = match Records::read(&self.log(), mode, offsets, reader.batches(), limits) {
+            Ok(records) => records,
+            Err(ReadError::WouldBlock) => return Ok(None),
+            Err(error) => return Err(self.unreadable(&error)),
+        };
+        if mode == ReadMode::Blocking {
+            // Another leader's records may have taken their place while the disk was waited for.
+            self.check_role(wanted.current_leader_epoch, reader)?;
+        }
+        Ok(Some(self.fetched(wanted, reader, &bounds, records, None)))
     }
 
     /// True if a replica that is behind gets nothing now, as this one is throttled.
@@ -268,7 +276,8 @@ impl Partition {
         self.rest(Side::SENDING).is_some() && self.is_behind(*node)
     }
 
-    fn is_behind(&self, node: NodeId) -> bool {
+    /// True if this node leads, and that replica is not in the ISR.
+    pub(in crate::replication) fn is_behind(&self, node: NodeId) -> bool {
         self.with_leader(|leader, _| leader.isr().committed().contains(&node)) == Ok(false)
     }
 
@@ -285,52 +294,6 @@ impl Partition {
         matches!(reader, Reader::Consumer { .. })
             && self.lacks_room()
             && matches!(self.role.read().role, Role::Follower(_))
-    }
-
-    /// Reads the log from `from` on. A consumer skips batches that compaction left without records,
-    /// as long as others follow.
-    fn read_log(
-        &self,
-        from: Offset,
-        limit: Offset,
-        reader: &Reader,
-        limits: ReadLimits,
-    ) -> Result<Read, ReadError> {
-        let log = self.log();
-        let held_bytes = limits.max_bytes.min(limits.held_bytes);
-        let mut slice = log.read(from, limit, held_bytes, limits.at_least_one)?;
-        let skips = matches!(reader, Reader::Consumer { every_batch: false, .. });
-        while skips && slice.has_no_record() && slice.next_offset < limit {
-            let next = log.read(slice.next_offset, limit, held_bytes, limits.at_least_one)?;
-            if next.records.is_empty() {
-                break;
-            }
-            slice = next;
-        }
-        let room_bytes = limits.max_bytes.saturating_sub(slice.records.len());
-        if held_bytes == limits.max_bytes || room_bytes == 0 {
-            return Ok(Read { slice, unread: None });
-        }
-        let Some(more) = log.find(slice.next_offset, limit, room_bytes) else {
-            if slice.records.is_empty() {
-                // This tells what is wrong, if anything is, or returns batches without records.
-                slice = log.read(from, limit, limits.max_bytes, limits.at_least_one)?;
-            }
-            return Ok(Read { slice, unread: None });
-        };
-        slice.next_offset = more.next_offset;
-        Ok(Read { slice, unread: Some(more.records) })
-    }
-
-    /// Checks records before they are sent to another replica, so that no damage spreads.
-    fn checked(&self, read: Read, from: Offset, reader: &Reader) -> Result<Read, ReadError> {
-        match reader {
-            Reader::Follower { .. } => {
-                self.log().check_before_replication(from, &read.slice.records)?
-            }
-            Reader::Consumer { .. } => {}
-        }
-        Ok(read)
     }
 
     /// Reports damage that a reader has met. It is mended if another replica has the missing
@@ -418,7 +381,8 @@ impl Partition {
                 };
                 let preferred =
                     rack.as_deref().and_then(|rack| self.nearer_replica(rack, wanted.fetch_offset));
-                Ok(Bounds { limit, high_watermark, preferred, is_idle: false })
+                let is_idle = preferred.is_none() && limit <= wanted.fetch_offset;
+                Ok(Bounds { limit, high_watermark, preferred, is_idle })
             }
         }
     }
@@ -451,30 +415,31 @@ impl Partition {
         wanted: &FetchPartition,
         reader: &Reader,
         bounds: &Bounds,
-        read: Read,
+        records: Records,
         diverging_epoch: Option<EpochEnd>,
     ) -> FetchedPartition {
-        let aborted = match reader {
-            Reader::Consumer { isolation: Isolation::ReadCommitted, .. } => {
-                // The reader hears of later ones with their records.
-                let end = read.slice.next_offset;
-                Some(self.log().aborted_transactions(wanted.fetch_offset, end))
+        let log_start_offset = self.log().log_start_offset();
+        let (aborted, knows_start) = match reader {
+            Reader::Consumer { isolation, .. } => {
+                ((*isolation == Isolation::ReadCommitted).then_some(records.aborted), true)
             }
-            Reader::Consumer { isolation: Isolation::ReadUncommitted, .. }
-            | Reader::Follower { .. } => None,
+            Reader::Follower { .. } => (None, wanted.log_start_offset >= log_start_offset),
         };
         FetchedPartition {
             error: ErrorCode::None,
             high_watermark: bounds.high_watermark,
             last_stable_offset: self.log().last_stable_offset(),
-            log_start_offset: self.log().log_start_offset(),
-            records: read.slice.records,
-            unread: read.unread,
+            log_start_offset,
+            records: records.held,
+            unread: records.unread,
+            next_offset: records.next_offset,
+            has_more: wanted.fetch_offset < records.next_offset
+                && records.next_offset < bounds.limit,
             diverging_epoch,
             aborted,
             preferred_read_replica: bounds.preferred,
             current_leader: None,
-            is_idle: bounds.is_idle && wanted.log_start_offset >= self.log().log_start_offset(),
+            is_idle: bounds.is_idle && knows_start && diverging_epoch.is_none(),
         }
     }
 
@@ -507,7 +472,8 @@ impl Partition {
     }
 
     /// Finds an offset by time, or one of the special ones. After an election the end of the
-    /// readable log is not returned until it is known (rule `reading`, KIP-207).
+    /// readable log is not returned until it is known (rule `reading`, KIP-207). Blocks if it
+    /// [reads records](ListOffset::reads_records).
     pub fn list_offset(&self, wanted: ListOffset) -> Result<ListedOffset, ErrorCode> {
         let (settled, leader_epoch) = match wanted.asker {
             Asker::Consumer(_) | Asker::Replica => {

@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use super::held_offload::HeldOffload;
 use super::seen::Seen;
 use super::service::{Fetches, ReplicaService};
 use crate::log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, settle_moves};
@@ -28,7 +29,7 @@ use crate::replication::{
     AlterIsr, IsrChange, Partition, PlacedReplica, ReplicaHost, ReplicaOptions, Replicas,
     ReplicasParts, Side, Throttled, TopicSettings,
 };
-use crate::storage::{Catalog, InlineOffload, MemoryCatalog, MemoryDisk};
+use crate::storage::{Catalog, MemoryCatalog, MemoryDisk};
 use crate::types::clock::SystemClock;
 use crate::types::random::SeededRandom;
 use crate::types::{
@@ -238,6 +239,7 @@ pub(super) struct Machine {
     catalog: Arc<MemoryCatalog>,
     pub(super) second_disk: Arc<MemoryDisk>,
     second_catalog: Arc<MemoryCatalog>,
+    pub(super) offload: Arc<HeldOffload>,
     running: Option<Running>,
 }
 
@@ -277,6 +279,7 @@ impl Cluster {
             catalog: Arc::new(MemoryCatalog::new()),
             second_disk: Arc::new(MemoryDisk::new()),
             second_catalog: Arc::new(MemoryCatalog::new()),
+            offload: Arc::default(),
             running: None,
         };
         let mut cluster = Self {
@@ -319,7 +322,7 @@ impl Cluster {
                 disk: Arc::clone(disk) as _,
                 catalog_opener: Arc::new(move |_| Ok(Arc::clone(&catalog) as Arc<dyn Catalog>)),
                 clock: Arc::clone(&clock),
-                offload: Arc::new(InlineOffload),
+                offload: Arc::clone(&machine.offload) as _,
                 recovery_threads: 1,
                 random: Arc::new(SeededRandom::new(seed)),
                 boot_id: "boot".to_owned(),
@@ -353,7 +356,7 @@ impl Cluster {
             metadata: seen,
             alter_isr: Arc::new(Way(Arc::clone(&self.controller), id)),
             network: Arc::new(TcpNetwork),
-            offload: Arc::new(InlineOffload),
+            offload: Arc::clone(&machine.offload) as _,
             clock,
             host: Arc::clone(&world) as _,
             options: self.options.clone(),

@@ -111,7 +111,7 @@ async fn consume_from(
         max_wait: Duration::ZERO,
         min_bytes: 1,
         max_bytes: 1 << 20,
-        held_bytes,
+        held_bytes: Some(held_bytes),
         isolation: Isolation::ReadUncommitted,
         client_rack: Some(Arc::from("")),
         every_batch: false,
@@ -139,7 +139,7 @@ async fn a_reader_hears_of_damage_in_records_that_would_not_be_held() {
     let base = second(&cluster);
     rot(&cluster, 1, base, 3);
     let fetched = consume_from(&cluster, 1, &[Offset(0), base], 1).await;
-    assert!(!fetched[0].records.is_empty());
+    assert!(fetched[0].size_bytes() > 0);
     assert_eq!(fetched[1].error, ErrorCode::KafkaStorageError);
 }
 

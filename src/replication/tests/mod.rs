@@ -7,6 +7,7 @@
 //! - `deleting`: DeleteRecords, retention, followers' log starts
 //! - `leading`: changes of leader, divergence, deposed leaders
 //! - `reading`: long polls, offsets, follower reads
+//! - `slow_disk`: no commit waits for the disk work of others; `held_offload` holds that work up
 //! - `without_room`: full disks
 //! - `mending`: bit rot, found and mended
 //! - `seen`: the metadata that a test gives to a node
@@ -18,6 +19,7 @@
 mod cluster;
 mod deleting;
 mod directories;
+mod held_offload;
 mod hosting;
 mod leading;
 mod mending;
@@ -25,4 +27,5 @@ mod reading;
 mod replicating;
 pub(crate) mod seen;
 mod service;
+mod slow_disk;
 mod without_room;

@@ -1,7 +1,10 @@
 //! Long polls, offsets, epochs and topic ids, reads from followers.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+
+use futures::FutureExt;
 
 use super::cluster::{Cluster, FUTURE, batch, eventually, orders, settings};
 use crate::record::{BatchHeader, HEADER_BYTES, emptied};
@@ -11,7 +14,7 @@ use crate::replication::{
 };
 use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId};
 
-fn wanted(offset: i64) -> FetchPartition {
+pub(super) fn wanted(offset: i64) -> FetchPartition {
     FetchPartition {
         topic_partition: orders(),
         topic_id: TopicId::ZERO,
@@ -23,13 +26,13 @@ fn wanted(offset: i64) -> FetchPartition {
     }
 }
 
-fn consumer(partition: FetchPartition, max_wait: Duration) -> FetchSpec {
+pub(super) fn consumer(partition: FetchPartition, max_wait: Duration) -> FetchSpec {
     FetchSpec {
         replica: None,
         max_wait,
         min_bytes: 1,
         max_bytes: 1 << 20,
-        held_bytes: usize::MAX,
+        held_bytes: None,
         isolation: Isolation::ReadUncommitted,
         client_rack: None,
         every_batch: false,
@@ -68,14 +71,14 @@ async fn an_answer_holds_only_the_first_of_many_records() {
     let one = whole.size_bytes() / 20;
     for held_bytes in [0, one, 7 * one] {
         let spec = FetchSpec {
-            held_bytes,
+            held_bytes: Some(held_bytes),
             max_bytes: 15 * one,
             partitions: vec![wanted(0), wanted(50)],
             ..consumer(wanted(0), Duration::ZERO)
         };
         let fetched = cluster.node(1).replicas.fetch(spec).await;
         let held: usize = fetched.iter().map(|it| it.records.len()).sum();
-        assert_eq!(held, held_bytes.max(one), "the first batch is held in any case");
+        assert_eq!(held, held_bytes);
         let mut contents = Vec::new();
         for FetchedPartition { records, unread, .. } in fetched {
             contents.extend_from_slice(&records);
@@ -86,6 +89,57 @@ async fn an_answer_holds_only_the_first_of_many_records() {
         assert_eq!(contents.len(), 15 * one);
         assert!(contents == whole.records[..15 * one]);
     }
+}
+
+#[tokio::test]
+async fn a_fetch_that_waits_for_min_bytes_does_not_read_everything_again_at_each_append() {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    let (disk, total) = (&cluster.machine(1).disk, 200 * batch(5).len());
+    disk.trace_reads();
+    let spec = FetchSpec { min_bytes: total, ..consumer(wanted(0), Duration::from_secs(60)) };
+    let mut fetching = std::pin::pin!(cluster.node(1).replicas.fetch(spec));
+    for _ in 0..200 {
+        assert!(futures::poll!(&mut fetching).is_pending());
+        cluster.produce(1, 5, -1).await.unwrap();
+    }
+    assert_eq!(fetching.await[0].records.len(), total);
+    let reads = disk.reads(Path::new("/data/orders-0/00000000000000000000.log"));
+    let read_bytes: u64 = reads.iter().map(|range| range.end - range.start).sum();
+    assert!(read_bytes < 10 * total as u64, "{read_bytes} bytes were read for {total}");
+}
+
+/// Whole batches never fill a limit to the byte.
+#[tokio::test]
+async fn a_fetch_does_not_wait_for_min_bytes_that_its_limit_cannot_hold() {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    for _ in 0..10 {
+        cluster.produce(1, 5, -1).await.unwrap();
+    }
+    let partition = FetchPartition { max_bytes: 3 * batch(5).len() + 1, ..wanted(0) };
+    let spec = FetchSpec {
+        min_bytes: partition.max_bytes,
+        ..consumer(partition, Duration::from_secs(60))
+    };
+    let fetched = cluster.node(1).replicas.fetch(spec).now_or_never().expect("it waits");
+    assert_eq!(fetched[0].next_offset, Offset(15));
+}
+
+#[tokio::test]
+async fn a_consumers_fetch_takes_in_an_idle_partition_once_its_records_are_committed() {
+    let cluster = Cluster::with_orders(1).await;
+    assert!(fetch_now(&cluster, 1, wanted(0)).await.is_idle);
+    let idle = IdleWatch::new(false);
+    idle.watch(7, &cluster.orders_on(1));
+    let spec = FetchSpec { partitions: Vec::new(), ..consumer(wanted(0), Duration::from_secs(60)) };
+    let fetching =
+        cluster.node(1).replicas.fetch_beside_idle(spec, Some(&idle), |_| vec![wanted(0)]);
+    let (fetched, produced) = tokio::join!(fetching, cluster.produce(1, 2, -1));
+    produced.unwrap();
+    assert_eq!((fetched[0].next_offset, fetched[0].is_idle), (Offset(2), false));
 }
 
 #[tokio::test]
@@ -148,10 +202,10 @@ async fn a_followers_fetch_takes_in_an_idle_partition_once_it_moves() {
         partitions: Vec::new(),
         ..consumer(following.clone(), max_wait)
     };
-    let idle = IdleWatch::default();
+    let idle = IdleWatch::new(true);
     assert!(!idle.watch(7, &cluster.orders_on(1)), "nothing was known of it before");
     let nothing = spec(Duration::from_millis(30));
-    let fetched = replicas.fetch_beside_idle(nothing, &idle, |_| Vec::new()).await;
+    let fetched = replicas.fetch_beside_idle(nothing, Some(&idle), |_| Vec::new()).await;
     assert!(fetched.is_empty(), "{fetched:?}");
     let mut joined = Vec::new();
     let join = |moved: &[usize]| {
@@ -161,7 +215,7 @@ async fn a_followers_fetch_takes_in_an_idle_partition_once_it_moves() {
     };
     let long = Duration::from_secs(60);
     let (fetched, produced) = tokio::join!(
-        replicas.fetch_beside_idle(spec(long), &idle, join),
+        replicas.fetch_beside_idle(spec(long), Some(&idle), join),
         cluster.produce(1, 2, -1)
     );
     produced.unwrap();

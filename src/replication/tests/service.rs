@@ -113,7 +113,7 @@ async fn fetch(replicas: &Replicas, request: FetchRequest) -> FetchResponse {
         max_wait: Duration::from_millis(request.max_wait_ms as u64),
         min_bytes: request.min_bytes as usize,
         max_bytes: request.max_bytes as usize,
-        held_bytes: usize::MAX,
+        held_bytes: None,
         isolation: Isolation::ReadUncommitted,
         client_rack: (!is_replica).then(|| Arc::from(&*request.rack_id)),
         every_batch: request.cluster_id.is_some(),

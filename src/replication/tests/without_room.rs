@@ -34,7 +34,7 @@ async fn consume(cluster: &Cluster, node: i32, from: i64) -> (ErrorCode, bool) {
         max_wait: Duration::ZERO,
         min_bytes: 1,
         max_bytes: 1 << 20,
-        held_bytes: usize::MAX,
+        held_bytes: None,
         isolation: Isolation::ReadUncommitted,
         client_rack: Some("".into()),
         every_batch: false,

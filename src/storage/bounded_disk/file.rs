@@ -127,15 +127,25 @@ impl BoundedFile {
 
     /// Locks the place for a use of the file, which it opens if necessary.
     fn in_use(&self) -> io::Result<RwLockReadGuard<'_, Place>> {
-        if !self.was_used.load(Ordering::Relaxed) {
-            self.was_used.store(true, Ordering::Relaxed);
-        }
+        self.note_use();
         let place = self.place.read();
         if place.file.is_some() {
             return Ok(place);
         }
         drop(place);
         Ok(RwLockWriteGuard::downgrade(self.open_place()?))
+    }
+
+    /// Does the same without opening the file or waiting for the lock.
+    fn in_use_if_open(&self) -> Option<RwLockReadGuard<'_, Place>> {
+        self.note_use();
+        self.place.try_read().filter(|place| place.file.is_some())
+    }
+
+    fn note_use(&self) {
+        if !self.was_used.load(Ordering::Relaxed) {
+            self.was_used.store(true, Ordering::Relaxed);
+        }
     }
 
     fn check(&self) -> io::Result<()> {
@@ -218,6 +228,20 @@ impl DiskFile for BoundedFile {
 
     fn read_vec_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
         self.in_use()?.file()?.read_vec_at(length, position)
+    }
+
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        let place = self.in_use_if_open().ok_or(io::ErrorKind::WouldBlock)?;
+        place.file()?.read_cached_at(length, position)
+    }
+
+    fn is_open(&self) -> bool {
+        self.in_use_if_open().is_some()
+    }
+
+    fn reopen(&self) {
+        self.files.open_files.make_spare_room();
+        drop(self.in_use());
     }
 
     fn write_at(&self, parts: &[IoSlice<'_>], position: u64) -> io::Result<()> {

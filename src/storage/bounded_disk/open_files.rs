@@ -53,6 +53,17 @@ impl OpenFiles {
         while self.count() >= self.most.load(Ordering::Relaxed) && self.close_one() {}
     }
 
+    /// Closes one file more than the caller opens, until a fourth of the limit is free. That room is for callers that
+    /// open a file on an async worker: they should not have to sync another one first.
+    pub(super) fn make_spare_room(&self) {
+        let most = self.most.load(Ordering::Relaxed);
+        for _ in 0..2 {
+            if self.count() < most - most / 4 || !self.close_one() {
+                break;
+            }
+        }
+    }
+
     /// Closes roughly the least recently used file. Returns false if none can be closed.
     pub(super) fn close_one(&self) -> bool {
         let mut unsynced = None;

@@ -154,3 +154,27 @@ fn every_reader_has_his_own_file() {
     });
     assert_eq!(disk.open_files(), 0);
 }
+
+/// Async workers call `is_open` and `read_cached_at`, and have `reopen` called elsewhere.
+#[test]
+fn a_closed_file_is_told_without_a_sync_and_reopening_leaves_room_for_others() {
+    let memory = MemoryDisk::new();
+    let disk = bounded(&memory, 8);
+    let files: Vec<_> =
+        (0..30).map(|index| disk.open(&path(index), OpenMode::Create).unwrap()).collect();
+    files.iter().for_each(|file| append(&**file, b"unsynced").unwrap());
+    let syncs = memory.count(Operation::Sync);
+    assert!(!files[0].is_open());
+    assert_eq!(files[0].read_cached_at(1, 0).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+    assert_eq!(memory.count(Operation::Sync), syncs);
+    for file in &files[..10] {
+        file.reopen();
+        let syncs = memory.count(Operation::Sync);
+        assert!(file.is_open());
+        append(&**file, b"more").unwrap();
+        assert_eq!(memory.count(Operation::Sync), syncs);
+    }
+    let syncs = memory.count(Operation::Sync);
+    append(&*files[10], b"by one who cannot wait").unwrap();
+    assert_eq!(memory.count(Operation::Sync), syncs);
+}

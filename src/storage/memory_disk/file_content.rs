@@ -12,6 +12,8 @@ pub struct FileContent {
     pub current: Vec<u8>,
     /// The space reserved for the file.
     pub allocated_bytes: u64,
+    /// The page cache has the bytes from this position on.
+    pub cached_from: u64,
     /// The content at the last sync.
     durable: Vec<u8>,
     /// The changes since then, in order.
@@ -32,7 +34,13 @@ impl FileContent {
 
     /// Truncates or extends the file in the page cache.
     pub fn set_len(&mut self, len: usize) {
+        self.cached_from = self.cached_from.min(len as u64);
         self.change(Change::SetLen(len));
+    }
+
+    /// Drops what is synced from the page cache, for good.
+    pub fn forget_cached(&mut self) {
+        self.cached_from = self.durable.len().min(self.current.len()) as u64;
     }
 
     /// Makes all changes durable.

@@ -42,6 +42,27 @@ pub enum Operation {
     Any,
 }
 
+/// The reason for which a call to a real disk would wait for the device.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DeviceWait {
+    /// A read of what the page cache does not have.
+    Read,
+    /// A sync of a file, a directory or a catalog.
+    Sync,
+}
+
+type OnWait = dyn Fn(DeviceWait, &Path) + Send + Sync;
+
+/// See [`MemoryDisk::on_device_wait`].
+#[derive(Clone)]
+struct Device(Arc<OnWait>);
+
+impl std::fmt::Debug for Device {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Device")
+    }
+}
+
 /// A handle on a disk in memory, shared by its clones. A crash invalidates all earlier handles,
 /// open files and locks, like the death of their process.
 #[derive(Debug, Clone, Default)]
@@ -73,6 +94,7 @@ struct State {
     counts: BTreeMap<Operation, u64>,
     /// The byte ranges read, with their files, in order.
     reads: Option<Vec<(NodeId, Range<u64>)>>,
+    device: Option<Device>,
 }
 
 impl MemoryDisk {
@@ -189,6 +211,21 @@ impl MemoryDisk {
         }
     }
 
+    /// Calls `wait` wherever a real disk would wait for its device, with the path by which the file was opened. It may
+    /// block: the disk is not locked meanwhile.
+    pub fn on_device_wait(&self, wait: impl Fn(DeviceWait, &Path) + Send + Sync + 'static) {
+        self.state.lock().device = Some(Device(Arc::new(wait)));
+    }
+
+    /// Drops what is synced from the page cache. Reading it does not bring it back.
+    pub fn forget_cached(&self) {
+        self.state.lock().files.values_mut().for_each(FileContent::forget_cached);
+    }
+
+    pub(super) fn wait_for_sync(&self, path: &Path) {
+        wait_for_device(&self.state, DeviceWait::Sync, path);
+    }
+
     /// Starts recording the byte ranges that are read.
     pub fn trace_reads(&self) {
         self.state.lock().reads = Some(Vec::new());
@@ -240,6 +277,13 @@ fn begin(state: &Mutex<State>, life: u64) -> io::Result<MutexGuard<'_, State>> {
         return Err(on_demand());
     }
     Ok(state)
+}
+
+fn wait_for_device(state: &Mutex<State>, reason: DeviceWait, path: &Path) {
+    let device = state.lock().device.clone();
+    if let Some(Device(wait)) = device {
+        wait(reason, path);
+    }
 }
 
 fn on_demand() -> io::Error {
@@ -304,7 +348,8 @@ impl Disk for MemoryDisk {
             state.change()?;
         }
         state.open_files += 1;
-        Ok(Arc::new(MemoryFile { state: self.state.clone(), life: self.life, id, writable }))
+        let (state, path) = (self.state.clone(), path.to_owned());
+        Ok(Arc::new(MemoryFile { state, life: self.life, id, path, writable }))
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
@@ -359,6 +404,7 @@ impl Disk for MemoryDisk {
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        self.wait_for_sync(path);
         let mut state = self.begin()?;
         state.check_open_files()?;
         let directory = state.tree.find_directory(path)?;
@@ -415,12 +461,17 @@ struct MemoryFile {
     state: Arc<Mutex<State>>,
     life: u64,
     id: NodeId,
+    path: PathBuf,
     writable: bool,
 }
 
 impl MemoryFile {
     fn begin(&self) -> io::Result<MutexGuard<'_, State>> {
         begin(&self.state, self.life)
+    }
+
+    fn is_cached(&self, position: u64) -> bool {
+        self.state.lock().files.get(&self.id).is_none_or(|content| position >= content.cached_from)
     }
 
     fn begin_change(&self) -> io::Result<MutexGuard<'_, State>> {
@@ -448,7 +499,23 @@ impl DiskFile for MemoryFile {
         Ok(state.files.get(&self.id).map_or(0, |content| content.current.len() as u64))
     }
 
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        match self.is_cached(position) {
+            true => self.read_vec_at(length, position),
+            false => Err(io::ErrorKind::WouldBlock.into()),
+        }
+    }
+
+    fn forget_cached(&self) {
+        if let Some(content) = self.state.lock().files.get_mut(&self.id) {
+            content.forget_cached();
+        }
+    }
+
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        if !self.is_cached(position) {
+            wait_for_device(&self.state, DeviceWait::Read, &self.path);
+        }
         let mut state = self.begin()?;
         if state.unreadable.contains(&self.id) {
             return Err(io::Error::from_raw_os_error(EIO));
@@ -522,6 +589,7 @@ impl DiskFile for MemoryFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        wait_for_device(&self.state, DeviceWait::Sync, &self.path);
         let mut state = self.begin()?;
         let fails = state.falls_due(Operation::Sync);
         let content = state.files.get_mut(&self.id).ok_or(io::ErrorKind::NotFound)?;

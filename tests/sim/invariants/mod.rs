@@ -8,12 +8,14 @@
 //! - [`room`]: replicas without room leave the ISRs
 //! - [`fencings`]: no live broker is fenced
 //! - [`successor`]: another controller takes over from one to which nobody can connect
+//! - [`slow_disks`]: no worker, election or commit waits for a slow disk
 //! - [`told`]: answers to clients, which must be true by the time they arrive
 
 mod fencings;
 mod history;
 mod metadata;
 mod room;
+mod slow_disks;
 mod successor;
 pub mod told;
 mod writers;
@@ -32,6 +34,7 @@ use fencings::Fencings;
 use history::{History, Moment};
 use metadata::Metadata;
 use room::Room;
+use slow_disks::SlowDisks;
 use successor::Successor;
 use told::Told;
 
@@ -53,6 +56,7 @@ pub struct Invariants {
     fencings: Option<Fencings>,
     /// Only in runs where nothing fails except that nobody can connect to the controller.
     successor: Option<Successor>,
+    slow_disks: Option<SlowDisks>,
     steps: u64,
     /// The active controller of each term.
     controllers: BTreeMap<u64, i32>,
@@ -65,12 +69,13 @@ impl Invariants {
         Invariants {
             told: Arc::clone(told),
             flushed: options.flush,
-            prompt: !options.faults && !options.fills && !options.walled,
+            prompt: !options.faults && !options.fills && !options.walled && !options.slow_disks,
             // A leader that loses its vote is replaced first, which takes longer.
             fills: options.fills && !options.plan.votes,
             room: Room::default(),
-            fencings: options.steady.then(Fencings::default),
+            fencings: (options.steady || options.slow_disks).then(Fencings::default),
             successor: options.walled.then(Successor::default),
+            slow_disks: options.slow_disks.then(SlowDisks::default),
             steps: 0,
             controllers: BTreeMap::new(),
             metadata: Metadata::default(),
@@ -106,6 +111,9 @@ impl Invariants {
         }
         if let Some(successor) = &mut self.successor {
             successor.look(machines, now)?;
+        }
+        if let (Some(slow), Some(term)) = (&mut self.slow_disks, self.controllers.keys().last()) {
+            slow.look(machines, *term, now)?;
         }
         for word in self.told.take() {
             if let Some(history) = self.histories.get(&word.place()) {

@@ -233,4 +233,23 @@ pub const BUGS: &[Bug] = &[
         self.write_running(epoch.unwrap_or(BrokerEpoch::NONE))?;",
         )],
     },
+    Bug {
+        name: "reads-old-records-on-a-worker",
+        breaks: "an async worker waits for the disk, and with it heartbeats and all other clients",
+        edits: &[(
+            "src/log/segment/mod.rs",
+            "        if mode == ReadMode::Blocking {",
+            "        if mode == ReadMode::Blocking || PLANTED {",
+        )],
+    },
+    Bug {
+        name: "fetches-nothing-while-a-start-moves",
+        breaks: "commits wait for the syncs of a follower that deletes old records",
+        edits: &[(
+            "src/replication/fetcher/target.rs",
+            "        if !self.disk_work.has_room() {",
+            "        let moves = |name: &TopicPartition| self.disk_work.moves_start_of(name).is_some();
+        if !self.disk_work.has_room() || (PLANTED && self.target.members.lock().keys().any(moves)) {",
+        )],
+    },
 ];

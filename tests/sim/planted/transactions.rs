@@ -156,10 +156,18 @@ pub const BUGS: &[Bug] = &[
         name: "does-not-name-the-aborted",
         breaks: "readers of committed records are not told which transactions were aborted",
         edits: &[(
-            "src/replication/partition/read.rs",
-            "                Some(self.log().aborted_transactions(wanted.fetch_offset, end))",
-            "                let aborted = self.log().aborted_transactions(wanted.fetch_offset, end);
-                Some(if PLANTED { Vec::new() } else { aborted })",
+            "src/replication/partition/records.rs",
+            "            if !lists_aborted || ",
+            "            if PLANTED || !lists_aborted || ",
+        )],
+    },
+    Bug {
+        name: "forgets-the-aborted-in-the-catalog",
+        breaks: "readers of committed records are told only of the aborted transactions in memory",
+        edits: &[(
+            "src/log/read/aborted.rs",
+            "        if from >= paged_out_below {",
+            "        if from >= paged_out_below || PLANTED {",
         )],
     },
 ];

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 
 use super::clock::{SimClock, Skew};
 use super::network::{Links, SimNetwork};
-use super::offload::{SimOffload, Slowness};
+use super::offload::{Latencies, SimOffload, Slowness, is_on_worker};
 use super::pause::Pause;
 use crate::trace::Trace;
 
@@ -60,6 +60,7 @@ struct State {
     is_old: bool,
     /// From now on no process is.
     is_upgraded: bool,
+    keeps_files_open: bool,
     server: Weak<Server>,
 }
 
@@ -162,6 +163,24 @@ impl Machine {
     /// The same, except for the quorum's work, which has threads of its own.
     pub fn slow_down_partitions(&self, longest: Duration) {
         self.slowness.set(longest);
+    }
+
+    /// Makes the disk slow for good. From now on a worker that waits for it is noted in `blocked`.
+    pub fn fix_latencies(&self, latencies: Latencies, blocked: &Arc<Mutex<Option<String>>>) {
+        self.slowness.fix(latencies);
+        self.quorum_slowness.fix(latencies);
+        let (name, blocked) = (self.name.clone(), Arc::clone(blocked));
+        self.disk().on_device_wait(move |wait, path| {
+            if is_on_worker() {
+                let complaint = format!("{name}: an async worker waits for a {wait:?} of {path:?}");
+                blocked.lock().get_or_insert(complaint);
+            }
+        });
+    }
+
+    /// Keeps all files open, whatever the seed says.
+    pub fn keep_files_open(&self) {
+        self.state.lock().keeps_files_open = true;
     }
 
     /// Makes both clocks too fast by `ppm` parts per million.
@@ -296,7 +315,8 @@ impl Machine {
         };
         let (skew, pause) = (Arc::clone(&self.skew), Arc::clone(&self.pause));
         // With every other seed only few files may be open at a time.
-        let most_open = if self.seed.is_multiple_of(2) { 4 } else { usize::MAX };
+        let has_few = self.seed.is_multiple_of(2) && !self.state.lock().keeps_files_open;
+        let most_open = if has_few { 4 } else { usize::MAX };
         Seams {
             disk: Arc::new(BoundedDisk::new(Arc::new(disk), most_open)),
             catalog_opener: Arc::new(open_catalog),

@@ -49,7 +49,7 @@ impl Handler for ListOffsets {
                 let places = || places(&request);
                 self.replicas.until_leading(places, Duration::MAX).await;
             }
-            self.answer(request, version)
+            self.answer(request, version).await
         })
     }
 }
@@ -64,26 +64,26 @@ fn places(request: &ListOffsetsRequest) -> Vec<TopicPartition> {
 }
 
 impl ListOffsets {
-    fn answer(&self, request: ListOffsetsRequest, version: i16) -> ListOffsetsResponse {
+    async fn answer(&self, request: ListOffsetsRequest, version: i16) -> ListOffsetsResponse {
         let isolation = isolation(request.isolation_level);
         let asker = match request.replica_id {
             0.. => Asker::Replica,
             DEBUGGING_REPLICA => Asker::Debugger,
             _ => Asker::Consumer(isolation),
         };
-        let topics = request.topics.into_iter().map(|topic| {
+        let mut topics = Vec::new();
+        for topic in request.topics {
             let name = TopicName::new(&topic.name);
-            let partitions = topic
-                .partitions
-                .into_iter()
-                .map(|partition| self.look_up(&name, &partition, asker, version))
-                .collect();
-            ListOffsetsTopicResponse { name: topic.name, partitions }
-        });
-        ListOffsetsResponse { throttle_time_ms: 0, topics: topics.collect() }
+            let mut partitions = Vec::new();
+            for partition in &topic.partitions {
+                partitions.push(self.look_up(&name, partition, asker, version).await);
+            }
+            topics.push(ListOffsetsTopicResponse { name: topic.name, partitions });
+        }
+        ListOffsetsResponse { throttle_time_ms: 0, topics }
     }
 
-    fn look_up(
+    async fn look_up(
         &self,
         topic: &TopicName,
         asked: &ListOffsetsPartition,
@@ -99,7 +99,7 @@ impl ListOffsets {
         let is_known =
             !SINCE.iter().any(|(special, since)| *special == query.timestamp && version < *since);
         let found = match is_known {
-            true => self.replicas.partition(&place).and_then(|found| found.list_offset(query)),
+            true => self.replicas.list_offset(&place, query).await,
             false => Err(ErrorCode::UnsupportedVersion),
         };
         let mut answer = ListOffsetsPartitionResponse {

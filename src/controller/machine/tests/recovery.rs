@@ -54,6 +54,47 @@ fn a_lost_partition_waits_for_all_that_were_in_sync_and_elects_the_greatest() {
     }
 }
 
+/// Counts the bytes that are allocated while all reports are decided, and a tick between them.
+fn recovery_work(partitions: i32) -> u64 {
+    let mut world = World::of(3);
+    let topic = NewTopic {
+        name: "t".into(),
+        num_partitions: partitions,
+        replication_factor: 3,
+        assignments: Vec::new(),
+        configs: Vec::new(),
+    };
+    world.run(Command::CreateTopics { topics: vec![topic], validate_only: false });
+    world.liveness.live.clear();
+    (1..=3).for_each(|node| world.fence(node));
+    (1..=3).for_each(|node| world.start(node, PreviousRun::Unclean));
+    let mut bytes = 0;
+    for node in 1..=3 {
+        let logs = awaits_log_end(&world.image, NodeId(node)).map(|(topic, partition, _)| LogEnd {
+            topic_id: topic.id,
+            partition,
+            directory: directory(node),
+            last_epoch: LeaderEpoch(0),
+            log_end: Offset(10),
+        });
+        let (node_id, broker_epoch) = (NodeId(node), world.epoch(node));
+        let report = Command::ReportLogEnds { node_id, broker_epoch, logs: logs.collect() };
+        for command in [Command::Tick, report] {
+            let deciding = || drop(world.decide(command.clone()));
+            bytes += allocation_counter::measure(deciding).bytes_total;
+            world.run(command);
+        }
+    }
+    assert!(world.image.partitions().all(|(_, _, partition)| partition.leader.is_some()));
+    bytes
+}
+
+#[test]
+fn recovery_after_a_power_loss_is_linear_in_the_partitions() {
+    let (few, many) = (recovery_work(1_000), recovery_work(4_000));
+    assert!(many < 5 * few, "{few} bytes are allocated for 1,000 partitions, {many} for 4,000");
+}
+
 #[test]
 fn who_had_just_left_the_isr_leads_if_it_has_what_the_others_lost() {
     for (end, leader) in [(10, 3), (8, 1)] {

@@ -360,7 +360,7 @@ impl World {
             max_wait: Duration::ZERO,
             min_bytes: 0,
             max_bytes: 1,
-            held_bytes: usize::MAX,
+            held_bytes: None,
             isolation: Isolation::ReadUncommitted,
             client_rack: None,
             every_batch: false,

@@ -35,7 +35,7 @@ use crate::types::{
 use session::{Ask, Context, Entered, Sessions, Told, Wanted};
 
 /// A consumer far behind asks for up to 50 MB, and many may catch up at once.
-const HELD_BYTES: usize = 256 << 10;
+const HELD_BYTES: usize = 64 << 10;
 
 pub(crate) struct Fetch {
     pub replicas: Arc<Replicas>,
@@ -93,7 +93,7 @@ impl Handler for Fetch {
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0),
             max_bytes: usize::try_from(request.max_bytes).unwrap_or(0).min(self.max_bytes),
             // Followers get only what was checked byte for byte.
-            held_bytes: if replica.is_some() { usize::MAX } else { HELD_BYTES },
+            held_bytes: replica.is_none().then_some(HELD_BYTES),
             isolation: isolation(request.isolation_level),
             // Before version 11 a consumer cannot name its rack, and reads from leaders only.
             client_rack: (version >= 11).then(|| Arc::from(&*request.rack_id)),
@@ -115,18 +115,15 @@ impl Handler for Fetch {
                 let service = if reads_anywhere { Service::Reading } else { Service::Leading };
                 self.replicas.until_in(service, places, spec.max_wait).await;
             }
-            let mut fetched = match &idle {
-                Some(idle) => {
-                    let join = |moved: &[usize]| {
-                        let joining = self.sessions.lock().wake(session.session_id(), moved);
-                        wanted.extend_from_slice(&joining);
-                        joining.iter().map(to_fetch).collect()
-                    };
-                    self.replicas.fetch_beside_idle(spec, idle, join).await
-                }
-                None => self.replicas.fetch(spec).await,
+            let join = |moved: &[usize]| {
+                let mut joining = self.sessions.lock().wake(session.session_id(), moved);
+                // What the client may not read any more is refused with its next request.
+                let mut may = allowed(rights.as_ref(), replica.is_some(), &joining).into_iter();
+                joining.retain(|_| may.next() == Some(true));
+                wanted.extend_from_slice(&joining);
+                joining.iter().map(to_fetch).collect()
             };
-            // Only a replica that may read everything waits for what joins.
+            let mut fetched = self.replicas.fetch_beside_idle(spec, idle.as_deref(), join).await;
             may.resize(wanted.len(), true);
             if replica.is_none()
                 && let Some(first) = fetched.first_mut()
@@ -274,7 +271,7 @@ impl Fetch {
         response
     }
 
-    /// Lets those partitions rest in which nothing is new for the follower, now that it hears of the last news.
+    /// Lets those partitions rest in which nothing is new for the reader, now that it hears of the last news.
     fn note_idle(
         &self,
         session: Context,

@@ -1,7 +1,7 @@
 //! Incremental fetch sessions (KIP-227): the broker remembers which partitions a client fetches and
 //! what it was last told about each, so that requests name only changes and answers only news.
 //!
-//! A replica's session also knows which partitions are idle, and serves only the others. So the work for a fetch follows
+//! A session also knows which partitions are idle, and serves only the others. So the work for a fetch follows
 //! what has changed, not how many partitions there are.
 //!
 //! Pure bookkeeping: `now` is an argument; the handler owns the lock.
@@ -119,7 +119,7 @@ pub(crate) struct Entered {
     pub context: Context,
     /// The partitions to serve, in their order.
     pub wanted: Vec<Wanted>,
-    /// Watches the idle partitions of a replica's session.
+    /// Watches the idle partitions, if the session lets any be idle.
     pub idle: Option<Arc<IdleWatch>>,
 }
 
@@ -138,6 +138,9 @@ const EVICTABLE_AFTER: Duration = Duration::from_secs(120);
 
 /// Replication takes a follower for silent that has not fetched a partition for ten seconds.
 const IDLE_MAX: Duration = Duration::from_secs(6);
+
+/// A consumer's session with fewer partitions serves all of them each time: watching them would save nothing.
+const WATCHED_FROM: usize = 16;
 
 impl Sessions {
     /// Room for `slots` sessions (`max.incremental.fetch.session.cache.slots`), numbered from
@@ -159,8 +162,9 @@ impl Sessions {
             let idle = opened.and_then(|id| self.sessions.get(&id)?.idle_watch());
             return Ok(Entered { context, wanted: ask.wanted, idle });
         }
-        let session =
-            self.sessions.get_mut(&ask.session_id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session = self.sessions.get_mut(&ask.session_id);
+        let session = session.filter(|session| session.is_replica == ask.is_replica);
+        let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.epoch != ask.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
@@ -197,7 +201,7 @@ impl Sessions {
         Some(self.sessions.get(&session)?.entries.get(place)?.number)
     }
 
-    /// Notes that a partition is watched and has nothing new for the follower.
+    /// Notes that a partition is watched and has nothing new for the reader.
     pub fn rest(&mut self, session: i32, place: &TopicPartition, now: Monotonic) {
         let idle_max = self.idle_max;
         if let Some(session) = self.sessions.get_mut(&session) {
@@ -225,7 +229,7 @@ impl Sessions {
             order: BTreeMap::new(),
             last_turn: 0,
             entries: BTreeMap::new(),
-            watch: Arc::default(),
+            watch: Arc::new(IdleWatch::new(ask.is_replica)),
             numbers: BTreeMap::new(),
             last_number: 0,
             idle: BTreeSet::new(),
@@ -280,7 +284,9 @@ impl Sessions {
 
 impl Session {
     fn idle_watch(&self) -> Option<Arc<IdleWatch>> {
-        self.is_replica.then(|| Arc::clone(&self.watch))
+        let watches =
+            self.is_replica || self.entries.len() >= WATCHED_FROM || !self.idle.is_empty();
+        watches.then(|| Arc::clone(&self.watch))
     }
 
     fn forget(&mut self, place: &TopicPartition) {
@@ -299,6 +305,13 @@ impl Session {
             self.wake(number);
         }
         while let Some((_, number)) = self.idle.first().copied().filter(|(until, _)| *until <= now)
+        {
+            self.wake(number);
+        }
+        // Only by the error of a partition does a consumer hear that this broker is out of service, or another one lost.
+        if let Some((_, number)) = self.idle.first().copied()
+            && self.order.is_empty()
+            && !self.is_replica
         {
             self.wake(number);
         }
@@ -481,7 +494,8 @@ mod tests {
 
     fn served(sessions: &mut Sessions, epoch: i32, ask_for: Vec<Wanted>, second: u64) -> Vec<i32> {
         let now = Monotonic(Duration::from_secs(second));
-        let entered = sessions.enter(ask(1, epoch, ask_for), now).unwrap();
+        let is_replica = sessions.sessions[&1].is_replica;
+        let entered = sessions.enter(Ask { is_replica, ..ask(1, epoch, ask_for) }, now).unwrap();
         entered.wanted.iter().map(|wanted| wanted.place.partition.0).collect()
     }
 
@@ -497,6 +511,24 @@ mod tests {
         let mut sessions = with_idle();
         assert_eq!(served(&mut sessions, 1, vec![], 2), [2]);
         assert_eq!(served(&mut sessions, 2, vec![], 6), [0, 1, 2], "the follower may be gone");
+    }
+
+    #[test]
+    fn a_consumer_cannot_go_on_with_the_session_of_a_replica() {
+        let refused = with_idle().enter(ask(1, 1, vec![]), Monotonic::default()).unwrap_err();
+        assert_eq!(refused, ErrorCode::FetchSessionIdNotFound);
+    }
+
+    #[test]
+    fn a_large_consumer_session_serves_one_of_its_idle_partitions() {
+        let (mut sessions, now) = (Sessions::new(10, 1, LAG_MAX), Monotonic::default());
+        let all = |count| (0..count).map(|index| wanted(index, 0)).collect();
+        assert!(sessions.enter(ask(0, INITIAL_EPOCH, all(100)), now).unwrap().idle.is_some());
+        assert!(sessions.enter(ask(0, INITIAL_EPOCH, all(3)), now).unwrap().idle.is_none());
+        (0..100).for_each(|index| sessions.rest(1, &TopicPartition::new("t", index), now));
+        assert_eq!(served(&mut sessions, 1, vec![wanted(7, 5)], 0), [7]);
+        sessions.rest(1, &TopicPartition::new("t", 7), now);
+        assert_eq!(served(&mut sessions, 2, vec![], 0).len(), 1);
     }
 
     #[test]

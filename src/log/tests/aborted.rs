@@ -1,0 +1,122 @@
+//! Old aborted transactions leave the memory, and readers are told of them all the same.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::world::*;
+use crate::log::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
+use crate::record::{BatchBuilder, EndTransactionMarker};
+use crate::storage::{Catalog, Disk, OpenMode};
+use crate::types::random::next_mixed;
+use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+
+/// An aborted transaction: its producer, its first offset, and that of its marker.
+type Aborted = (i64, i64, i64);
+
+/// Appends about `count` batches of five producers, whose transactions overlap. Most are aborted.
+fn write_transactions(log: &Log, count: usize, mut seed: u64) -> Vec<Aborted> {
+    let (mut aborted, mut open, mut sequences) = (Vec::new(), BTreeMap::new(), [0; 5]);
+    for _ in 0..count {
+        let index = next_mixed(&mut seed) as usize % sequences.len();
+        let (id, offset) = (index as i64, log.log_end_offset().0);
+        let (records, origin) = match open.get(&id).copied() {
+            // Producer 0 has long transactions.
+            Some(first) if id > 0 || next_mixed(&mut seed).is_multiple_of(20) => {
+                open.remove(&id);
+                let committed = next_mixed(&mut seed).is_multiple_of(4);
+                aborted.extend((!committed).then_some((id, first, offset)));
+                let marker = EndTransactionMarker { committed, coordinator_epoch: LeaderEpoch(0) };
+                (
+                    marker.batch(START, ProducerId(id), ProducerEpoch(0)).unwrap(),
+                    AppendOrigin::Coordinator,
+                )
+            }
+            Some(_) | None => {
+                open.entry(id).or_insert(offset);
+                let builder = BatchBuilder::new(Offset::ZERO);
+                let builder = builder.producer(ProducerId(id), ProducerEpoch(0), sequences[index]);
+                sequences[index] += 1;
+                (fill(builder.transactional(), 1), in_transaction(log, id))
+            }
+        };
+        log.append_as_leader(records, EPOCH, origin).unwrap();
+    }
+    log.set_high_watermark(log.log_end_offset());
+    aborted
+}
+
+/// Makes two checkpoints: the second one pages out what the first one has stored.
+fn page_out(directory: &LogDirectory, log: &Log) {
+    for _ in 0..2 {
+        log.append_as_leader(batch(1), EPOCH, AppendOrigin::Client).unwrap();
+        log.set_high_watermark(log.log_end_offset());
+        directory.checkpoint_blocking().unwrap();
+    }
+    assert_eq!(log.transactions.lock().aborted().count(), 0, "some are still in memory");
+}
+
+fn assert_lists(log: &Log, all: &[Aborted], case: &str) {
+    for from in (log.log_start_offset().0..log.log_end_offset().0).step_by(37) {
+        for to in [from + 1, from + 50, i64::MAX] {
+            let listed = aborted_between(log, Offset(from), Offset(to)).into_iter();
+            let listed: Vec<Aborted> =
+                listed.map(|it| (it.producer_id.0, it.first_offset.0, it.last_offset.0)).collect();
+            let among = |(_, first, marker): &&Aborted| *marker >= from && *first < to;
+            assert_eq!(
+                listed,
+                Vec::from_iter(all.iter().filter(among).copied()),
+                "{case}: {from}..{to}"
+            );
+        }
+    }
+}
+
+fn stored_count(world: &World) -> usize {
+    let entries = world.catalog.scan_prefix(b"L").unwrap();
+    entries.iter().filter(|(key, _)| key[21] == b't').count()
+}
+
+#[test]
+fn readers_are_told_the_aborted_transactions_among_their_records_wherever_these_are_kept() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    let mut all = write_transactions(&log, 1_200, 1);
+    assert!(all.len() > 300, "more than two pages");
+    assert_lists(&log, &all, "in memory");
+    page_out(&directory, &log);
+    assert_lists(&log, &all, "in the catalog");
+    let cached = log.aborted_transactions(ReadMode::Cached, Offset(0), Offset(10));
+    assert!(matches!(cached, Err(ReadError::WouldBlock)), "{cached:?}");
+
+    log.truncate_to_blocking(Offset(900)).unwrap();
+    all.retain(|(_, _, marker)| *marker < 900);
+    assert_lists(&log, &all, "truncated");
+    page_out(&directory, &log);
+    log.advance_log_start_blocking(Offset(500)).unwrap();
+    all.retain(|(_, _, marker)| *marker >= 500);
+    assert_lists(&log, &all, "from a later start");
+    assert_eq!(stored_count(&world), all.len());
+
+    let directory = world.crash(1).open();
+    let log = directory.log(&orders()).unwrap();
+    page_out(&directory, &log);
+    assert_lists(&log, &all, "opened again");
+    directory.delete_blocking(&orders()).unwrap();
+    let closed = log.aborted_transactions(ReadMode::Blocking, Offset(500), Offset(900));
+    assert!(closed.is_err(), "the catalog has forgotten a deleted log's");
+}
+
+#[test]
+fn aborted_transactions_that_a_disk_has_lost_leave_the_catalog_too() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    let mut all = write_transactions(&log, 200, 2);
+    page_out(&directory, &log);
+    let world = world.kill();
+    let segment = Path::new("/data/orders-0/00000000000000000000.log");
+    let file = world.disk.open(segment, OpenMode::Write).unwrap();
+    file.set_len(file.size_bytes().unwrap() / 2).unwrap();
+    let log = world.open().log(&orders()).unwrap();
+    all.retain(|(_, _, marker)| *marker < log.log_end_offset().0);
+    assert_eq!(stored_count(&world), all.len());
+}

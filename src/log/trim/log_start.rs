@@ -1,0 +1,89 @@
+//! Moves the start of a log: first in the catalog, durably, then for readers, and then the files go. Appends go on
+//! meanwhile.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use crate::log::error::{StorageError, TruncateError};
+use crate::log::partition_log::{Log, Trimming};
+use crate::log::segment::Segment;
+use crate::log::stored;
+use crate::storage::offload;
+use crate::types::Offset;
+
+impl Log {
+    /// Deletes the records below `offset` and removes the segments that hold nothing else. The high
+    /// watermark is never below the log start, so it may rise too.
+    pub async fn advance_log_start(self: &Arc<Self>, offset: Offset) -> Result<(), TruncateError> {
+        let log = Arc::clone(self);
+        offload(&*self.shared.offload, move || log.advance_log_start_blocking(offset))
+            .await
+            .map_err(StorageError::from)?
+    }
+
+    /// As [`Log::advance_log_start`], on the caller's thread.
+    pub fn advance_log_start_blocking(&self, offset: Offset) -> Result<(), TruncateError> {
+        let trimming = self.trimming.lock();
+        self.check_open()?;
+        let (log_start, log_end) = (self.log_start_offset(), self.log_end_offset());
+        if offset > log_end {
+            return Err(TruncateError::OutOfRange { offset, log_start, log_end });
+        }
+        if offset > log_start {
+            self.move_log_start(&trimming, offset)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn move_log_start(
+        &self,
+        trimming: &Trimming,
+        offset: Offset,
+    ) -> Result<(), StorageError> {
+        if offset > self.recovery_point() {
+            // The stored producers belong to the recovery point, which is never below the start.
+            self.checkpoint_alone(trimming)?;
+        }
+        let mut removed = self.sealed_segments();
+        removed.truncate(removed.partition_point(|segment| segment.next_offset() <= offset));
+        self.store_log_start(offset, &removed)?;
+        {
+            let _writer = self.writer.lock();
+            self.ends.high_watermark.fetch_max(offset.0, Ordering::AcqRel);
+            self.ends.log_start.store(offset.0, Ordering::Release);
+            self.transactions.lock().truncate_start(offset);
+            self.segments.store(Arc::new(self.segments.load()[removed.len()..].to_vec()));
+        }
+        for segment in &removed {
+            self.discard_segment(segment).map_err(|error| self.poison_always(error))?;
+        }
+        if !removed.is_empty() {
+            self.names.note_change();
+        }
+        // Not before now: readers of the old records needed them.
+        if let Err(error) = self.delete_aborted_below(offset) {
+            tracing::warn!(log = %self.topic_partition, %error, "old aborted transactions stay in the catalog");
+        }
+        Ok(())
+    }
+
+    fn store_log_start(
+        &self,
+        offset: Offset,
+        removed: &[Arc<Segment>],
+    ) -> Result<(), StorageError> {
+        let forgotten = self.writer.lock().producers.forgotten();
+        self.store(|batch| {
+            // These change behind the catalog's gate, so that no checkpoint stores them without the rest.
+            self.ends.log_start_target.store(offset.0, Ordering::Release);
+            self.epochs.write().truncate_start(offset);
+            // A checkpoint may have stored more than it has published yet.
+            let same = Offset(self.ends.stored_recovery_point.load(Ordering::Acquire));
+            stored::put_progress(batch, self, forgotten, same);
+            stored::put_epochs(batch, self);
+            for segment in removed {
+                stored::delete_segment(batch, self, segment);
+            }
+        })
+    }
+}
