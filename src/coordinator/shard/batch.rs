@@ -4,11 +4,15 @@ use bytes::Bytes;
 
 use super::{Framing, ShardMachine};
 use crate::log::AppendOrigin;
-use crate::record::{BatchBuilder, Compression, RecordError};
+use crate::record::{BatchBuilder, Compression, MAX_DECOMPRESSED_BYTES, RecordError};
 use crate::types::{Offset, TimestampMs};
 
 /// The sequence number of a coordinator's batches: nobody sends them again.
 const NO_SEQUENCE: i32 = -1;
+
+/// A batch with a record of this size is compressed, even if no codec is configured. The record of a
+/// classic group repeats the subscription for each member, and is written at each rebalance.
+const LARGE_RECORD_BYTES: usize = 64 << 10;
 
 /// Makes one batch of all `records`, with the timestamp `now`.
 pub(super) fn encode<M: ShardMachine>(
@@ -27,9 +31,18 @@ pub(super) fn encode<M: ShardMachine>(
             return Ok((end.batch(now)?, origin));
         }
     }
+    let mut has_large_record = false;
     for record in records {
         let (key, value) = M::encode(record);
+        has_large_record |= value.as_ref().is_some_and(|it| it.len() >= LARGE_RECORD_BYTES);
         batch.push(now, Some(&key), value.as_deref(), &[])?;
+    }
+    // What decompresses to more than the limit could not be loaded again.
+    if compression == Compression::None
+        && has_large_record
+        && batch.size_bytes() <= MAX_DECOMPRESSED_BYTES
+    {
+        batch = batch.compression(Compression::Zstd).compression_level(Some(1));
     }
     Ok((batch.build()?, AppendOrigin::Coordinator))
 }

@@ -218,8 +218,9 @@ impl ClassicGroup {
     }
 
     /// Adds a member, or replaces the one with the same id.
-    pub(super) fn insert(&mut self, member: Member) {
+    pub(super) fn insert(&mut self, mut member: Member) {
         let before = self.members.get(&member.id).cloned();
+        self.share_protocols(&mut member, before.as_ref());
         if let Some(before) = &before {
             self.forget_session(before);
             self.joined -= usize::from(before.join.is_some());
@@ -239,6 +240,20 @@ impl ClassicGroup {
         self.joined += usize::from(member.join.is_some());
         self.leader.get_or_insert_with(|| member.id.clone());
         self.members.insert(member.id.clone(), Arc::new(member));
+    }
+
+    /// Lets members with equal subscriptions keep one copy. Only a few are compared: mostly all
+    /// are equal, or those of one client id, which are neighbours.
+    fn share_protocols(&self, member: &mut Member, before: Option<&Arc<Member>>) {
+        if before.is_some_and(|before| Arc::ptr_eq(&before.protocols, &member.protocols)) {
+            return;
+        }
+        let neighbours = [self.members.get_prev(&member.id), self.members.get_next(&member.id)];
+        let others = neighbours.into_iter().flatten().map(|(_, other)| other);
+        let mut others = others.chain(self.leader.as_deref().and_then(|id| self.member(id)));
+        if let Some(equal) = others.find(|other| other.protocols == member.protocols) {
+            member.protocols = Arc::clone(&equal.protocols);
+        }
     }
 
     /// Removes a member or a pending member. If it was the leader, another member becomes leader.

@@ -85,8 +85,13 @@ impl ClassicGroup {
             (true, protocol) => {
                 let mut topics = BTreeSet::new();
                 let mut members = self.members();
+                let mut last = None;
                 let readable = members.all(|member| {
-                    let subscribed = subscribed_topics(&member.metadata(protocol));
+                    let metadata = member.metadata(protocol);
+                    if last.as_ref() == Some(&metadata) {
+                        return true;
+                    }
+                    let subscribed = subscribed_topics(last.insert(metadata));
                     subscribed.map(|of_member| topics.extend(of_member)).is_ok()
                 });
                 drop(members);
@@ -142,5 +147,26 @@ fn stored_member(member: &Member, protocol: Option<&str>) -> StoredMember {
         session_timeout: member.session_timeout_ms,
         subscription: member.metadata(protocol),
         assignment: member.assignment.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_with_equal_subscriptions_keep_one_copy() {
+        let member = |(id, subscription): (&str, &'static str)| StoredMember {
+            member_id: id.into(),
+            subscription: subscription.into(),
+            ..Default::default()
+        };
+        let members = [("a", "x"), ("b", "x"), ("c", "y"), ("d", "y"), ("e", "x")].map(member);
+        let protocol = Some("range".into());
+        let value = GroupMetadataValue { protocol, members: members.into(), ..Default::default() };
+        let group = ClassicGroup::from_stored(&value);
+        let copies = group.members().map(|member| member.metadata(Some("range")).as_ptr());
+        assert_eq!(BTreeSet::from_iter(copies).len(), 2);
+        assert_eq!(group.to_stored().members, value.members);
     }
 }
