@@ -17,7 +17,6 @@ use super::group::{GroupConfig, GroupMachine, lag};
 use super::shard::{Perform, RequestId, ShardOptions, ShardSeams, Submission};
 use super::shards::{Coordinator, all_answers};
 use crate::metadata::topic_name;
-use crate::protocol::Str;
 use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribedGroup;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
@@ -32,6 +31,7 @@ use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommit
 use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 use crate::protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use crate::protocol::{Estimate, Str};
 use crate::record::TransactionEnd;
 use crate::replication::Replicas;
 use crate::types::{
@@ -305,8 +305,9 @@ impl Groups {
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<DescribedGroup>> + Send + use<> {
         let submitted = self.by_partition(asker, groups, Command::Describe);
-        let take = |answer| match answer {
-            Answer::Described(groups) => Ok(groups),
+        let version = asker.version;
+        let take = move |answer| match answer {
+            Answer::Described(snapshot) => Ok(snapshot.describe_classic(version)),
             other => Err(not_an_answer(&other)),
         };
         let refused = |group_id, error: ErrorCode| DescribedGroup {
@@ -323,9 +324,9 @@ impl Groups {
         asker: &Asker,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<ConsumerGroupDescribedGroup>> + Send + use<> {
-        let submitted = self.by_partition(asker, groups, Command::ConsumerDescribe);
+        let submitted = self.by_partition(asker, groups, Command::Describe);
         let take = |answer| match answer {
-            Answer::ConsumerDescribed(groups) => Ok(groups),
+            Answer::Described(snapshot) => Ok(snapshot.describe_consumers()),
             other => Err(not_an_answer(&other)),
         };
         let refused = |group_id, error: ErrorCode| ConsumerGroupDescribedGroup {
@@ -334,6 +335,27 @@ impl Groups {
             ..Default::default()
         };
         gathered(submitted, take, refused)
+    }
+
+    /// Adds the approximate size of [`Groups::list`].
+    pub fn estimate_list(&self, size: &mut Estimate) {
+        self.coordinator.look_at_all(|machine| machine.estimate_list(size));
+    }
+
+    /// Adds the approximate size of a group's description.
+    pub fn estimate_description(&self, group: &str, size: &mut Estimate) {
+        self.coordinator.look_at(group, |machine| machine.estimate_description(group, size));
+    }
+
+    /// Adds the approximate size of a group's offsets: of these partitions, or of all.
+    pub fn estimate_offsets(
+        &self,
+        group: &str,
+        partitions: Option<impl Iterator<Item = TopicPartition>>,
+        size: &mut Estimate,
+    ) {
+        self.coordinator
+            .look_at(group, |machine| machine.estimate_offsets(group, partitions, size));
     }
 
     pub fn delete(

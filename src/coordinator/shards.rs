@@ -135,6 +135,13 @@ impl<M: ShardMachine> Coordinator<M> {
         &self.replicas
     }
 
+    /// Calls `look` with the machine of `key`, if it is on this broker and loaded.
+    pub fn look_at(&self, key: &str, look: impl FnOnce(&M)) {
+        if let Some(shard) = self.partition_for(key).and_then(|it| self.shard(it).ok()) {
+            shard.look(look);
+        }
+    }
+
     /// Calls `look` with every machine on this broker, one after the other.
     pub fn look_at_all(&self, mut look: impl FnMut(&M)) {
         self.all_shards().iter().for_each(|shard| shard.look(&mut look).unwrap_or_default());

@@ -17,6 +17,7 @@ use super::transaction::command::{
 use super::transaction::ids::TransactionalId;
 use super::transaction::{State, TransactionConfig, TransactionMachine};
 use crate::metadata::topic_name;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_transactions::DescribedTransaction;
 use crate::protocol::messages::list_transactions::ListedTransaction;
 use crate::replication::Replicas;
@@ -201,6 +202,16 @@ impl Transactions {
             }
             other => Err(not_an_answer(&other)),
         }
+    }
+
+    /// Adds the approximate size of [`Transactions::list`].
+    pub fn estimate_list(&self, size: &mut Estimate) {
+        self.coordinator.look_at_all(|machine| machine.estimate_list(size));
+    }
+
+    /// Adds the approximate size of [`Transactions::describe`].
+    pub fn estimate_description(&self, id: &str, size: &mut Estimate) {
+        self.coordinator.look_at(id, |machine| machine.estimate_description(id, size));
     }
 
     /// Submits a request, again and again while the markers of the producer's last transaction are

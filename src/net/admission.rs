@@ -35,6 +35,8 @@ pub struct ServerLimits {
     pub socket_request_max_bytes: usize,
     /// The maximum total size of the requests being read or handled; none: no limit.
     pub queued_max_request_bytes: Option<usize>,
+    /// The maximum memory for large responses that are not sent yet.
+    pub queued_max_response_bytes: usize,
     /// The maximum time that a connection may be silent; none: no limit.
     pub connections_max_idle: Option<Duration>,
     /// The maximum number of connections.
@@ -52,6 +54,7 @@ impl Default for ServerLimits {
         Self {
             socket_request_max_bytes: 100 << 20,
             queued_max_request_bytes: Some(256 << 20),
+            queued_max_response_bytes: 32 << 20,
             connections_max_idle: Some(Duration::from_secs(600)),
             max_connections: i32::MAX as usize,
             max_connection_creation_rate: i32::MAX as usize,
@@ -95,13 +98,27 @@ pub enum Class {
     Apart,
 }
 
+/// The reason why a connection has to make room for others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Eviction {
+    /// There were too many connections, and this was the least recently used.
+    #[error("there are too many connections (max.connections)")]
+    TooManyConnections,
+    /// Its large response holds memory that another one waits for.
+    #[error(
+        "its client reads a large response too slowly, and others wait for the memory \
+         (ottla.queued.max.response.bytes)"
+    )]
+    SlowReader,
+}
+
 /// A connection that has a place.
 #[derive(Debug)]
 struct Taken {
     class: Class,
     last_used: Arc<AtomicU64>,
     /// Tells the connection to end; none once that is done.
-    evict: Option<oneshot::Sender<()>>,
+    evict: Option<oneshot::Sender<Eviction>>,
 }
 
 #[derive(Debug, Default)]
@@ -139,7 +156,7 @@ impl Taking {
             };
             if let Some(evict) = least.evict.take() {
                 // A connection that is already ending does not listen.
-                let _ = evict.send(());
+                let _ = evict.send(Eviction::TooManyConnections);
             }
         }
     }
@@ -187,6 +204,7 @@ impl Admission {
         self.limits.store(Arc::new(ServerLimits {
             socket_request_max_bytes: made.socket_request_max_bytes,
             queued_max_request_bytes: made.queued_max_request_bytes,
+            queued_max_response_bytes: made.queued_max_response_bytes,
             connections_max_idle: made.connections_max_idle,
             ..limits
         }));
@@ -289,6 +307,13 @@ impl Admission {
         Some(Ok(Place { admission, key, connection_id, last_used, evicted }))
     }
 
+    /// Tells a connection to end. Returns false if it is ending already.
+    pub fn evict(&self, connection_id: u64, reason: Eviction) -> bool {
+        let mut taking = self.taking.lock();
+        let evict = taking.connections.get_mut(&connection_id).and_then(|taken| taken.evict.take());
+        evict.is_some_and(|evict| evict.send(reason).is_ok())
+    }
+
     /// True if a limited connection would have to wait for room now.
     pub fn is_full(&self) -> bool {
         self.taking.lock().is_full(self.limits.load().max_connections)
@@ -340,7 +365,7 @@ pub struct Place {
     /// The connection's id.
     pub connection_id: u64,
     last_used: Arc<AtomicU64>,
-    evicted: oneshot::Receiver<()>,
+    evicted: oneshot::Receiver<Eviction>,
 }
 
 impl Place {
@@ -350,10 +375,11 @@ impl Place {
     }
 
     /// Waits until the connection has to end to make room. Must not be called again after that.
-    pub async fn evicted(&mut self) {
-        if (&mut self.evicted).await.is_err() {
+    pub async fn evicted(&mut self) -> Eviction {
+        match (&mut self.evicted).await {
+            Ok(reason) => reason,
             // The sender was dropped without a message.
-            std::future::pending::<()>().await;
+            Err(_) => std::future::pending().await,
         }
     }
 }

@@ -13,13 +13,14 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 
 use crate::net::service::{Answer, Begins};
-use crate::protocol::codec::Part;
 
 /// An answer that is not ready.
 struct Waiting {
     future: BoxFuture<'static, Answer>,
     begins: Begins,
     has_begun: bool,
+    /// The size of its request, if it begins in turn.
+    request_bytes: usize,
 }
 
 /// The state of a request's answer.
@@ -35,26 +36,39 @@ pub struct Answers {
     slots: VecDeque<Slot>,
     waiting: usize,
     ready_bytes: usize,
+    in_turn_request_bytes: usize,
 }
 
 impl Answers {
     /// Adds the answer to the next request.
     pub fn push(&mut self, answer: Answer) {
-        self.ready_bytes += size_bytes(&answer);
+        self.ready_bytes += answer.size_bytes();
         self.slots.push_back(Slot::Ready(answer));
     }
 
     /// Adds the answer to the next request, which is ready once `future` completes.
-    pub fn push_later(&mut self, future: BoxFuture<'static, Answer>, begins: Begins) {
+    pub fn push_later(
+        &mut self,
+        future: BoxFuture<'static, Answer>,
+        begins: Begins,
+        request_bytes: usize,
+    ) {
+        let request_bytes = if begins == Begins::InTurn { request_bytes } else { 0 };
+        self.in_turn_request_bytes += request_bytes;
         self.waiting += 1;
-        self.slots.push_back(Slot::Waiting(Waiting { future, begins, has_begun: false }));
+        self.slots.push_back(Slot::Waiting(Waiting {
+            future,
+            begins,
+            has_begun: false,
+            request_bytes,
+        }));
     }
 
     /// Takes the next answer in order, if it is ready.
     pub fn pop(&mut self) -> Option<Answer> {
         match self.slots.pop_front()? {
             Slot::Ready(answer) => {
-                self.ready_bytes -= size_bytes(&answer);
+                self.ready_bytes -= answer.size_bytes();
                 Some(answer)
             }
             waiting @ Slot::Waiting(_) => {
@@ -86,14 +100,15 @@ impl Answers {
                 if waiting.has_begun
                     && let Poll::Ready(answer) = waiting.future.poll_unpin(context)
                 {
-                    self.ready_bytes += size_bytes(&answer);
+                    self.ready_bytes += answer.size_bytes();
                     self.waiting -= 1;
+                    self.in_turn_request_bytes -= waiting.request_bytes;
                     *slot = Slot::Ready(answer);
                     came = Poll::Ready(());
                 }
             }
             match slot {
-                Slot::Ready(answer) => before_bytes += size_bytes(answer),
+                Slot::Ready(answer) => before_bytes += answer.size_bytes(),
                 Slot::Waiting(_) => is_first = false,
             }
         }
@@ -114,17 +129,14 @@ impl Answers {
         self.slots.is_empty()
     }
 
+    /// The size of the requests whose answers begin in turn and are not ready.
+    pub fn in_turn_request_bytes(&self) -> usize {
+        self.in_turn_request_bytes
+    }
+
     /// The size of the ready answers.
     pub fn ready_bytes(&self) -> usize {
         self.ready_bytes
-    }
-}
-
-fn size_bytes(answer: &Answer) -> usize {
-    match answer {
-        Answer::Response(parts) => parts.iter().map(Part::len).sum(),
-        Answer::Throttled(answer, _) => size_bytes(answer),
-        Answer::None | Answer::Close(_) => 0,
     }
 }
 
@@ -138,6 +150,7 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
+    use crate::protocol::codec::Part;
 
     fn response(text: &'static str) -> Answer {
         Answer::Response(vec![Bytes::from_static(text.as_bytes()).into()])
@@ -160,9 +173,9 @@ mod tests {
         let mut answers = Answers::default();
         let (first, wait_first) = oneshot::channel();
         let (third, wait_third) = oneshot::channel();
-        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon);
+        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon, 1);
         answers.push(response("second"));
-        answers.push_later(Box::pin(async { wait_third.await.unwrap() }), Begins::Soon);
+        answers.push_later(Box::pin(async { wait_third.await.unwrap() }), Begins::Soon, 1);
         answers.push(Answer::None);
         assert_eq!((popped(&mut answers), answers.ready_bytes()), (vec![], 6));
         third.send(response("third")).unwrap();
@@ -186,7 +199,7 @@ mod tests {
                 tokio::task::yield_now().await;
                 response("four")
             };
-            answers.push_later(Box::pin(answer), begins);
+            answers.push_later(Box::pin(answer), begins, 1);
         }
         for (room_bytes, expected) in [(0, 0), (100, 3), (0, 3), (4, 3), (5, 4)] {
             let _ = answers.wait(room_bytes).now_or_never();
@@ -198,9 +211,9 @@ mod tests {
     async fn a_slow_first_answer_keeps_the_others_from_piling_up_but_not_itself() {
         let mut answers = Answers::default();
         let (first, wait_first) = oneshot::channel();
-        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon);
+        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon, 1);
         for _ in 0..10 {
-            answers.push_later(Box::pin(std::future::ready(response("four"))), Begins::Soon);
+            answers.push_later(Box::pin(std::future::ready(response("four"))), Begins::Soon, 1);
         }
         answers.wait(10).await;
         assert_eq!(answers.ready_bytes(), 12);

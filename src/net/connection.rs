@@ -12,7 +12,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Interval, MissedTickBehavior};
 
 use crate::meters::Requests;
-use crate::net::admission::{Admission, Place};
+use crate::net::admission::{Admission, Eviction, Place};
 use crate::net::answers::Answers;
 use crate::net::client;
 use crate::net::frames::{FrameBuffer, FrameError, Progress};
@@ -41,8 +41,12 @@ pub enum Stage {
 const MAX_UNANSWERED: usize = 256;
 
 /// No more is read from a client that has this much unsent data, and no more of its pending answers
-/// begin.
-const MAX_UNSENT_BYTES: usize = 1 << 20;
+/// begin. Each client that sends many requests and reads nothing costs this much.
+const MAX_UNSENT_BYTES: usize = 256 << 10;
+
+/// No more requests begin while this many bytes of them wait for answers that are made in turn. They
+/// stay in memory until then.
+const MAX_IN_TURN_REQUEST_BYTES: usize = 64 << 10;
 
 /// A large request must advance by this much per tick, as it holds a share of the memory that
 /// others wait for.
@@ -75,9 +79,9 @@ pub enum Ended {
     /// The client should have signed in again.
     #[error("its session is over: it had to sign in again (connections.max.reauth.ms)")]
     SessionOver,
-    /// There were too many connections, and this was the least recently used.
-    #[error("there are too many connections (max.connections)")]
-    Evicted,
+    /// It has to make room for others.
+    #[error("{0}")]
+    Evicted(Eviction),
     /// The client announced a large request but sent it too slowly, while others waited for their
     /// share.
     #[error("a request of {0} bytes did not advance")]
@@ -117,6 +121,8 @@ pub struct Connection {
     share: Option<OwnedSemaphorePermit>,
     /// The first phase of a request. The next request begins after it.
     phase_one: Option<BoxFuture<'static, Handled>>,
+    /// The size of the request that began last.
+    request_bytes: usize,
     answers: Answers,
     output: Output,
     stopwatch: Stopwatch,
@@ -163,6 +169,7 @@ impl Connection {
             share_wait: None,
             share: None,
             phase_one: None,
+            request_bytes: 0,
             answers: Answers::default(),
             output: Output::default(),
             stopwatch,
@@ -221,7 +228,11 @@ impl Connection {
                     self.note_received(received?);
                 }
                 () = when(&mut self.rest) => self.rest = None,
-                () = self.place.evicted() => return Err(Ended::Evicted),
+                reason = self.place.evicted() => {
+                    // Others count on this memory, and a first phase may still take a while.
+                    self.output = Output::default();
+                    return Err(Ended::Evicted(reason));
+                }
                 changed = self.stage.changed() => self.note_stage(changed.is_err())?,
                 _ = self.ticks.tick() => self.note_tick()?,
             }
@@ -239,6 +250,7 @@ impl Connection {
                 Progress::Partial(length) => return self.ask_for_share(length),
                 Progress::Nothing => return Ok(()),
             };
+            self.request_bytes = frame.len();
             let mut reader = Reader::new(frame);
             let header = decode_request_header(&mut reader)?;
             self.stopwatch.begin(header.api_key);
@@ -276,6 +288,10 @@ impl Connection {
     }
 
     fn may_begin(&self) -> bool {
+        self.is_ready() && self.answers.in_turn_request_bytes() < MAX_IN_TURN_REQUEST_BYTES
+    }
+
+    fn is_ready(&self) -> bool {
         self.phase_one.is_none()
             && self.rest.is_none()
             && self.share_wait.is_none()
@@ -285,7 +301,9 @@ impl Connection {
     }
 
     fn may_read(&self) -> bool {
-        self.may_begin() && !self.read_all
+        // Nothing is built for a client that has gone, and only a read shows that it has.
+        let watches_for_end = || self.is_ready() && self.frames.received().is_empty();
+        (self.may_begin() || watches_for_end()) && !self.read_all
     }
 
     fn unsent_bytes(&self) -> usize {
@@ -317,7 +335,9 @@ impl Connection {
                 return Err(Ended::Closed(reason));
             }
             Handled::Now(answer) => self.answers.push(answer),
-            Handled::Later(answer, begins) => self.answers.push_later(answer, begins),
+            Handled::Later(answer, begins) => {
+                self.answers.push_later(answer, begins, self.request_bytes)
+            }
         }
         self.release_answers()
     }

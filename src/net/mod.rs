@@ -9,6 +9,8 @@
 //! - [`fetch`]: one GET request over HTTP
 //! - `admission`: the limits on connections and requests, and their use; `pace`, the rate of new
 //!   connections
+//! - [`budget`]: the memory for large responses that are not sent yet; [`compressed`], the form in
+//!   which they wait
 //! - `service`: a request's context, and its answer in two phases
 //! - `connection`: the loop of one connection, with `frames` (bytes in), `answers` (in request
 //!   order) and `output` (bytes out); `stopwatch`, the time that requests take; `rewound`, a stream
@@ -16,7 +18,9 @@
 
 mod admission;
 mod answers;
+pub mod budget;
 pub mod client;
+pub mod compressed;
 mod connection;
 pub mod fetch;
 #[doc(hidden)]

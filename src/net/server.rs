@@ -11,7 +11,8 @@ pub use crate::net::admission::{Class, Refusal, ServerLimits};
 pub use crate::net::service::{Answer, Begins, ClientSoftware, Handled, RequestContext, Service};
 
 use crate::meters::Requests;
-use crate::net::admission::{Admission, Place};
+use crate::net::admission::{Admission, Eviction, Place};
+use crate::net::budget::ResponseBudget;
 use crate::net::connection::{Connection, Ended, Stage, context};
 use crate::net::frames::FrameBuffer;
 use crate::net::rewound::Rewound;
@@ -40,6 +41,7 @@ const CLOSING_TIME: Duration = Duration::from_secs(2);
 /// A set of listeners that share limits and stop together.
 pub struct Server {
     admission: Arc<Admission>,
+    response_budget: Arc<ResponseBudget>,
     stages: Mutex<Stages>,
     listeners: Mutex<JoinSet<()>>,
 }
@@ -53,8 +55,10 @@ struct Stages {
 impl Server {
     /// Creates a server without listeners.
     pub fn new(limits: ServerLimits, clock: Arc<dyn Clock>) -> Self {
+        let admission = Admission::new(limits, Arc::clone(&clock));
         Self {
-            admission: Admission::new(limits, clock),
+            response_budget: ResponseBudget::new(Arc::clone(&admission), clock),
+            admission,
             stages: Mutex::new(Stages { server: Stage::Running, listeners: Vec::new() }),
             listeners: Mutex::default(),
         }
@@ -124,6 +128,11 @@ impl Server {
     /// The number of connections since the start.
     pub fn connections_so_far(&self) -> u64 {
         self.admission.connections_so_far()
+    }
+
+    /// The memory for large responses on all listeners.
+    pub fn response_budget(&self) -> &Arc<ResponseBudget> {
+        &self.response_budget
     }
 
     /// The counters of the requests.
@@ -284,7 +293,7 @@ impl Door {
                     tokio::select! {
                         biased;
                         () = served => {}
-                        () = place.evicted() => {}
+                        _ = place.evicted() => {}
                         _ = self.stage.wait_for(|stage| *stage != Stage::Running) => {}
                     }
                     return;
@@ -313,7 +322,7 @@ impl Door {
         tokio::select! {
             biased;
             _ = self.stage.wait_for(|stage| *stage != Stage::Running) => Err(Ended::ServerStops),
-            () = place.evicted() => Err(Ended::Evicted),
+            reason = place.evicted() => Err(Ended::Evicted(reason)),
             admitted = tokio::time::timeout(ENTERING_TIME, admitted) => match admitted {
                 Ok(admitted) => Ok(admitted?),
                 Err(_) => Err(Ended::NotAdmitted(format!("it has not signed in within {ENTERING_TIME:?}"))),
@@ -342,7 +351,7 @@ impl Door {
             let read = tokio::select! {
                 biased;
                 _ = self.stage.wait_for(|stage| *stage != Stage::Running) => return Sniffed::Nothing,
-                () = place.evicted() => return Sniffed::Nothing,
+                _ = place.evicted() => return Sniffed::Nothing,
                 read = tokio::time::timeout(idle, frames.read_from(stream)) => read,
             };
             if !matches!(read, Ok(Ok(1..))) {
@@ -371,7 +380,11 @@ enum Sniffed {
 /// Warns only of ends that are the fault of a client or its configuration.
 fn log_end(listener: &str, peer: SocketAddr, ended: &Ended) {
     match ended {
-        Ended::Frame(_) | Ended::Header(_) | Ended::Closed(_) | Ended::Stalled(_) => {
+        Ended::Frame(_)
+        | Ended::Header(_)
+        | Ended::Closed(_)
+        | Ended::Stalled(_)
+        | Ended::Evicted(Eviction::SlowReader) => {
             tracing::warn!(listener, %peer, "closed the connection from {peer}: {ended}");
         }
         Ended::NotAdmitted(_) => {
@@ -382,7 +395,7 @@ fn log_end(listener: &str, peer: SocketAddr, ended: &Ended) {
         }
         Ended::Idle(_)
         | Ended::SessionOver
-        | Ended::Evicted
+        | Ended::Evicted(Eviction::TooManyConnections)
         | Ended::Io(_)
         | Ended::ServerStops
         | Ended::ByPeer => {

@@ -106,3 +106,14 @@ pub enum Answer {
     /// Closes the connection, for this reason, which is logged.
     Close(String),
 }
+
+impl Answer {
+    /// The number of bytes to send.
+    pub fn size_bytes(&self) -> usize {
+        match self {
+            Answer::Response(parts) => parts.iter().map(Part::len).sum(),
+            Answer::Throttled(answer, _) => answer.size_bytes(),
+            Answer::None | Answer::Close(_) => 0,
+        }
+    }
+}

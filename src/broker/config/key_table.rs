@@ -497,6 +497,12 @@ pub static KEYS: &[Key] = &[
         "How the node's own log is written: text, or json, one object a line.",
     ),
     key(
+        "ottla.queued.max.response.bytes",
+        Kind::Long(0, i64::MAX),
+        "33554432",
+        "How much memory holds large responses, compressed, until their clients read them.",
+    ),
+    key(
         "ottla.quorum.replace.after.ms",
         Kind::Int(0, MAX_INT),
         "60000",

@@ -138,6 +138,8 @@ pub struct BrokerConfig {
     pub socket_request_max_bytes: usize,
     /// `queued.max.request.bytes`; none: no bound.
     pub queued_max_request_bytes: Option<usize>,
+    /// `ottla.queued.max.response.bytes`
+    pub queued_max_response_bytes: usize,
     /// `max.connections`
     pub max_connections: usize,
     /// `max.connection.creation.rate`
@@ -273,6 +275,7 @@ impl BrokerConfig {
             fetch_session_slots: review.number("max.incremental.fetch.session.cache.slots"),
             socket_request_max_bytes: review.number("socket.request.max.bytes"),
             queued_max_request_bytes: connections::queued_bytes(&mut review),
+            queued_max_response_bytes: review.number("ottla.queued.max.response.bytes"),
             max_connections: review.number("max.connections"),
             max_connection_creation_rate: review.number("max.connection.creation.rate"),
             max_connections_per_ip: connections::per_ip(&mut review),
@@ -301,6 +304,7 @@ impl BrokerConfig {
         ServerLimits {
             socket_request_max_bytes: self.socket_request_max_bytes,
             queued_max_request_bytes: self.queued_max_request_bytes,
+            queued_max_response_bytes: self.queued_max_response_bytes,
             connections_max_idle: self.connections_max_idle,
             max_connections: self.max_connections,
             max_connection_creation_rate: self.max_connection_creation_rate,

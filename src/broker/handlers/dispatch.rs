@@ -15,7 +15,7 @@ use crate::broker::security::Rights;
 use crate::broker::security::limits::Charge;
 use crate::meters::Requests;
 use crate::net::server::{Answer, Begins, Handled, RequestContext};
-use crate::protocol::codec::{EncodeError, Message, Reader, Writer};
+use crate::protocol::codec::{EncodeError, EncodedElements, Message, Reader, Writer};
 use crate::protocol::header::{RequestHeader, encode_response_header};
 use crate::protocol::{ApiKey, Request};
 use crate::types::ErrorCode;
@@ -35,6 +35,8 @@ pub(crate) struct Call<R> {
 pub(crate) enum Outcome<R> {
     /// The answer.
     Now(R),
+    /// The answer, whose first array begins with these elements.
+    Encoded(R, EncodedElements),
     /// The answer, once this future has it. It is dropped with the connection.
     Later(BoxFuture<'static, R>, Begins),
     /// No answer: acks=0.
@@ -98,10 +100,25 @@ impl DispatchRow {
 
     /// As [`DispatchRow::new`], for a handler that is also used elsewhere.
     pub fn shared<H: Handler>(handler: Arc<H>) -> DispatchRow {
-        let run = move |context, header: RequestHeader, body, bounds| {
-            run(Arc::clone(&handler), context, header, body, bounds).boxed()
-        };
-        DispatchRow { api: H::Request::API, advertised: H::Request::VERSIONS, run: Arc::new(run) }
+        DispatchRow::of::<H::Request>(move |context, header, body, bounds| {
+            match decode(body, header.api_version) {
+                Ok(request) => {
+                    let handler = Arc::clone(&handler);
+                    run(context, header, request, bounds, move |call| handler.handle(call)).boxed()
+                }
+                Err(closed) => std::future::ready(Handled::Now(closed)).boxed(),
+            }
+        })
+    }
+
+    /// Makes a row that hands the requests of type `R` to `run`.
+    pub(super) fn of<R: Request>(
+        run: impl Fn(Arc<RequestContext>, RequestHeader, Bytes, Bounds) -> BoxFuture<'static, Handled>
+        + Send
+        + Sync
+        + 'static,
+    ) -> DispatchRow {
+        DispatchRow { api: R::API, advertised: R::VERSIONS, run: Arc::new(run) }
     }
 
     /// The same row, advertised from version `minimum`.
@@ -122,29 +139,30 @@ impl DispatchRow {
     }
 }
 
-async fn run<H: Handler>(
-    handler: Arc<H>,
+/// Reads a request, or returns the answer that closes its connection.
+pub(super) fn decode<R: Request>(body: Bytes, version: i16) -> Result<R, Answer> {
+    R::decode(&mut Reader::new(body), version).map_err(|error| {
+        let api = R::API;
+        Answer::Close(format!("a {api:?} request of version {version} cannot be read: {error}"))
+    })
+}
+
+/// Takes a request through its guard to `handle`.
+pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
     context: Arc<RequestContext>,
     header: RequestHeader,
-    body: Bytes,
+    mut request: R,
     bounds: Bounds,
+    handle: impl FnOnce(Call<R>) -> F,
 ) -> Handled {
     let version = header.api_version;
-    let api = H::Request::API;
-    let mut reader = Reader::new(body);
-    let mut request = match H::Request::decode(&mut reader, version) {
-        Ok(request) => request,
-        Err(error) => {
-            let reason = format!("a {api:?} request of version {version} cannot be read: {error}");
-            return Handled::Now(Answer::Close(reason));
-        }
-    };
     let Bounds { rights, charge } = bounds;
-    let mut ending = Ending::<H::Request> {
+    let mut ending = Ending::<R> {
         requests: Arc::clone(&context.requests),
         version,
         correlation_id: header.correlation_id,
         complete: Vec::new(),
+        encoded: None,
         charge,
         worked: Duration::ZERO,
     };
@@ -158,10 +176,14 @@ async fn run<H: Handler>(
             Verdict::Close(reason) => return Handled::Now(Answer::Close(reason)),
         }
     }
-    let outcome = handler.handle(Call { context, version, request, rights }).await;
+    let outcome = handle(Call { context, version, request, rights }).await;
     ending.worked = ending.charge.as_ref().map_or(Duration::ZERO, Charge::worked);
     match outcome {
         Outcome::Now(response) => Handled::Now(ending.answer(response)),
+        Outcome::Encoded(response, elements) => {
+            ending.encoded = Some(elements);
+            Handled::Now(ending.answer(response))
+        }
         Outcome::Later(response, begins) => {
             Handled::Later(async move { ending.answer(response.await) }.boxed(), begins)
         }
@@ -176,6 +198,7 @@ struct Ending<R: Request> {
     version: i16,
     correlation_id: i32,
     complete: Vec<Complete<R::Response>>,
+    encoded: Option<EncodedElements>,
     charge: Option<Charge>,
     /// How long the client has to rest for the work on its request.
     worked: Duration,
@@ -210,7 +233,8 @@ impl<R: Request> Ending<R> {
 
     /// Answers with an error instead of a response that cannot be encoded. A client whose connection is closed
     /// sends its request again, and so would repeat a change that was made.
-    fn fail(&self, error: &EncodeError) -> Result<(R::Response, Writer), String> {
+    fn fail(&mut self, error: &EncodeError) -> Result<(R::Response, Writer), String> {
+        self.encoded = None;
         let (api, version) = (R::API, self.version);
         tracing::error!(?api, version, %error, "a response could not be encoded");
         R::Response::failure(ErrorCode::UnknownServerError.code())
@@ -238,6 +262,9 @@ impl<R: Request> Ending<R> {
     fn encode(&self, response: &R::Response, rest: Duration) -> Result<Writer, EncodeError> {
         let mut writer = Writer::throttling(rest);
         encode_response_header(R::API, self.version, self.correlation_id, &mut writer);
+        if let Some(elements) = &self.encoded {
+            writer.begin_next_array_with(elements.clone());
+        }
         response.encode(&mut writer, self.version)?;
         Ok(writer)
     }

@@ -8,6 +8,7 @@
 //! - [`cluster`]: nodes, versions and events; `logs`: data directories, and the logs in them
 //! - `access`: access rules, passwords, quotas, delegation tokens
 //! - `guards`: what a client must be allowed to do for each API
+//! - [`large`]: responses that may be much larger than their requests
 //! - `in_office`: guards answers that only the present leader or coordinator may give
 //! - [`leaders`], [`operations`], `refusals`: parts that several answers share; `succession`: answers
 //!   that wait for the next leader
@@ -19,6 +20,7 @@ pub(crate) mod dispatch;
 mod groups;
 pub(crate) mod guards;
 mod in_office;
+pub(crate) mod large;
 pub(crate) mod leaders;
 mod logs;
 mod operations;
@@ -96,6 +98,7 @@ use groups::offset_commit::OffsetCommit;
 use groups::offset_delete::OffsetDelete;
 use groups::offset_fetch::OffsetFetch;
 use groups::sync_group::SyncGroup;
+use large::LargeResponses;
 use leaders::Leaders;
 use logs::alter_replica_log_dirs::AlterReplicaLogDirs;
 use logs::describe_log_dirs::DescribeLogDirs;
@@ -144,6 +147,7 @@ pub(crate) struct Parts {
     /// None if there are no delegation tokens.
     pub delegation: Option<Arc<Delegation>>,
     pub limits: Arc<Limits>,
+    pub large: Arc<LargeResponses>,
     /// None if this node is no broker.
     pub cordons: Option<Arc<Cordons>>,
 }
@@ -173,6 +177,7 @@ impl Parts {
         let link = || Arc::clone(&self.link);
         let metadata = || Arc::clone(&self.metadata);
         let quorum = Arc::new(QuorumChanges { link: link(), metadata: metadata() });
+        let large = &self.large;
         let has_authority = self.authority.is_some();
         let tokens = Arc::new(Tokens {
             link: link(),
@@ -180,31 +185,41 @@ impl Parts {
             delegation: self.delegation.clone(),
         });
         vec![
-            DispatchRow::new(CreateTopics { link: link(), configs: configs.clone() }),
+            DispatchRow::new(CreateTopics { link: link(), configs: configs.clone() })
+                .compressing(large),
             DispatchRow::new(DeleteTopics { link: link(), enabled: self.config.delete_topics }),
             DispatchRow::new(CreatePartitions { link: link() }),
-            DispatchRow::new(ElectLeaders { link: link() }),
+            DispatchRow::new(ElectLeaders { link: link() }).compressing(large),
             DispatchRow::new(UpdateFeatures { link: link() }),
-            DispatchRow::new(DescribeConfigs { configs, loggers: Arc::clone(&self.loggers) }),
+            DispatchRow::describing(
+                DescribeConfigs { configs, loggers: Arc::clone(&self.loggers) },
+                large,
+            ),
             DispatchRow::new(AlterConfigs { changes: Arc::clone(&changes) }),
             DispatchRow::new(IncrementalAlterConfigs { changes }),
-            DispatchRow::new(ListConfigResources { metadata: Arc::clone(&self.metadata) }),
+            DispatchRow::describing(
+                ListConfigResources { metadata: Arc::clone(&self.metadata) },
+                large,
+            ),
             DispatchRow::new(AlterPartitionReassignments { link: link() }),
             DispatchRow::new(UnregisterBroker { link: link() }),
             DispatchRow::new(AddRaftVoter(Arc::clone(&quorum))),
             DispatchRow::new(RemoveRaftVoter(Arc::clone(&quorum))),
             DispatchRow::new(UnregisterController(quorum)),
-            DispatchRow::new(ListPartitionReassignments { metadata: Arc::clone(&self.metadata) }),
-            DispatchRow::new(DescribeAcls { metadata: metadata(), has_authority }),
+            DispatchRow::describing(
+                ListPartitionReassignments { metadata: Arc::clone(&self.metadata) },
+                large,
+            ),
+            DispatchRow::describing(DescribeAcls { metadata: metadata(), has_authority }, large),
             DispatchRow::new(CreateAcls { link: link(), has_authority }),
-            DispatchRow::new(DeleteAcls { link: link(), has_authority }),
-            DispatchRow::new(DescribeUserScramCredentials { metadata: metadata() }),
+            DispatchRow::new(DeleteAcls { link: link(), has_authority }).compressing(large),
+            DispatchRow::describing(DescribeUserScramCredentials { metadata: metadata() }, large),
             DispatchRow::new(AlterUserScramCredentials { link: link() }),
             DispatchRow::new(CreateDelegationToken(Arc::clone(&tokens))),
             DispatchRow::new(RenewDelegationToken(Arc::clone(&tokens))),
             DispatchRow::new(ExpireDelegationToken(Arc::clone(&tokens))),
-            DispatchRow::new(DescribeDelegationToken(tokens)),
-            DispatchRow::new(DescribeClientQuotas { metadata: metadata() }),
+            DispatchRow::describing(DescribeDelegationToken(tokens), large),
+            DispatchRow::describing(DescribeClientQuotas { metadata: metadata() }, large),
             DispatchRow::new(AlterClientQuotas { link: link() }),
             DispatchRow::new(SaslHandshake),
             DispatchRow::new(SaslAuthenticate),
@@ -237,19 +252,23 @@ impl Parts {
         let auto_create = self.auto_create();
         let metadata = || Arc::clone(&self.metadata);
         let replicas = || Arc::clone(replicas);
+        let large = &self.large;
         let producer_ids = Arc::new(ProducerIds::new(Arc::clone(&self.link), metadata()));
         let mut entries = self.administration(EndpointType::Broker);
         entries.extend([
-            DispatchRow::new(Metadata {
-                node_id: self.config.node_id,
-                metadata: metadata(),
-                replicas: replicas(),
-                controller: Arc::clone(&self.controller),
-                auto_create: auto_create.clone(),
-                lost_brokers: Arc::clone(&self.lost_brokers),
-            }),
-            DispatchRow::new(DescribeTopicPartitions { metadata: metadata() }),
-            DispatchRow::new(DescribeLogDirs { replicas: replicas() }),
+            DispatchRow::describing(
+                Metadata {
+                    node_id: self.config.node_id,
+                    metadata: metadata(),
+                    replicas: replicas(),
+                    controller: Arc::clone(&self.controller),
+                    auto_create: auto_create.clone(),
+                    lost_brokers: Arc::clone(&self.lost_brokers),
+                },
+                large,
+            ),
+            DispatchRow::describing(DescribeTopicPartitions { metadata: metadata() }, large),
+            DispatchRow::describing(DescribeLogDirs { replicas: replicas() }, large),
             DispatchRow::new(AlterReplicaLogDirs { replicas: replicas() }),
             DispatchRow::new(FindCoordinator {
                 metadata: metadata(),
@@ -257,12 +276,16 @@ impl Parts {
                 groups: Arc::clone(groups),
                 transactions: Arc::clone(&transacting.transactions),
                 auto_create,
-            }),
+            })
+            .compressing(large),
         ]);
         entries.push(DispatchRow::new(VerifyLogs { verifications: Arc::clone(verifications) }));
-        entries.push(DispatchRow::new(DescribeTimeline { metadata: metadata() }));
+        entries.push(DispatchRow::describing(DescribeTimeline { metadata: metadata() }, large));
         let activity = Arc::clone(work.activity);
-        entries.push(DispatchRow::new(DescribeActivity { activity, replicas: replicas() }));
+        entries.push(DispatchRow::describing(
+            DescribeActivity { activity, replicas: replicas() },
+            large,
+        ));
         let clock = Arc::clone(&self.clock);
         let schemas = Arc::clone(work.schemas);
         let registry = DispatchRow::new(AlterSchemas {
@@ -290,6 +313,7 @@ impl Parts {
         let leaders = Leaders { metadata: Arc::clone(&self.metadata) };
         let metadata = || Arc::clone(&self.metadata);
         let replicas = || Arc::clone(replicas);
+        let large = &self.large;
         // A restarted broker must not continue the sessions of its previous run.
         let first_session = i32::try_from(self.random.below(1 << 30)).unwrap_or(1);
         let sessions = Sessions::new(
@@ -323,7 +347,7 @@ impl Parts {
                 searches,
                 schemas: Arc::clone(schemas),
             }),
-            DispatchRow::new(DescribeProducers { replicas: replicas() }),
+            DispatchRow::describing(DescribeProducers { replicas: replicas() }, large),
             DispatchRow::new(WriteTxnMarkers { markers: transacting.markers.clone() }),
         ]
     }
@@ -331,26 +355,27 @@ impl Parts {
     fn group_entries(&self, groups: &Arc<Groups>) -> Vec<DispatchRow> {
         let metadata = || Arc::clone(&self.metadata);
         let groups = || Arc::clone(groups);
+        let large = &self.large;
         let protocol = ConsumerProtocol {
             is_configured: self.config.groups.has_consumer_protocol,
             metadata: metadata(),
         };
         vec![
-            DispatchRow::new(JoinGroup { groups: groups() }),
-            DispatchRow::new(SyncGroup { groups: groups() }),
+            DispatchRow::new(JoinGroup { groups: groups() }).compressing(large),
+            DispatchRow::new(SyncGroup { groups: groups() }).compressing(large),
             DispatchRow::new(Heartbeat { groups: groups() }),
             DispatchRow::new(LeaveGroup { groups: groups() }),
             DispatchRow::new(OffsetCommit { groups: groups(), metadata: metadata() }),
-            DispatchRow::new(OffsetFetch { groups: groups(), metadata: metadata() }),
+            DispatchRow::describing(OffsetFetch { groups: groups(), metadata: metadata() }, large),
             DispatchRow::new(OffsetDelete { groups: groups(), metadata: metadata() }),
-            DispatchRow::new(ListGroups { groups: groups() }),
-            DispatchRow::new(DescribeGroups { groups: groups() }),
+            DispatchRow::describing(ListGroups { groups: groups() }, large),
+            DispatchRow::describing(DescribeGroups { groups: groups() }, large),
             DispatchRow::new(DeleteGroups { groups: groups() }),
             DispatchRow::new(ConsumerGroupHeartbeat {
                 groups: groups(),
                 protocol: protocol.clone(),
             }),
-            DispatchRow::new(ConsumerGroupDescribe { groups: groups(), protocol }),
+            DispatchRow::describing(ConsumerGroupDescribe { groups: groups(), protocol }, large),
         ]
     }
 
@@ -361,6 +386,7 @@ impl Parts {
         producer_ids: &Arc<ProducerIds>,
     ) -> Vec<DispatchRow> {
         let transactions = || Arc::clone(&transacting.transactions);
+        let large = &self.large;
         let producer_ids = || Arc::clone(producer_ids);
         let metadata = || Arc::clone(&self.metadata);
         vec![
@@ -384,8 +410,8 @@ impl Parts {
                 metadata: metadata(),
                 enrolment: Arc::clone(&transacting.enrolment),
             }),
-            DispatchRow::new(ListTransactions { transactions: transactions() }),
-            DispatchRow::new(DescribeTransactions { transactions: transactions() }),
+            DispatchRow::describing(ListTransactions { transactions: transactions() }, large),
+            DispatchRow::describing(DescribeTransactions { transactions: transactions() }, large),
         ]
     }
 

@@ -15,11 +15,20 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// Returns once `is_open` is false, or after [`AT_MOST`].
 pub(super) async fn once_decided(metadata: &dyn MetadataSource, is_open: impl Fn() -> bool) {
+    once_decided_after(Duration::ZERO, metadata, is_open).await;
+}
+
+/// The same for a request that has been `queued` for a while, which counts as waiting.
+pub(super) async fn once_decided_after(
+    queued: Duration,
+    metadata: &dyn MetadataSource,
+    is_open: impl Fn() -> bool,
+) {
     let decided = async {
         let mut changes = metadata.subscribe();
         while is_open() {
             let _ = tokio::time::timeout(LOOK_AGAIN, changes.changed()).await;
         }
     };
-    let _ = tokio::time::timeout(AT_MOST, decided).await;
+    let _ = tokio::time::timeout(AT_MOST.saturating_sub(queued), decided).await;
 }

@@ -37,6 +37,8 @@ families! {
     NODE_READY Gauge "ottla_node_ready" [] "1 if the node is in service and has caught up since it started, else 0.";
     CONNECTIONS Gauge "ottla_connections" [] "Connections to the listeners of the Kafka protocol.";
     CONNECTIONS_ACCEPTED Counter "ottla_connections_accepted_total" [] "Connections taken since the node started.";
+    QUEUED_RESPONSE_BYTES Gauge "ottla_queued_response_bytes" [] "Memory that holds large responses until their clients read them (ottla.queued.max.response.bytes).";
+    SLOW_READERS_CLOSED Counter "ottla_slow_readers_closed_total" [] "Connections closed because their clients read large responses too slowly while that memory was full.";
     CERTIFICATE_EXPIRES Gauge "ottla_certificate_expires_seconds" ["listener"] "When the first certificate of a listener with TLS expires, in seconds since the epoch.";
     CPU_SECONDS Counter "process_cpu_seconds_total" [] "CPU time of the process in seconds.";
     RESIDENT_BYTES Gauge "process_resident_memory_bytes" [] "Memory of the process that is in RAM.";

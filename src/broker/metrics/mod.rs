@@ -40,6 +40,7 @@ use crate::types::Clock;
 
 use families::{
     BUILD_INFO, CERTIFICATE_EXPIRES, CONNECTIONS, CONNECTIONS_ACCEPTED, LEFT_OUT, NODE_READY,
+    QUEUED_RESPONSE_BYTES, SLOW_READERS_CLOSED,
 };
 use page::{Page, Value};
 pub(crate) use rebalances::Rebalances;
@@ -80,6 +81,8 @@ impl Collector for Sources {
         page.gauge(&NODE_READY, i64::from(is_ready))?;
         page.gauge(&CONNECTIONS, self.net.connections())?;
         page.counter(&CONNECTIONS_ACCEPTED, self.net.connections_so_far())?;
+        page.gauge(&QUEUED_RESPONSE_BYTES, self.net.response_budget().used_bytes())?;
+        page.counter(&SLOW_READERS_CLOSED, self.net.response_budget().closed_connections())?;
         let mut certificates = page.family(&CERTIFICATE_EXPIRES)?;
         for (listener, times) in self.entrances.certificates() {
             if let Some(expires_s) = times.expires_s() {

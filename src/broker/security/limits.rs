@@ -123,6 +123,11 @@ impl Limits {
 }
 
 impl Charge {
+    /// Counts the request's time from now on: waiting in a queue is no work.
+    pub fn begin_again(&mut self) {
+        self.begun = self.limits.clock.monotonic();
+    }
+
     /// Counts the time that the request has taken until now, on a thread or waiting for a disk.
     pub fn worked(&self) -> Duration {
         let now = self.limits.clock.monotonic();

@@ -22,6 +22,7 @@ use crate::broker::background::verification::Verifications;
 use crate::broker::config::ignored;
 use crate::broker::config::{BrokerConfig, ListenerConfig, LiveConfig};
 use crate::broker::connections::BrokerConnections;
+use crate::broker::handlers::large::LargeResponses;
 use crate::broker::handlers::{BrokerWork, Parts};
 use crate::broker::health::{BrokerProbe, HealthProbe};
 use crate::broker::history::group_history::{ADMIN_CLIENT, GroupHistory, Writer as HistoryWriter};
@@ -239,6 +240,11 @@ impl Server {
             authority: authority.clone(),
             delegation: self.entrances.delegation(),
             limits: self.limits(),
+            large: LargeResponses::new(
+                Arc::clone(self.net.response_budget()),
+                Arc::clone(&seams.offload),
+                Arc::clone(&seams.clock),
+            ),
             cordons: self.config.is_broker.then(|| Arc::clone(&cordons)),
         };
         let controller_service = Arc::new(NodeService::new(

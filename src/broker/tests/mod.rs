@@ -6,6 +6,7 @@
 //! - `disks`: a node with two disks, of which one fails
 //! - `deleting`: requests that delete records
 //! - `groups`: members of groups, and committed offsets
+//! - `large`: large responses, and clients that do not read them
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the answers to
 //!   them in every version; `successes`: the requests that succeed only after others
 //! - `searching`: a search finds the same, wherever it is interrupted
@@ -20,6 +21,7 @@ mod deleting;
 mod dialogues;
 mod disks;
 mod groups;
+mod large;
 mod limits;
 pub(crate) mod requests;
 mod rights;

@@ -152,7 +152,9 @@ pub async fn ask_at<H: Handler>(
         .await
     {
         Outcome::Now(response) => response,
-        Outcome::Later(..) | Outcome::Silence | Outcome::Close(_) => panic!("not answered at once"),
+        Outcome::Encoded(..) | Outcome::Later(..) | Outcome::Silence | Outcome::Close(_) => {
+            panic!("not answered at once")
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::coordinator::group::command::{Answer, GroupRequest, ListFilter};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
+use crate::coordinator::group::snapshot::GroupsSnapshot;
 use crate::coordinator::group::state::{Group, GroupMachine};
 use crate::coordinator::group::{classic, consumer, offsets};
 use crate::protocol::Str;
@@ -56,16 +57,16 @@ fn listed(id: &GroupId, group: &Group) -> ListedGroup {
     }
 }
 
-/// DescribeGroups, which describes classic groups only.
-pub(super) fn describe(draft: &mut Draft<'_>, asked: GroupRequest<Vec<Str>>) {
-    let groups = asked.body.iter();
-    let described = groups.map(|id| match draft.group(id).map(|group| &**group) {
-        Some(Group::Classic(group)) => group.described(&GroupId::from(id.as_str())),
-        Some(Group::Consumer(_)) => dead(id, "is not a classic group", asked.version),
-        None => dead(id, "not found", asked.version),
-    });
-    let described = described.collect();
-    draft.reply(asked.request, Answer::Described(described));
+impl GroupsSnapshot {
+    /// The groups for DescribeGroups in `version`, which describes classic groups only.
+    pub fn describe_classic(&self, version: i16) -> Vec<DescribedGroup> {
+        let described = self.groups.iter().map(|(id, group)| match group.as_deref() {
+            Some(Group::Classic(group)) => group.described(&GroupId::from(id.as_str())),
+            Some(Group::Consumer(_)) => dead(id, "is not a classic group", version),
+            None => dead(id, "not found", version),
+        });
+        described.collect()
+    }
 }
 
 fn dead(id: &Str, why: &str, version: i16) -> DescribedGroup {

@@ -3,18 +3,15 @@
 
 use std::sync::Arc;
 
-use uuid::Uuid;
-
 use crate::coordinator::group::rebalance::Rebalance;
+use crate::coordinator::group::snapshot::GroupsSnapshot;
 use crate::coordinator::shard::RequestId;
 use crate::metadata::Image;
 use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribedGroup;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 use crate::protocol::messages::delete_groups::DeletableGroupResult;
-use crate::protocol::messages::describe_groups::DescribedGroup;
 use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 use crate::protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
@@ -26,26 +23,7 @@ use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse}
 use crate::record::TransactionEnd;
 use crate::types::{ErrorCode, ProducerIdAndEpoch};
 
-/// The client that sent a request.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Client {
-    /// The client id of the request's header; empty if it has none.
-    pub id: Arc<str>,
-    /// The client's address in Kafka's notation: `/127.0.0.1`.
-    pub host: Arc<str>,
-}
-
-/// A request of the protocol.
-#[derive(Debug, Clone)]
-pub struct GroupRequest<R> {
-    /// Identifies the request for its answer.
-    pub request: RequestId,
-    pub client: Client,
-    pub version: i16,
-    /// A random id, used if a member id has to be made.
-    pub fresh: Uuid,
-    pub body: R,
-}
+pub use crate::coordinator::group::request::{Client, GroupRequest};
 
 /// A command to the group machine.
 #[derive(Debug, Clone)]
@@ -80,10 +58,8 @@ pub enum Command {
     DeleteOffsets(GroupRequest<OffsetDeleteRequest>),
     /// ListGroups, for the groups of this partition.
     List(GroupRequest<ListFilter>),
-    /// DescribeGroups, for groups of this partition.
+    /// DescribeGroups and ConsumerGroupDescribe, for groups of this partition.
     Describe(GroupRequest<Vec<Str>>),
-    /// ConsumerGroupDescribe, for groups of this partition.
-    ConsumerDescribe(GroupRequest<Vec<Str>>),
     /// DeleteGroups, for groups of this partition.
     Delete(GroupRequest<Vec<Str>>),
 }
@@ -127,9 +103,7 @@ pub enum Answer {
     /// To [`Command::List`].
     Listed(Vec<ListedGroup>),
     /// To [`Command::Describe`].
-    Described(Vec<DescribedGroup>),
-    /// To [`Command::ConsumerDescribe`].
-    ConsumerDescribed(Vec<ConsumerGroupDescribedGroup>),
+    Described(GroupsSnapshot),
     /// To [`Command::Delete`].
     Deleted(Vec<DeletableGroupResult>),
 }

@@ -101,8 +101,9 @@ impl Machine for GroupMachine {
             Command::FetchOffsets(asked, stable) => offsets::fetch(&mut draft, asked, stable),
             Command::DeleteOffsets(asked) => offsets::delete(&mut draft, asked),
             Command::List(asked) => admin::list(&mut draft, asked),
-            Command::Describe(asked) => admin::describe(&mut draft, asked),
-            Command::ConsumerDescribe(asked) => consumer::describe(&mut draft, asked),
+            Command::Describe(asked) => {
+                draft.reply(asked.request, Answer::Described(self.snapshot(asked.body)))
+            }
             Command::Delete(asked) => admin::delete(&mut draft, asked),
         }
         draft.finish()

@@ -1,14 +1,16 @@
 //! Consumer groups and their committed offsets. Each partition of `__consumer_offsets` has one
 //! machine, which does no I/O.
 //!
-//! - [`command`]: requests and answers; [`record`], [`stored`]: the records in Kafka's format;
+//! - [`command`]: requests and answers; `request`: their senders
+//! - [`record`], [`stored`]: the records in Kafka's format;
 //!   `encoding`: their bytes, and the machine's interface to its shard
 //! - `state`: [`GroupMachine`], all groups and offsets; `machine`: its decisions, one module for each
 //!   command; `draft`: a decision that is being made
 //! - `classic`: groups whose members assign the partitions among themselves
 //! - `consumer`: groups whose partitions the broker assigns (KIP-848); `assignor`: its assignors
 //! - `offsets`: committed offsets and their expiry
-//! - `admin`: listing, describing and deleting groups
+//! - `admin`: listing, describing and deleting groups; `snapshot`: groups that are described outside
+//!   their shard; `estimate`: the sizes of responses about groups
 //! - [`rebalance`]: the record of a rebalance in a group's history
 
 mod admin;
@@ -19,11 +21,14 @@ mod config;
 mod consumer;
 mod draft;
 mod encoding;
+mod estimate;
 pub mod ids;
 mod machine;
 mod offsets;
 pub mod rebalance;
 pub mod record;
+mod request;
+mod snapshot;
 mod state;
 pub mod stored;
 #[cfg(test)]
@@ -32,4 +37,5 @@ mod tests;
 pub use config::{GroupConfig, MemberTimes, MigrationPolicy};
 pub use encoding::decode as decode_record;
 pub use offsets::lag;
+pub use snapshot::GroupsSnapshot;
 pub use state::{GroupMachine, Note};

@@ -5,14 +5,31 @@ use crate::coordinator::transaction::command::{Answer, TransactionFilter};
 use crate::coordinator::transaction::draft::Draft;
 use crate::coordinator::transaction::ids::TransactionalId;
 use crate::coordinator::transaction::interruption::Interruption;
-use crate::coordinator::transaction::state::Transaction;
-use crate::protocol::Str;
+use crate::coordinator::transaction::state::{Transaction, TransactionMachine};
 use crate::protocol::messages::describe_transactions::{
     DescribedTransaction, DescribedTransactionTopic,
 };
 use crate::protocol::messages::list_transactions::{ListedTransaction, ToldInterruption};
+use crate::protocol::{Estimate, Str};
 use crate::types::ErrorCode;
 use crate::types::ids::by_topic;
+
+/// The approximate size of a transaction in a response, without its id and its partitions.
+const TRANSACTION_BYTES: usize = 48;
+
+impl TransactionMachine {
+    /// Adds this machine's part of ListTransactions.
+    pub fn estimate_list(&self, size: &mut Estimate) {
+        size.add(self.transactions.keys().map(|id| TRANSACTION_BYTES + id.len()));
+    }
+
+    /// Adds an id of DescribeTransactions.
+    pub fn estimate_description(&self, id: &str, size: &mut Estimate) {
+        size.add([TRANSACTION_BYTES + id.len()]);
+        let known = self.transactions.get(&TransactionalId::from(id));
+        size.add(known.iter().flat_map(|it| &it.partitions).map(|it| it.topic.len()));
+    }
+}
 
 /// ListTransactions. Unlike groups' filters, these respect case.
 pub(super) fn list(draft: &mut Draft<'_>, request: RequestId, filter: &TransactionFilter) {

@@ -159,6 +159,7 @@ fn serve(listener: Box<dyn Listener>, entrance: Entrance, service: Arc<dyn Servi
     let limits = ServerLimits {
         socket_request_max_bytes: 1 << 20,
         queued_max_request_bytes: None,
+        queued_max_response_bytes: usize::MAX,
         connections_max_idle: None,
         max_connections: 100,
         max_connection_creation_rate: usize::MAX,

@@ -15,7 +15,8 @@ use super::*;
 use crate::net::transport::{HostPort, Network, TcpNetwork};
 use crate::protocol::ApiKey;
 use crate::protocol::header::RequestHeader;
-use crate::types::clock::SystemClock;
+use crate::types::TimestampMs;
+use crate::types::clock::{ManualClock, SystemClock};
 
 /// The longest time that anything here may take.
 const SOON: Duration = Duration::from_secs(10);
@@ -81,6 +82,7 @@ impl Service for EchoService {
                     };
                     Handled::Later(Box::pin(waits), Begins::Soon)
                 }
+                b't' => Handled::Later(Box::pin(std::future::pending()), Begins::InTurn),
                 b'l' => {
                     let lock = Arc::clone(&echo.lock);
                     let holds = async move {
@@ -127,9 +129,13 @@ struct Fixture {
 }
 
 async fn start(limits: ServerLimits) -> Fixture {
+    start_with(limits, Arc::new(SystemClock::new())).await
+}
+
+async fn start_with(limits: ServerLimits, clock: Arc<dyn Clock>) -> Fixture {
     let listener = TcpNetwork.bind(&HostPort::new("127.0.0.1", 0)).await.unwrap();
     let address = HostPort::from(listener.local_addr().unwrap());
-    let server = Arc::new(Server::new(limits, Arc::new(SystemClock::new())));
+    let server = Arc::new(Server::new(limits, clock));
     let echo = Arc::new(Echo::default());
     let service = Arc::new(EchoService(Arc::clone(&echo)));
     server.listen("PLAINTEXT", Class::Limited, listener, Arc::default(), service);
@@ -569,4 +575,43 @@ async fn garbage_ends_its_connection_and_harms_nobody() {
     let mut client = fixture.connect().await;
     client.send(&request(1, b"nalive")).await;
     assert_eq!(client.receive().await.1, "alive");
+}
+
+#[tokio::test]
+async fn a_large_request_that_waits_for_its_turn_holds_back_the_next_but_not_the_end() {
+    let fixture = start(ServerLimits::default()).await;
+    let large = request(1, &[b't'; 64 << 10]);
+    let mut leaving = fixture.connect().await;
+    leaving.send(&large).await;
+    fixture.begun(1).await;
+    drop(leaving);
+    until("the connection to end", || fixture.server.connections() == 0).await;
+    let mut staying = fixture.connect().await;
+    staying.send(&[large, request(2, b"nnext")].concat()).await;
+    fixture.begun(2).await;
+    // Once another client has its answer, the server has seen all that came before.
+    let mut other = fixture.connect().await;
+    other.send(&request(3, b"nother")).await;
+    other.receive().await;
+    assert_eq!(fixture.echo.begun.load(Ordering::SeqCst), 3);
+}
+
+#[tokio::test]
+async fn a_client_that_does_not_read_is_closed_when_another_response_needs_its_memory() {
+    let clock = Arc::new(ManualClock::at(TimestampMs(0)));
+    let limits = ServerLimits { queued_max_response_bytes: 1, ..Default::default() };
+    let fixture = start_with(limits, clock.clone()).await;
+    let mut client = fixture.connect().await;
+    client.send(&request(1, b"b")).await;
+    fixture.begun(1).await;
+    let budget = fixture.server.response_budget();
+    let shares = [1, 2].map(|connection_id| budget.share(connection_id));
+    for share in &shares {
+        share.note_stored(1);
+        share.admit().await;
+        clock.advance(Duration::from_secs(2));
+    }
+    until("the connection to end", || fixture.server.connections() == 0).await;
+    assert!(client.closed().await.len() < LARGE_BYTES);
+    assert_eq!(budget.closed_connections(), 1);
 }

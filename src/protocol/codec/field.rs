@@ -229,7 +229,10 @@ nullable! {
         sample draw form <Bytes as Field>::sample(draw, form).into();
     [T: Field] Vec<T>, long, T::min_size(form);
         read reader length form read_elements(reader, length, form);
-        write value writer form value.len(), value.iter().try_for_each(|item| item.write(writer, form));
+        write value writer form writer.encoded_count() + value.len(), {
+            writer.put_encoded();
+            value.iter().try_for_each(|item| item.write(writer, form))
+        };
         sample draw form (0..sample_length(draw, 4)).map(|_| T::sample(draw, form)).collect();
 }
 

@@ -28,7 +28,7 @@ pub use field::{
 pub use reader::{DecodeError, Reader};
 pub use records::Records;
 pub use text::Str;
-pub use writer::{EncodeError, Part, Writer};
+pub use writer::{EncodeError, EncodedElements, Part, Writer};
 
 use crate::protocol::ApiKey;
 

@@ -80,6 +80,16 @@ impl From<Bytes> for Part {
     }
 }
 
+/// Elements of an array that were encoded one by one, because all of them together would take too
+/// much memory.
+#[derive(Debug, Clone, Default)]
+pub struct EncodedElements {
+    pub count: usize,
+    pub parts: Vec<Part>,
+    /// As [`Writer::errors`].
+    pub errors: Vec<(i16, u64)>,
+}
+
 /// Collects a frame's bytes. Small pieces are copied together, large ones kept by reference.
 #[derive(Debug, Default)]
 pub struct Writer {
@@ -89,6 +99,8 @@ pub struct Writer {
     errors: Vec<(i16, u64)>,
     /// The time that the response tells the client to wait, in milliseconds.
     throttle_time_ms: i32,
+    /// The beginning of the next array.
+    encoded: Option<Box<EncodedElements>>,
 }
 
 impl Writer {
@@ -101,6 +113,24 @@ impl Writer {
     pub fn throttling(wait: Duration) -> Self {
         let throttle_time_ms = i32::try_from(wait.as_millis()).unwrap_or(i32::MAX);
         Self { throttle_time_ms, ..Self::default() }
+    }
+
+    /// Makes `elements` the beginning of the next array that is written.
+    pub fn begin_next_array_with(&mut self, elements: EncodedElements) {
+        self.encoded = Some(Box::new(elements));
+    }
+
+    /// The number of elements with which the next array begins.
+    pub(super) fn encoded_count(&self) -> usize {
+        self.encoded.as_ref().map_or(0, |elements| elements.count)
+    }
+
+    /// Appends these elements.
+    pub(super) fn put_encoded(&mut self) {
+        if let Some(elements) = self.encoded.take() {
+            self.errors.extend(elements.errors);
+            self.put_parts(elements.parts);
+        }
     }
 
     /// Puts the time to wait over the field that was just written for it.
@@ -181,7 +211,11 @@ impl Writer {
 
     /// Appends the contents of `other`.
     pub fn append(&mut self, other: Writer) {
-        for part in other.into_parts() {
+        self.put_parts(other.into_parts());
+    }
+
+    fn put_parts(&mut self, parts: Vec<Part>) {
+        for part in parts {
             match part {
                 Part::Held(bytes) => self.put_bytes(&bytes),
                 Part::Unread(unread) => self.put_unread(unread),

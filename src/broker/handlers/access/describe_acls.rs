@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::{NO_AUTHORIZER, filter};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
 use crate::metadata::MetadataSource;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_acls::{
     AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse,
 };
@@ -62,6 +64,20 @@ impl Handler for DescribeAcls {
             }
         }
         Outcome::Now(DescribeAclsResponse { resources, ..DescribeAclsResponse::default() })
+    }
+}
+
+impl Describe for DescribeAcls {
+    fn estimate(&self, _: &DescribeAclsRequest, _: i16, size: &mut Estimate) {
+        // All rules are looked at, whatever the filter.
+        let image = self.metadata.image();
+        size.add(
+            image
+                .access
+                .acls
+                .iter()
+                .map(|acl| acl.name.len() + acl.principal.len() + acl.host.len()),
+        );
     }
 }
 

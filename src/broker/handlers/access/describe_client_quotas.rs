@@ -4,13 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
 use crate::metadata::MetadataSource;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_client_quotas::{
     DescribeClientQuotasComponent, DescribeClientQuotasEntry, DescribeClientQuotasRequest,
     DescribeClientQuotasResponse, DescribedQuotaEntity, QuotaValue,
 };
 use crate::security::quota::{Entity, Filter, Match};
 use crate::types::ErrorCode;
+
+/// The approximate size of a quota with its entity.
+const QUOTA_BYTES: usize = 80;
 
 pub(crate) struct DescribeClientQuotas {
     pub metadata: Arc<dyn MetadataSource>,
@@ -54,6 +59,12 @@ impl Handler for DescribeClientQuotas {
             entries: Some(entries.collect()),
             ..DescribeClientQuotasResponse::default()
         })
+    }
+}
+
+impl Describe for DescribeClientQuotas {
+    fn estimate(&self, _: &DescribeClientQuotasRequest, _: i16, size: &mut Estimate) {
+        size.add([self.metadata.image().access.quotas.len() * QUOTA_BYTES]);
     }
 }
 

@@ -5,11 +5,16 @@ use std::sync::Arc;
 
 use super::tokens::Tokens;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_delegation_token::{
     DescribeDelegationTokenRequest, DescribeDelegationTokenResponse, DescribedDelegationToken,
     DescribedDelegationTokenRenewer,
 };
 use crate::security::{principal, principal_parts};
+
+/// The approximate size of a token with its principals.
+const TOKEN_BYTES: usize = 200;
 
 pub(crate) struct DescribeDelegationToken(pub Arc<Tokens>);
 
@@ -63,5 +68,11 @@ impl Handler for DescribeDelegationToken {
             tokens: tokens.collect(),
             ..DescribeDelegationTokenResponse::default()
         })
+    }
+}
+
+impl Describe for DescribeDelegationToken {
+    fn estimate(&self, _: &DescribeDelegationTokenRequest, _: i16, size: &mut Estimate) {
+        size.add([self.0.metadata.image().access.tokens.len() * TOKEN_BYTES]);
     }
 }

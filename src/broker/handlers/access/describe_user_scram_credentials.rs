@@ -4,12 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
 use crate::metadata::MetadataSource;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_user_scram_credentials::{
     CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
     DescribeUserScramCredentialsResult,
 };
 use crate::types::ErrorCode;
+
+/// The approximate size of a user's result.
+const USER_BYTES: usize = 64;
 
 pub(crate) struct DescribeUserScramCredentials {
     pub metadata: Arc<dyn MetadataSource>,
@@ -68,5 +73,14 @@ impl Handler for DescribeUserScramCredentials {
             results: results.collect(),
             ..DescribeUserScramCredentialsResponse::default()
         })
+    }
+}
+
+impl Describe for DescribeUserScramCredentials {
+    fn estimate(&self, request: &DescribeUserScramCredentialsRequest, _: i16, size: &mut Estimate) {
+        let users = self.metadata.image().access.credentials.len();
+        size.add(
+            [users, request.users.as_ref().map_or(0, Vec::len)].map(|count| count * USER_BYTES),
+        );
     }
 }

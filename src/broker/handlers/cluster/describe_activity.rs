@@ -6,12 +6,18 @@ use std::sync::Arc;
 
 use crate::broker::activity::{Activity, INTERVAL};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::{Describe, keep_first};
+use crate::broker::handlers::topics::metadata::topic_bytes;
+use crate::protocol::Estimate;
 use crate::protocol::own::describe_activity::{
     ActivityOfGroup, ActivityOfPartition, ActivityOfTopic, DescribeActivityRequest,
     DescribeActivityResponse,
 };
 use crate::replication::Replicas;
 use crate::types::TopicName;
+
+/// The approximate size of the samples of a group's lag.
+const GROUP_BYTES: usize = 4 << 10;
 
 pub(crate) struct DescribeActivity {
     pub activity: Arc<Activity>,
@@ -39,6 +45,19 @@ impl Handler for DescribeActivity {
             partitions: if request.with_partitions { self.partitions() } else { Vec::new() },
             ..DescribeActivityResponse::default()
         })
+    }
+}
+
+impl Describe for DescribeActivity {
+    fn estimate(&self, request: &DescribeActivityRequest, _: i16, size: &mut Estimate) {
+        size.add([request.groups.len() * GROUP_BYTES]);
+        if request.with_topics || request.with_partitions {
+            size.add(self.replicas.image().topics.values().map(topic_bytes));
+        }
+    }
+
+    fn drop_repeats(request: &mut DescribeActivityRequest) {
+        keep_first(&mut request.groups, Clone::clone);
     }
 }
 

@@ -4,14 +4,20 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
+use crate::broker::handlers::topics::metadata::topic_bytes;
 use crate::metadata::MetadataSource;
 use crate::metadata::timeline::{Burst, Existence, Part, Question};
+use crate::protocol::Estimate;
 use crate::protocol::own::describe_timeline::{
     DescribeTimelineRequest, DescribeTimelineResponse, DescribedEvent, TimelineEvent,
 };
 
 /// No answer has more events, whatever the request's limit.
 const MOST_EVENTS: usize = 1_000;
+
+/// The approximate size of an event with its sentence.
+const EVENT_BYTES: usize = 256;
 
 pub(crate) struct DescribeTimeline {
     pub metadata: Arc<dyn MetadataSource>,
@@ -59,5 +65,13 @@ impl Handler for DescribeTimeline {
             leaders_now: leaders.into_iter().map(Into::into).collect(),
             ..DescribeTimelineResponse::default()
         })
+    }
+}
+
+impl Describe for DescribeTimeline {
+    fn estimate(&self, request: &DescribeTimelineRequest, _: i16, size: &mut Estimate) {
+        size.add([usize::try_from(request.limit).unwrap_or(0).min(MOST_EVENTS) * EVENT_BYTES]);
+        let image = self.metadata.image();
+        size.add(request.topic.iter().filter_map(|name| image.topic(name)).map(topic_bytes));
     }
 }

@@ -4,8 +4,10 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
 use crate::metadata::topic_name::is_unlisted;
 use crate::metadata::{ConfigResource, Image, MetadataSource};
+use crate::protocol::Estimate;
 use crate::protocol::messages::list_config_resources::{
     ConfigResource as Listed, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
@@ -48,6 +50,14 @@ impl Handler for ListConfigResources {
         });
         let config_resources = listed.collect();
         Outcome::Now(ListConfigResourcesResponse { config_resources, ..Default::default() })
+    }
+}
+
+impl Describe for ListConfigResources {
+    fn estimate(&self, _: &ListConfigResourcesRequest, _: i16, size: &mut Estimate) {
+        let image = self.metadata.image();
+        size.add(image.topics.keys().map(|name| name.len()));
+        size.add(image.configured().map(|(resource, _)| resource.name().len()));
     }
 }
 

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::asking::asker;
 use crate::broker::handlers::groups::consumer_protocol::ConsumerProtocol;
+use crate::broker::handlers::large::{Describe, keep_first};
 use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_ASKED};
 use crate::coordinator::groups::Groups;
+use crate::protocol::Estimate;
 use crate::protocol::codec::Str;
 use crate::protocol::messages::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupDescribedGroup,
@@ -45,6 +47,16 @@ impl Handler for ConsumerGroupDescribe {
             }
             ConsumerGroupDescribeResponse { groups, ..Default::default() }
         })
+    }
+}
+
+impl Describe for ConsumerGroupDescribe {
+    fn estimate(&self, request: &ConsumerGroupDescribeRequest, _: i16, size: &mut Estimate) {
+        size.add_each(&request.group_ids, |size, id| self.groups.estimate_description(id, size));
+    }
+
+    fn drop_repeats(request: &mut ConsumerGroupDescribeRequest) {
+        keep_first(&mut request.group_ids, Clone::clone);
     }
 }
 

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::asking::asker;
+use crate::broker::handlers::large::{Describe, keep_first};
 use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_ASKED};
 use crate::coordinator::groups::Groups;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
 
 pub(crate) struct DescribeGroups {
@@ -30,5 +32,15 @@ impl Handler for DescribeGroups {
             }
             DescribeGroupsResponse { groups, ..Default::default() }
         })
+    }
+}
+
+impl Describe for DescribeGroups {
+    fn estimate(&self, request: &DescribeGroupsRequest, _: i16, size: &mut Estimate) {
+        size.add_each(&request.groups, |size, id| self.groups.estimate_description(id, size));
+    }
+
+    fn drop_repeats(request: &mut DescribeGroupsRequest) {
+        keep_first(&mut request.groups, Clone::clone);
     }
 }

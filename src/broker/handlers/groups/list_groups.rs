@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::asking::asker;
+use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::ListFilter;
 use crate::coordinator::groups::Groups;
+use crate::protocol::Estimate;
 use crate::protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse};
 
 pub(crate) struct ListGroups {
@@ -25,5 +27,11 @@ impl Handler for ListGroups {
                 Err(error) => ListGroupsResponse { error_code: error.code(), ..Default::default() },
             }
         })
+    }
+}
+
+impl Describe for ListGroups {
+    fn estimate(&self, _: &ListGroupsRequest, _: i16, size: &mut Estimate) {
+        self.groups.estimate_list(size);
     }
 }

@@ -4,22 +4,25 @@
 //! From version 10 an unknown id is UNKNOWN_TOPIC_ID, and a request for all topics leaves out those
 //! that are deleted.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::join_all;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::asking::{asker, topic};
+use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::RequireStable;
 use crate::coordinator::groups::{Asker, Groups};
 use crate::metadata::{Image, MetadataSource};
+use crate::protocol::Estimate;
 use crate::protocol::Str;
 use crate::protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
     OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
-use crate::types::{ErrorCode, TopicId};
+use crate::types::{ErrorCode, TopicId, TopicName, TopicPartition};
 
 pub(crate) struct OffsetFetch {
     pub groups: Arc<Groups>,
@@ -44,15 +47,52 @@ impl Handler for OffsetFetch {
         let stable = RequireStable(request.require_stable);
         let asker = asker(&context, version);
         let groups = if version < BATCHED { vec![one_group(request)] } else { request.groups };
-        let one = |group| self.fetch(&asker, group, stable);
-        let fetched: Vec<_> = groups.into_iter().map(one).collect();
-        Outcome::later(async move {
+        Outcome::in_turn(async move {
+            let one = |group| self.fetch(&asker, group, stable);
+            let fetched: Vec<_> = groups.into_iter().map(one).collect();
             let mut groups = join_all(fetched).await;
             if version < BATCHED {
                 return of_one(groups.pop().unwrap_or_default(), version);
             }
             OffsetFetchResponse { groups, ..Default::default() }
         })
+    }
+}
+
+impl Describe for OffsetFetch {
+    fn estimate(&self, request: &OffsetFetchRequest, version: i16, size: &mut Estimate) {
+        let image = self.metadata.image();
+        let single = (version < BATCHED).then(|| one_group(request.clone()));
+        size.add_each(single.iter().chain(&request.groups), |size, group| {
+            let partitions = group.topics.as_ref().map(|topics| {
+                topics.iter().flat_map(|topic| {
+                    let name = image.topic_name(TopicId(topic.topic_id)).cloned();
+                    let name = name.unwrap_or_else(|| TopicName::new(&topic.name));
+                    topic
+                        .partition_indexes
+                        .iter()
+                        .map(move |index| TopicPartition::new(name.clone(), *index))
+                })
+            });
+            self.groups.estimate_offsets(&group.group_id, partitions, size);
+        });
+    }
+
+    fn drop_repeats(request: &mut OffsetFetchRequest) {
+        let mut seen = BTreeSet::new();
+        for topic in request.topics.iter_mut().flatten() {
+            topic.partition_indexes.retain(|index| seen.insert((topic.name.clone(), *index)));
+        }
+        let (mut whole, mut seen) = (BTreeSet::new(), BTreeSet::new());
+        request
+            .groups
+            .retain(|group| group.topics.is_some() || whole.insert(group.group_id.clone()));
+        for group in &mut request.groups {
+            for topic in group.topics.iter_mut().flatten() {
+                let key = (group.group_id.clone(), topic.name.clone(), topic.topic_id);
+                topic.partition_indexes.retain(|index| seen.insert((key.clone(), *index)));
+            }
+        }
     }
 }
 

@@ -8,6 +8,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
+use crate::broker::handlers::topics::metadata::topic_bytes;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
     DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -38,6 +41,13 @@ impl Handler for DescribeLogDirs {
                 results: directories.iter().map(|directory| result(directory, &wanted)).collect(),
             }
         })
+    }
+}
+
+impl Describe for DescribeLogDirs {
+    fn estimate(&self, _: &DescribeLogDirsRequest, _: i16, size: &mut Estimate) {
+        // All logs are looked at, whichever the request names.
+        size.add(self.replicas.image().topics.values().map(topic_bytes));
     }
 }
 

@@ -4,11 +4,13 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
 use crate::broker::handlers::leaders::endpoint;
 use crate::broker::handlers::operations::TOPIC_OPERATIONS;
-use crate::broker::handlers::topics::metadata::{numbers, offline};
+use crate::broker::handlers::topics::metadata::{numbers, offline, topic_bytes};
 use crate::metadata::topic_name::is_unlisted;
 use crate::metadata::{Image, MetadataSource, Partition, Topic};
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
@@ -57,6 +59,17 @@ impl Handler for DescribeTopicPartitions {
             }
         }
         Outcome::Now(page.response)
+    }
+}
+
+impl Describe for DescribeTopicPartitions {
+    fn estimate(&self, request: &DescribeTopicPartitionsRequest, _: i16, size: &mut Estimate) {
+        let image = self.metadata.image();
+        match request.topics.is_empty() {
+            true => size.add(image.topics.values().map(topic_bytes)),
+            false => size
+                .add(request.topics.iter().filter_map(|it| image.topic(&it.name)).map(topic_bytes)),
+        }
     }
 }
 

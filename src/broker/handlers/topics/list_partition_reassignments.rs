@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::topics::metadata::numbers;
+use crate::broker::handlers::large::Describe;
+use crate::broker::handlers::topics::metadata::{numbers, topic_bytes};
 use crate::metadata::{MetadataSource, Topic};
+use crate::protocol::Estimate;
 use crate::protocol::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
     OngoingPartitionReassignment, OngoingTopicReassignment,
@@ -32,6 +34,19 @@ impl Handler for ListPartitionReassignments {
             }
         };
         Outcome::Now(ListPartitionReassignmentsResponse { topics: ongoing, ..Default::default() })
+    }
+}
+
+impl Describe for ListPartitionReassignments {
+    fn estimate(&self, request: &ListPartitionReassignmentsRequest, _: i16, size: &mut Estimate) {
+        // Any of the partitions may be moving, and to find out takes as long as to describe them.
+        let image = self.metadata.image();
+        match &request.topics {
+            Some(topics) => {
+                size.add(topics.iter().filter_map(|it| image.topic(&it.name)).map(topic_bytes))
+            }
+            None => size.add(image.topics.values().map(topic_bytes)),
+        }
     }
 }
 

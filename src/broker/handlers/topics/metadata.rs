@@ -13,16 +13,19 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::background::lost_brokers::LostBrokers;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::{Describe, Turn, keep_first};
 use crate::broker::handlers::leaders::endpoint;
 use crate::broker::handlers::operations::{CLUSTER_OPERATIONS, NOT_ASKED, TOPIC_OPERATIONS};
-use crate::broker::handlers::succession::once_decided;
+use crate::broker::handlers::succession::once_decided_after;
 use crate::controller::Controller;
 use crate::metadata::topic_name::is_unlisted;
 use crate::metadata::{BrokerRegistration, Image, MetadataSource, Partition, Topic};
+use crate::protocol::Estimate;
 use crate::protocol::codec::Str;
 use crate::protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
@@ -33,6 +36,13 @@ use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicName};
 
 /// The first version in which topics can be asked for by their ids.
 const TOPIC_IDS: i16 = 12;
+
+/// The approximate sizes of a topic without its name, and of a partition with three replicas.
+const TOPIC_BYTES: usize = 32;
+const PARTITION_BYTES: usize = 48;
+
+/// The time that the controller has to create topics, however long the request was queued.
+const MIN_CREATION_WAIT: Duration = Duration::from_millis(100);
 
 pub(crate) struct Metadata {
     pub node_id: NodeId,
@@ -48,6 +58,43 @@ impl Handler for Metadata {
     type Request = MetadataRequest;
 
     async fn handle(self: Arc<Self>, call: Call<MetadataRequest>) -> Outcome<MetadataResponse> {
+        self.respond(call, Duration::ZERO)
+    }
+}
+
+impl Describe for Metadata {
+    fn estimate(&self, request: &MetadataRequest, version: i16, size: &mut Estimate) {
+        let image = self.metadata.image();
+        match named(request, version) {
+            Some(topics) => size.add(
+                topics.iter().map(|topic| find(&image, topic).map_or(TOPIC_BYTES, topic_bytes)),
+            ),
+            None => size.add(image.topics.values().map(topic_bytes)),
+        }
+    }
+
+    async fn handle_large(
+        self: Arc<Self>,
+        call: Call<MetadataRequest>,
+        turn: Arc<Turn>,
+    ) -> Outcome<MetadataResponse> {
+        self.respond(call, turn.queued)
+    }
+
+    fn drop_repeats(request: &mut MetadataRequest) {
+        if let Some(topics) = &mut request.topics {
+            keep_first(topics, |topic| name_of(topic).cloned().ok_or(topic.topic_id));
+        }
+    }
+}
+
+impl Metadata {
+    /// Answers a request that has been `queued` for so long.
+    fn respond(
+        self: Arc<Self>,
+        call: Call<MetadataRequest>,
+        queued: Duration,
+    ) -> Outcome<MetadataResponse> {
         let image = self.metadata.image();
         let mut missing = missing_topics(&image, &call.request, call.version);
         self.auto_create.leave_out_deleted(&image, &mut missing);
@@ -57,15 +104,14 @@ impl Handler for Metadata {
         }
         Outcome::in_turn(async move {
             if creates {
-                self.auto_create.create(&missing, &call.context, CREATION_WAIT).await;
+                let wait = CREATION_WAIT.saturating_sub(queued).max(MIN_CREATION_WAIT);
+                self.auto_create.create(&missing, &call.context, wait).await;
             }
-            once_decided(&*self.metadata, || self.awaits_election(&call)).await;
+            once_decided_after(queued, &*self.metadata, || self.awaits_election(&call)).await;
             self.answer(&call)
         })
     }
-}
 
-impl Metadata {
     /// True if the leader of a partition that the client asks about is probably dead.
     fn awaits_election(&self, call: &Call<MetadataRequest>) -> bool {
         let is_lost = |broker: &BrokerRegistration| self.replicas.is_suspect(broker);
@@ -177,6 +223,18 @@ fn name_of(asked: &MetadataRequestTopic) -> Option<&Str> {
     asked.name.as_ref().filter(|name| !(has_id && name.is_empty()))
 }
 
+fn find<'a>(image: &'a Image, topic: &MetadataRequestTopic) -> Option<&'a Arc<Topic>> {
+    match name_of(topic) {
+        Some(name) => image.topic(name),
+        None => image.topic_by_id(TopicId(topic.topic_id)),
+    }
+}
+
+/// The approximate size of a topic in a response that lists its partitions.
+pub(crate) fn topic_bytes(topic: &Arc<Topic>) -> usize {
+    TOPIC_BYTES + topic.name.len() + topic.partitions.len() * PARTITION_BYTES
+}
+
 /// True if one of these brokers leads a partition that the client asks about.
 fn asks_for_one_led_by(
     image: &Image,
@@ -188,12 +246,8 @@ fn asks_for_one_led_by(
         let leaders = topic.partitions.values().filter_map(|partition| partition.leader);
         leaders.filter_map(|leader| image.broker(leader)).any(|leader| such(leader))
     };
-    let find = |asked: &MetadataRequestTopic| match name_of(asked) {
-        Some(name) => image.topic(name),
-        None => image.topic_by_id(TopicId(asked.topic_id)),
-    };
     match named(request, version) {
-        Some(asked) => asked.iter().filter_map(find).any(is_led),
+        Some(asked) => asked.iter().filter_map(|topic| find(image, topic)).any(is_led),
         None => image.topics.values().any(is_led),
     }
 }

@@ -1,9 +1,12 @@
 //! DescribeProducers (key 61), version 0: the producers that a partition's leader remembers, and the
 //! transactions that they have open there.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_producers::{
     DescribeProducersPartitionResponse, DescribeProducersRequest, DescribeProducersResponse,
     DescribeProducersTopicResponse, DescribedProducer,
@@ -39,6 +42,20 @@ impl Handler for DescribeProducers {
         });
         let topics = topics.collect();
         Outcome::Now(DescribeProducersResponse { topics, ..Default::default() })
+    }
+}
+
+impl Describe for DescribeProducers {
+    fn estimate(&self, _: &DescribeProducersRequest, _: i16, size: &mut Estimate) {
+        // A log tells how many producers it knows only by copying them, which is no work for a worker.
+        size.add([usize::MAX]);
+    }
+
+    fn drop_repeats(request: &mut DescribeProducersRequest) {
+        let mut seen = BTreeSet::new();
+        for topic in &mut request.topics {
+            topic.partition_indexes.retain(|index| seen.insert((topic.name.clone(), *index)));
+        }
     }
 }
 

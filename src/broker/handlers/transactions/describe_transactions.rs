@@ -5,7 +5,9 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::{Describe, keep_first};
 use crate::coordinator::transactions::Transactions;
+use crate::protocol::Estimate;
 use crate::protocol::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, DescribedTransaction,
 };
@@ -35,5 +37,17 @@ impl Handler for DescribeTransactions {
             let transaction_states = join_all(described).await;
             DescribeTransactionsResponse { transaction_states, ..Default::default() }
         })
+    }
+}
+
+impl Describe for DescribeTransactions {
+    fn estimate(&self, request: &DescribeTransactionsRequest, _: i16, size: &mut Estimate) {
+        size.add_each(&request.transactional_ids, |size, id| {
+            self.transactions.estimate_description(id, size)
+        });
+    }
+
+    fn drop_repeats(request: &mut DescribeTransactionsRequest) {
+        keep_first(&mut request.transactional_ids, Clone::clone);
     }
 }

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use regex::{Regex, RegexBuilder};
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::large::Describe;
 use crate::coordinator::transaction::command::TransactionFilter;
 use crate::coordinator::transactions::{Transactions, is_state};
+use crate::protocol::Estimate;
 use crate::protocol::messages::list_transactions::{
     ListTransactionsRequest, ListTransactionsResponse, ListedTransaction,
 };
@@ -39,6 +41,12 @@ impl Handler for ListTransactions {
             }
             response
         })
+    }
+}
+
+impl Describe for ListTransactions {
+    fn estimate(&self, _: &ListTransactionsRequest, _: i16, size: &mut Estimate) {
+        self.transactions.estimate_list(size);
     }
 }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::command::{Client, GroupRequest};
 use crate::coordinator::group::ids::{InstanceId, MemberId};
+use crate::coordinator::group::request::{Client, GroupRequest};
 use crate::coordinator::shard::RequestId;
 use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
 use crate::types::clock::Monotonic;

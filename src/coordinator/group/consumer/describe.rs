@@ -1,22 +1,21 @@
 //! Describes a group to tools.
 
 use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{Answer, GroupRequest};
 use crate::coordinator::group::consumer::edit::member_tombstones;
 use crate::coordinator::group::consumer::epochs::AssignmentEpochs;
 use crate::coordinator::group::consumer::member::Member;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::consumer::target::assignor_name;
-use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, MemberId};
 use crate::coordinator::group::record::GroupRecord;
+use crate::coordinator::group::snapshot::GroupsSnapshot;
 use crate::coordinator::group::state::Group;
 use crate::metadata::Image;
-use crate::protocol::Str;
 use crate::protocol::messages::consumer_group_describe::{
     ConsumerGroupDescribedAssignment, ConsumerGroupDescribedGroup, ConsumerGroupDescribedMember,
     ConsumerGroupDescribedTopicPartitions,
 };
+use crate::protocol::{Estimate, Str};
 use crate::types::{ErrorCode, TopicId};
 
 /// From this version on, OffsetCommit knows member epochs.
@@ -62,6 +61,17 @@ impl ConsumerGroup {
         } else {
             "Reconciling"
         }
+    }
+
+    /// Adds the members of a description: so many bytes for each, and for each topic of its assignments.
+    pub fn estimate_members(&self, member_bytes: usize, topic_bytes: usize, size: &mut Estimate) {
+        size.add_each(self.members.iter(), |size, (id, member)| {
+            size.add([member_bytes + id.len() + member.metadata.client_id.len()]);
+            size.add(member.metadata.topics.iter().map(|name| name.len()));
+            let assignments = member.target.iter().chain([&member.current.assigned]);
+            let topics = assignments.flat_map(|assignment| assignment.topics());
+            size.add(topics.map(|(_, partitions)| topic_bytes + size_of_val(partitions)));
+        });
     }
 
     /// Checks that a member may commit offsets now, in Kafka's order of checks. `epoch` is the
@@ -133,21 +143,19 @@ fn check_epoch(member: &Member, epoch: i32) -> Result<(), ErrorCode> {
     }
 }
 
-/// ConsumerGroupDescribe.
-pub(in crate::coordinator::group) fn describe(
-    draft: &mut Draft<'_>,
-    asked: GroupRequest<Vec<Str>>,
-) {
-    let groups = asked.body.iter().map(|id| match draft.group(id).map(|group| &**group) {
-        Some(Group::Consumer(group)) => {
-            let assignor_name = Str::from(&*assignor_name(group, draft.config()));
-            ConsumerGroupDescribedGroup { assignor_name, ..described(id, group, draft.image()) }
-        }
-        Some(Group::Classic(_)) => not_found(id, "is not a consumer group."),
-        None => not_found(id, "not found."),
-    });
-    let groups = groups.collect();
-    draft.reply(asked.request, Answer::ConsumerDescribed(groups));
+impl GroupsSnapshot {
+    /// The groups for ConsumerGroupDescribe.
+    pub fn describe_consumers(&self) -> Vec<ConsumerGroupDescribedGroup> {
+        let groups = self.groups.iter().map(|(id, group)| match group.as_deref() {
+            Some(Group::Consumer(group)) => {
+                let assignor_name = Str::from(&*assignor_name(group, &self.config));
+                ConsumerGroupDescribedGroup { assignor_name, ..described(id, group, &self.image) }
+            }
+            Some(Group::Classic(_)) => not_found(id, "is not a consumer group."),
+            None => not_found(id, "not found."),
+        });
+        groups.collect()
+    }
 }
 
 fn not_found(id: &Str, fault: &str) -> ConsumerGroupDescribedGroup {

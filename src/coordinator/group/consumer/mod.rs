@@ -38,7 +38,7 @@ use std::sync::Arc;
 
 pub(super) use apply::apply;
 pub(super) use classic_members::{classic_heartbeat, classic_join, classic_leave, classic_sync};
-pub(super) use describe::{CommitCheck, describe};
+pub(super) use describe::CommitCheck;
 pub(super) use heartbeat::heartbeat;
 pub(super) use leave::{expire, loaded, remove};
 

@@ -87,7 +87,7 @@ fn classic_groups_are_described_and_others_are_dead() {
         let names = ["live", "offsets", "new", "none"].map(Str::from).to_vec();
         let request = bench.ask("c", version, names, Command::Describe);
         match bench.answer(request) {
-            Some(Answer::Described(groups)) => groups,
+            Some(Answer::Described(snapshot)) => snapshot.describe_classic(version),
             other => panic!("{other:?}"),
         }
     };

@@ -116,6 +116,11 @@ impl ConfigView {
         image.topic(name).map(|topic| self.topic_with(&topic.configs))
     }
 
+    /// Returns the values that are set for a topic itself; `None` if there is no such topic.
+    pub fn set_for_topic(&self, name: &str) -> Option<ConfigMap> {
+        self.metadata.image().topic(name).map(|topic| topic.configs.clone())
+    }
+
     /// Returns the configuration of a topic for which `own` is set. Keys for Kafka's own tests are
     /// shown only if they are set.
     pub fn topic_with(&self, own: &ConfigMap) -> Vec<DescribedConfig> {

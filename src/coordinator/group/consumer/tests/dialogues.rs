@@ -353,9 +353,12 @@ fn groups_describe_themselves() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(statically(join("a", &["t"])));
     let asked = world.asked(1, vec![Str::from(GROUP), Str::from("h")]);
-    let Answer::ConsumerDescribed(groups) = world.ask(Command::ConsumerDescribe(asked)) else {
+    let Answer::Described(snapshot) = world.ask(Command::Describe(asked)) else {
         panic!("another answer");
     };
+    // What happens after the snapshot does not show.
+    world.beat(join("b", &["t"]));
+    let groups = snapshot.describe_consumers();
     let group = &groups[0];
     assert_eq!((&*group.group_state, &*group.assignor_name), ("Stable", "uniform"));
     assert_eq!((group.group_epoch, group.assignment_epoch), (2, 2));
