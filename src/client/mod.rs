@@ -17,6 +17,7 @@
 //! - [`reading`]: reads some records at a place in a log; [`copying`]: copies a topic to another
 //! - [`producer`]: batches, partitions, acknowledgements, idempotence
 //! - [`consumer`]: fetches from assigned partitions; [`consumed`]: the records that it returns
+//! - [`memory`]: limits the memory of many consumers together
 //! - [`options`], [`properties`]: settings by Kafka's names, and their sources
 //! - [`batch`]: encodes and decodes record batches
 //! - [`description`], [`partitioner`]: plain data and plain arithmetic
@@ -38,6 +39,7 @@ pub mod groups;
 pub mod log_dirs;
 pub mod log_offsets;
 pub mod log_sizes;
+pub mod memory;
 mod metadata;
 pub mod options;
 pub mod partitioner;

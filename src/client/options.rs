@@ -1,8 +1,10 @@
 //! Client settings by Kafka's names, with Kafka's defaults and consistency rules.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::client::consumer::group::settings::GROUP_SETTINGS;
+use crate::client::memory::ConsumerMemory;
 use crate::client::properties::{Properties, SettingError};
 use crate::net::secure::ClientSecurity;
 use crate::net::transport::HostPort;
@@ -259,6 +261,8 @@ pub struct ConsumerOptions {
     pub check_crcs: bool,
     /// The pause before a request is sent again.
     pub retry_backoff: Duration,
+    /// The memory that it shares with other consumers; none for no limit.
+    pub memory: Option<Arc<ConsumerMemory>>,
 }
 
 impl ConsumerOptions {
@@ -293,6 +297,7 @@ impl ConsumerOptions {
             },
             rack: properties.get("client.rack").unwrap_or_default().to_owned(),
             check_crcs: properties.is_true("check.crcs", true),
+            memory: None,
             retry_backoff: millis(properties, "retry.backoff.ms", 100)?,
         })
     }

@@ -1,13 +1,12 @@
-//! Reads some records at a place in a log, directly in the caller's task. A consumer fetches ahead
-//! in a task of its own, which is too much for a single page.
+//! Reads some records at a place in a log, directly in the caller's task. A consumer fetches
+//! ahead, which is too much for a single page.
 
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use crate::client::batch;
 use crate::client::cluster::Cluster;
 use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::decode;
+use crate::client::consumer::decode::Decoder;
 use crate::client::consumer::fetcher::Fetched;
 use crate::client::error::ClientFailure;
 use crate::client::options::ConsumerOptions;
@@ -31,7 +30,6 @@ pub struct ReadRecords {
     pub records: Vec<ConsumedRecord>,
     /// The offset at which to continue.
     pub next_offset: Offset,
-    size_bytes: usize,
 }
 
 impl Cluster {
@@ -43,13 +41,42 @@ impl Cluster {
         size: PageSize,
         options: &ConsumerOptions,
     ) -> Result<ReadRecords, ClientFailure> {
-        let mut read = ReadRecords { records: Vec::new(), next_offset: span.start, size_bytes: 0 };
-        while read.next_offset < span.end && !read.is_full(size) {
-            let fetched = self.fetch(partition, read.next_offset, options).await?;
-            let Some((end, _)) = batch::end_of(&fetched.records)? else { break };
-            read.take(decode::records(&fetched, options)?, end, &span, size);
+        let (mut records, mut size_bytes) = (Vec::new(), 0);
+        let take = |record: ConsumedRecord| {
+            let next_offset = record.offset.plus(1);
+            size_bytes += record.size_bytes();
+            records.push(record);
+            match records.len() >= size.records || size_bytes >= size.bytes {
+                true => ControlFlow::Break(next_offset),
+                false => ControlFlow::Continue(()),
+            }
+        };
+        let next_offset = self.visit_records(partition, span, options, take).await?;
+        Ok(ReadRecords { records, next_offset })
+    }
+
+    /// Gives the records in `span` to `visit`, as many as there are, and returns the offset at which
+    /// to continue. `visit` may end that sooner, with an offset of its choice. A record keeps its
+    /// whole batch in memory, so `visit` should copy what it keeps for long.
+    pub async fn visit_records(
+        &self,
+        partition: &TopicPartition,
+        span: Range<Offset>,
+        options: &ConsumerOptions,
+        mut visit: impl FnMut(ConsumedRecord) -> ControlFlow<Offset>,
+    ) -> Result<Offset, ClientFailure> {
+        let mut at = span.start;
+        while at < span.end {
+            let mut decoder = Decoder::new(self.fetch(partition, at, options).await?, options);
+            if let ControlFlow::Break(next) = visit_until(&mut decoder, span.end, &mut visit)? {
+                return Ok(next);
+            }
+            if decoder.next_offset == at {
+                break;
+            }
+            at = decoder.next_offset.min(span.end);
         }
-        Ok(read)
+        Ok(at)
     }
 
     /// Fetches once from the partition's leader, without waiting for more records.
@@ -134,29 +161,25 @@ impl Cluster {
     }
 }
 
-impl ReadRecords {
-    fn is_full(&self, size: PageSize) -> bool {
-        self.records.len() >= size.records || self.size_bytes >= size.bytes
-    }
-
-    /// Adds the records of one fetch, whose last batch ends at `end`.
-    fn take(
-        &mut self,
-        fetched: Vec<ConsumedRecord>,
-        end: Offset,
-        span: &Range<Offset>,
-        size: PageSize,
-    ) {
-        for record in fetched {
-            if record.offset >= span.end || self.is_full(size) {
-                self.next_offset = record.offset.min(span.end);
-                return;
+/// Gives the records of one fetch that lie before `end` to `visit`. Later batches stay packed.
+fn visit_until(
+    decoder: &mut Decoder,
+    end: Offset,
+    visit: &mut impl FnMut(ConsumedRecord) -> ControlFlow<Offset>,
+) -> Result<ControlFlow<Offset>, ClientFailure> {
+    while decoder.next_offset < end {
+        match decoder.next_record()? {
+            Some(record) if record.offset >= end => break,
+            Some(record) => {
+                if let stop @ ControlFlow::Break(_) = visit(record) {
+                    return Ok(stop);
+                }
             }
-            self.size_bytes += record.size_bytes();
-            self.records.push(record);
+            None if decoder.next_offset < end && decoder.open_batch()? => {}
+            None => break,
         }
-        self.next_offset = end.min(span.end);
     }
+    Ok(ControlFlow::Continue(()))
 }
 
 fn unknown(place: &TopicPartition) -> ClientFailure {
@@ -175,43 +198,50 @@ fn leaderless(place: &TopicPartition) -> ClientFailure {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-
+    #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::consumed::TimestampKind;
-    use crate::types::{LeaderEpoch, PartitionId, TimestampMs, TopicName};
+    use crate::client::properties::Properties;
+    use crate::record::BatchBuilder;
+    use crate::types::TimestampMs;
 
-    fn record(offset: i64) -> ConsumedRecord {
-        ConsumedRecord {
-            topic: TopicName::from("t"),
-            partition: PartitionId(0),
-            offset: Offset(offset),
-            leader_epoch: LeaderEpoch(0),
-            timestamp: TimestampMs(0),
-            timestamp_kind: TimestampKind::CreateTime,
-            key: None,
-            value: Some(Bytes::from_static(b"0123456789")),
-            headers: Vec::new(),
+    /// Batches with the offsets 0 to 2 and 3 to 5. The one after them fails if it is opened.
+    fn decoder(from: i64) -> Decoder {
+        let mut records = Vec::new();
+        for base in [0, 3, 6] {
+            let mut batch = BatchBuilder::new(Offset(base));
+            for _ in 0..3 {
+                batch.push(TimestampMs(0), None, Some(b"value"), &[]).unwrap();
+            }
+            records.extend_from_slice(&batch.build().unwrap());
         }
+        *records.last_mut().unwrap() ^= 1;
+        let fetched = Fetched {
+            topic_partition: TopicPartition::new("t", 0),
+            from: Offset(from),
+            records: records.into(),
+            aborted: Vec::new(),
+        };
+        Decoder::new(fetched, &ConsumerOptions::from_properties(&Properties::default()).unwrap())
     }
 
     #[test]
-    fn a_page_ends_with_its_limit_its_span_or_the_batch() {
-        for (span, records, bytes, taken, next) in [
-            (0..100, 2, 99, 2, 7),
-            (0..100, 3, 99, 3, 9),
-            (0..100, 9, 99, 3, 9),
-            (0..100, 9, 11, 2, 7),
-            (0..100, 9, 1, 1, 5),
-            (0..7, 9, 99, 2, 7),
-            (0..6, 9, 99, 2, 6),
+    fn no_batch_is_opened_beyond_the_span_or_the_last_wanted_record() {
+        for (span, wanted, expected) in [
+            (0..6, 9, Some(vec![0, 1, 2, 3, 4, 5])),
+            (2..4, 9, Some(vec![2, 3])),
+            (4..99, 2, Some(vec![4, 5])),
+            (4..99, 3, None),
         ] {
-            let span = Offset(span.start)..Offset(span.end);
-            let mut read =
-                ReadRecords { records: Vec::new(), next_offset: span.start, size_bytes: 0 };
-            let size = PageSize { records, bytes };
-            read.take([3, 5, 7].map(record).to_vec(), Offset(9), &span, size);
-            assert_eq!((read.records.len(), read.next_offset), (taken, Offset(next)), "{span:?}");
+            let mut offsets = Vec::new();
+            let mut visit = |record: ConsumedRecord| {
+                offsets.push(record.offset.0);
+                match offsets.len() == wanted {
+                    true => ControlFlow::Break(record.offset),
+                    false => ControlFlow::Continue(()),
+                }
+            };
+            let outcome = visit_until(&mut decoder(span.start), Offset(span.end), &mut visit);
+            assert_eq!(outcome.ok().map(|_| offsets), expected, "{span:?}");
         }
     }
 }

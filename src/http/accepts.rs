@@ -9,8 +9,6 @@ use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
-use axum::extract::connect_info::Connected;
-use axum::serve::IncomingStream;
 use bytes::BytesMut;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -18,7 +16,7 @@ use tokio::io::AsyncReadExt;
 use tokio::sync::Semaphore;
 
 use crate::http::certificate::Certificate;
-use crate::http::connection::{Guarded, Peer, SILENCE};
+use crate::http::connection::{Guarded, SILENCE};
 use crate::http::encrypted::Encrypted;
 use crate::http::health::is_about_health;
 use crate::net::rewound::Rewound;
@@ -59,6 +57,40 @@ impl Accepts {
         tls: Option<Arc<Certificate>>,
     ) -> Accepts {
         Accepts { listener, places, tls, waiting: VecDeque::new() }
+    }
+
+    /// Waits for a connection that can be served. May be dropped and called again.
+    pub(super) async fn accept(&mut self) -> Accepted {
+        loop {
+            let waited = poll_fn(|context| {
+                for at in 0..self.waiting.len() {
+                    if let Poll::Ready(waited) = self.waiting[at].poll_unpin(context) {
+                        drop(self.waiting.remove(at));
+                        return Poll::Ready(waited);
+                    }
+                }
+                Poll::Pending
+            });
+            let accepted = tokio::select! {
+                biased;
+                waited = waited => match waited {
+                    Some(waited) => return waited,
+                    None => continue,
+                },
+                accepted = self.listener.accept() => accepted,
+            };
+            match accepted {
+                Ok((stream, peer)) => {
+                    if let Some(entered) = self.enter(stream, peer) {
+                        return entered;
+                    }
+                }
+                Err(error) => {
+                    tracing::warn!("an HTTP connection was not accepted: {}", accept_error(&error));
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
+            }
+        }
     }
 
     /// Returns the connection if there is a place. Otherwise it waits.
@@ -114,59 +146,9 @@ fn asks_for_health(head: &[u8]) -> bool {
         && std::str::from_utf8(path).is_ok_and(is_about_health)
 }
 
-impl Connected<IncomingStream<'_, Accepts>> for Peer {
-    fn connect_info(stream: IncomingStream<'_, Accepts>) -> Peer {
-        let (address, io) = (*stream.remote_addr(), stream.io());
-        Peer { address, user: Arc::clone(&io.user), has_place: io.place.is_some() }
-    }
-}
-
-impl axum::serve::Listener for Accepts {
-    type Io = Guarded;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> Accepted {
-        loop {
-            let waited = poll_fn(|context| {
-                for at in 0..self.waiting.len() {
-                    if let Poll::Ready(waited) = self.waiting[at].poll_unpin(context) {
-                        drop(self.waiting.remove(at));
-                        return Poll::Ready(waited);
-                    }
-                }
-                Poll::Pending
-            });
-            let accepted = tokio::select! {
-                biased;
-                waited = waited => match waited {
-                    Some(waited) => return waited,
-                    None => continue,
-                },
-                accepted = self.listener.accept() => accepted,
-            };
-            match accepted {
-                Ok((stream, peer)) => {
-                    if let Some(entered) = self.enter(stream, peer) {
-                        return entered;
-                    }
-                }
-                Err(error) => {
-                    tracing::warn!("an HTTP connection was not accepted: {}", accept_error(&error));
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-    use axum::serve::Listener as _;
     use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 
     use super::*;

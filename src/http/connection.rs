@@ -1,6 +1,6 @@
-//! A connection with a limit on its peer's silence.
+//! A connection with limits on its peer's silence and slowness.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
@@ -11,6 +11,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Sleep;
 
+use crate::http::memory::delivery::Outbox;
+use crate::http::memory::stall::Stall;
 use crate::net::transport::BoxStream;
 
 /// The longest time without a write to the connection: from the end of one response to the next
@@ -26,16 +28,19 @@ pub(super) struct Peer {
     pub user: Arc<OnceLock<String>>,
     /// False if it may send only one request, because all places are taken.
     pub has_place: bool,
+    pub outbox: Arc<Outbox>,
 }
 
-/// A connection that times out if its peer is silent.
+/// A connection that times out if its peer is silent, or does not read while others wait for memory.
 pub(super) struct Guarded {
     stream: BoxStream,
     silence: Pin<Box<Sleep>>,
     /// True if something was written since the last read.
     is_answered: bool,
+    stall: Stall,
+    outbox: Arc<Outbox>,
     /// The user of the client's certificate.
-    pub(super) user: Arc<OnceLock<String>>,
+    user: Arc<OnceLock<String>>,
     /// Its place among the connections; none if it asks only for the node's health.
     pub(super) place: Option<OwnedSemaphorePermit>,
 }
@@ -47,7 +52,13 @@ impl Guarded {
         place: Option<OwnedSemaphorePermit>,
     ) -> Guarded {
         let silence = Box::pin(tokio::time::sleep(SILENCE));
-        Guarded { stream, silence, is_answered: true, user, place }
+        let (stall, outbox) = (Stall::default(), Arc::default());
+        Guarded { stream, silence, is_answered: true, stall, outbox, user, place }
+    }
+
+    pub(super) fn peer(&self, address: SocketAddr) -> Peer {
+        let (user, outbox) = (Arc::clone(&self.user), Arc::clone(&self.outbox));
+        Peer { address, user, has_place: self.place.is_some(), outbox }
     }
 
     fn begin_again(&mut self) {
@@ -59,6 +70,19 @@ impl Guarded {
         match self.silence.as_mut().poll(context) {
             Poll::Ready(()) => Poll::Ready(Err(io::ErrorKind::TimedOut.into())),
             Poll::Pending => Poll::Pending,
+        }
+    }
+
+    /// The result of a pending write.
+    fn wait_to_write<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
+        match self.outbox.pressure.get() {
+            Some(pressure) if self.stall.poll(context, pressure).is_ready() => {
+                tracing::info!(
+                    "an HTTP client that does not read is disconnected: others wait for memory"
+                );
+                Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+            }
+            _ => self.wait(context),
         }
     }
 }
@@ -82,21 +106,37 @@ impl AsyncRead for Guarded {
 
 impl AsyncWrite for Guarded {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        if written.is_pending() {
-            return self.wait(context);
-        }
-        self.is_answered = true;
-        self.begin_again();
-        written
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
     }
 
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let Poll::Ready(written) =
+            Pin::new(&mut self.stream).poll_write_vectored(context, parts)?
+        else {
+            return self.wait_to_write(context);
+        };
+        self.is_answered = true;
+        self.begin_again();
+        self.stall.advance(written);
+        Poll::Ready(Ok(written))
+    }
+
+    /// hyper flushes only when it has nothing more to write.
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
+        if Pin::new(&mut self.stream).poll_flush(context)?.is_pending() {
+            return self.wait_to_write(context);
+        }
+        self.stall = Stall::default();
+        self.outbox.flushed();
+        Poll::Ready(Ok(()))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -112,6 +152,32 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
+    use crate::client::memory::Pressure;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_slow_peer_is_given_up_and_only_while_others_wait() {
+        for (bytes_per_s, do_others_wait, is_written) in
+            [(200_000, true, true), (20_000, false, true), (20_000, true, false)]
+        {
+            let (mut peer, ours) = tokio::io::duplex(1_000);
+            let mut guarded = Guarded::new(Box::new(ours), Arc::default(), None);
+            let pressure: Arc<Pressure> = Arc::default();
+            guarded.outbox.pressure.set(Arc::clone(&pressure)).unwrap();
+            let read = async {
+                while peer.read_exact(&mut vec![0; bytes_per_s]).await.is_ok() {
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                }
+            };
+            let response = vec![0; 1_000_000];
+            let written = tokio::select! {
+                biased;
+                written = guarded.write_all(&response) => written,
+                () = pressure.during(std::future::pending()), if do_others_wait => return,
+                () = read => panic!("the connection has ended"),
+            };
+            assert_eq!(written.is_ok(), is_written, "{bytes_per_s} {do_others_wait}");
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_peer_that_sends_a_byte_now_and_then_is_not_waited_for() {

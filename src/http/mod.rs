@@ -1,6 +1,7 @@
 //! The HTTP side of a node: its console, the API behind it, health and metrics.
 //!
 //! - [`server`]: [`HttpServer`], the listeners from start to stop; `accepts`, who gets a place; `connection`, their timeouts
+//! - `threads`: where all of this runs; `memory`: what all clients may take together
 //! - [`node`]: [`Node`], the routes' access to the node that serves them, and its client
 //! - `recent`: caches brokers' answers for a moment
 //! - `routes`: all paths together; `guard`: protection against other sites; `users`: who may do what; `session`: people sign
@@ -27,6 +28,7 @@ mod error;
 mod extract;
 mod guard;
 mod health;
+mod memory;
 mod metrics;
 pub mod node;
 mod programs;
@@ -39,6 +41,7 @@ mod session;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod threads;
 mod users;
 
 pub use node::Node;

@@ -23,6 +23,7 @@ use crate::http::api::consoles::Consoles;
 use crate::http::api::copy_list::Copies;
 use crate::http::api::pace::Pace;
 use crate::http::api::vitals::Vitals;
+use crate::http::memory::pools::Memory;
 use crate::http::recent::Recent;
 use crate::http::rest::consumers::instances::Instances;
 use crate::http::rest::writers::Writers;
@@ -32,6 +33,8 @@ use crate::types::{Clock, NodeId, watch};
 
 /// The most streams on all connections together. Each may have a consumer of its own.
 const MAX_STREAMS: usize = 64;
+/// The most bytes in a response of a broker, unless its first batch has more.
+const FETCH_BYTES: i32 = 512 << 10;
 /// The longest wait until this node learns of a change by the controller.
 const KNOWN_SOON: Duration = Duration::from_secs(2);
 /// The longest wait for a broker to tell the sizes of its logs.
@@ -44,6 +47,7 @@ pub struct Node {
     pub(super) metadata: Arc<dyn MetadataSource>,
     pub(super) live: LiveConfig,
     pub(super) clock: Arc<dyn Clock>,
+    pub(super) memory: Arc<Memory>,
     pub(super) reading: ConsumerOptions,
     pub(super) writing: ProducerOptions,
     pub(super) sizes: Recent<LogSizes>,
@@ -74,13 +78,20 @@ impl Node {
     pub fn of(server: &Server, clock: Arc<dyn Clock>) -> Result<Node, SettingError> {
         let live = server.configuration().clone();
         let defaults = Properties::default();
+        let memory = Arc::new(Memory::default());
         Ok(Node {
             probe: server.health_probe(),
             metrics: server.metrics_probe(),
             controller: Arc::clone(server.controller()),
             metadata: server.controller().metadata(),
             clock: Arc::clone(&clock),
-            reading: ConsumerOptions::from_properties(&defaults)?,
+            reading: ConsumerOptions {
+                fetch_max_bytes: FETCH_BYTES,
+                max_partition_fetch_bytes: FETCH_BYTES,
+                memory: Some(Arc::clone(&memory.consumers)),
+                ..ConsumerOptions::from_properties(&defaults)?
+            },
+            memory,
             writing: ProducerOptions {
                 delivery_timeout: API_TIMEOUT,
                 request_timeout: REQUEST_TIMEOUT,

@@ -15,6 +15,7 @@ use utoipa_axum::routes;
 
 use crate::http::error::ApiError;
 use crate::http::guard::{Names, Rules, guard};
+use crate::http::memory::admission;
 use crate::http::node::Node;
 use crate::http::{api, assets, health, metrics, programs, registry, rest, session, users};
 
@@ -52,6 +53,7 @@ pub(super) fn router(node: Arc<Node>, names: Names) -> Router {
         .layer(from_fn_with_state(Arc::clone(&node), api::age::tell))
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(CompressionLayer::new())
+        .layer(from_fn_with_state(Arc::clone(&node.memory), admission::admit))
         .layer(from_fn_with_state(visitors, users::admit))
         .layer(from_fn_with_state(Arc::new(rules), guard))
         .with_state(node)

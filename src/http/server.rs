@@ -1,15 +1,21 @@
 //! The HTTP listeners, from start to stop.
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{ConnectInfo, Request, State};
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request};
 use axum::http::HeaderValue;
 use axum::http::header::CONNECTION;
 use axum::response::{IntoResponse, Response};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
 use tokio::task::JoinSet;
 use tower::ServiceExt;
 
@@ -17,11 +23,12 @@ use crate::broker::config::HttpConfig;
 use crate::broker::health::Health;
 use crate::http::accepts::{Accepts, places};
 use crate::http::certificate::Certificate;
-use crate::http::connection::Peer;
+use crate::http::connection::{Guarded, Peer};
 use crate::http::guard::Names;
 use crate::http::health::while_starting;
 use crate::http::node::Node;
 use crate::http::routes::router;
+use crate::http::threads::Threads;
 use crate::net::HostPort;
 use crate::net::secure::TlsError;
 use crate::net::transport::{Listener, Network};
@@ -29,6 +36,8 @@ use crate::types::watch;
 
 /// The time that running responses get to finish when the node stops.
 const DRAIN: Duration = Duration::from_secs(1);
+/// The most that a connection buffers in each direction, and so the longest head of a request.
+const BUFFER_BYTES: usize = 96 << 10;
 
 /// The reason why an HTTP listener cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -37,6 +46,8 @@ pub enum BindError {
     Address { address: HostPort, error: io::Error, advice: &'static str },
     #[error("ottla.http.listeners: https: {0}")]
     Tls(TlsError),
+    #[error("no thread for HTTP can be started: {0}")]
+    Threads(io::Error),
 }
 
 impl BindError {
@@ -56,6 +67,7 @@ impl BindError {
 pub struct BoundHttp {
     listeners: Vec<Bound>,
     tls: Option<Arc<Certificate>>,
+    threads: Threads,
 }
 
 #[derive(Debug)]
@@ -92,7 +104,8 @@ impl BoundHttp {
         }
         let tls = config.tls.clone().map(Certificate::load).transpose();
         let tls = tls.map_err(BindError::Tls)?.map(Arc::new);
-        Ok(BoundHttp { listeners, tls })
+        let threads = Threads::start().map_err(BindError::Threads)?;
+        Ok(BoundHttp { listeners, tls, threads })
     }
 
     /// The bound addresses.
@@ -110,29 +123,22 @@ impl BoundHttp {
             let door =
                 Arc::new(Door { host, address, health: health.clone(), routes: OnceLock::new() });
             let accepts = Accepts::new(listener, Arc::clone(&places), self.tls.clone());
-            let mut stopped = stopping.subscribe();
-            let open = Router::new().fallback(enter).with_state(Arc::clone(&door));
-            let open = open.into_make_service_with_connect_info::<Peer>();
-            let serving = axum::serve(accepts, open).with_graceful_shutdown(async move {
-                // An error means that the server was dropped, which also counts as a stop.
-                let _ = stopped.wait_for(|stopped| *stopped).await;
-            });
-            tasks.spawn(async move { serving.await });
+            let serving = Arc::clone(&door).serve(accepts, stopping.subscribe());
+            tasks.spawn_on(serving, &self.threads.handle);
             doors.push(door);
         }
         if let Some(certificate) = self.tls {
-            let mut stopped = stopping.subscribe();
-            tasks.spawn(async move {
-                let end = stopped.wait_for(|stopped| *stopped);
+            let mut stopping = stopping.subscribe();
+            let keeping = async move {
                 tokio::select! {
                     biased;
-                    _ = end => {}
+                    () = stopped(&mut stopping) => {}
                     () = certificate.keep() => {}
                 }
-                Ok(())
-            });
+            };
+            tasks.spawn_on(keeping, &self.threads.handle);
         }
-        HttpServer { stopping, node: OnceLock::new(), doors, tasks }
+        HttpServer { stopping, node: OnceLock::new(), doors, tasks, _threads: self.threads }
     }
 }
 
@@ -146,27 +152,80 @@ struct Door {
     routes: OnceLock<Router>,
 }
 
-async fn enter(
-    State(door): State<Arc<Door>>,
-    ConnectInfo(peer): ConnectInfo<Peer>,
-    request: Request,
-) -> Response {
-    let mut response = match door.routes.get().cloned() {
-        Some(routes) => routes.oneshot(request).await.into_response(),
-        None => while_starting(request.uri().path(), &door.health),
-    };
-    if !peer.has_place {
-        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+impl Door {
+    /// Serves connections until the node stops and their responses are finished.
+    async fn serve(self: Arc<Self>, mut accepts: Accepts, mut stopping: watch::Receiver<bool>) {
+        let mut connections = JoinSet::new();
+        let of_connections = stopping.clone();
+        loop {
+            tokio::select! {
+                biased;
+                () = stopped(&mut stopping) => break,
+                Some(ended) = connections.join_next() => {
+                    if let Err(error) = ended {
+                        tracing::error!("an HTTP connection failed: {error}");
+                    }
+                }
+                (connection, address) = accepts.accept() => {
+                    let door = Arc::clone(&self);
+                    connections.spawn(door.serve_one(connection, address, of_connections.clone()));
+                }
+            }
+        }
+        drop(accepts);
+        while connections.join_next().await.is_some() {}
     }
-    response
+
+    async fn serve_one(
+        self: Arc<Self>,
+        connection: Guarded,
+        address: SocketAddr,
+        mut stopping: watch::Receiver<bool>,
+    ) {
+        let peer = connection.peer(address);
+        let service = service_fn(|request| {
+            let responding = Arc::clone(&self).respond(peer.clone(), request.map(Body::new));
+            async { Ok::<_, Infallible>(responding.await) }
+        });
+        // Without `writev` hyper copies each body into a buffer that never shrinks, and is not counted.
+        let mut builder = http1::Builder::new();
+        builder.max_buf_size(BUFFER_BYTES).writev(true);
+        let mut serving = pin!(builder.serve_connection(TokioIo::new(connection), service));
+        // How a connection has ended matters only to its client.
+        tokio::select! {
+            biased;
+            _ = &mut serving => return,
+            () = stopped(&mut stopping) => serving.as_mut().graceful_shutdown(),
+        }
+        let _ = serving.await;
+    }
+
+    async fn respond(self: Arc<Self>, peer: Peer, mut request: Request) -> Response {
+        let has_place = peer.has_place;
+        request.extensions_mut().insert(ConnectInfo(peer));
+        let mut response = match self.routes.get().cloned() {
+            Some(routes) => routes.oneshot(request).await.into_response(),
+            None => while_starting(request.uri().path(), &self.health),
+        };
+        if !has_place {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        response
+    }
+}
+
+async fn stopped(stopping: &mut watch::Receiver<bool>) {
+    // An error means that the server was dropped, which also counts as a stop.
+    let _ = stopping.wait_for(|stopping| *stopping).await;
 }
 
 /// The running HTTP listeners of a node.
 pub struct HttpServer {
     stopping: Arc<watch::Sender<bool>>,
-    node: OnceLock<Arc<Node>>,
+    pub(super) node: OnceLock<Arc<Node>>,
     doors: Vec<Arc<Door>>,
-    tasks: JoinSet<io::Result<()>>,
+    tasks: JoinSet<()>,
+    _threads: Threads,
 }
 
 impl HttpServer {
@@ -194,10 +253,8 @@ impl HttpServer {
         self.stopping.send_replace(true);
         let ending = async {
             while let Some(ended) = self.tasks.join_next().await {
-                match ended {
-                    Ok(Ok(())) => {}
-                    Ok(Err(error)) => tracing::warn!("an HTTP listener ended: {error}"),
-                    Err(error) => tracing::error!("an HTTP listener failed: {error}"),
+                if let Err(error) = ended {
+                    tracing::error!("an HTTP listener failed: {error}");
                 }
             }
         };

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::record::header::CRC_FROM;
-use crate::record::{BatchHeader, Compression, HEADER_BYTES, Record, RecordError, decode};
+use crate::record::{BatchHeader, Compression, HEADER_BYTES, Record, RecordError, Records};
 
 /// The limit on the unpacked size in [`Batch::records`].
 pub const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;
@@ -39,12 +39,16 @@ impl Batch {
 
     /// Returns the records, unpacked to at most `limit_bytes`.
     pub fn records_within(&self, limit_bytes: usize) -> Result<Vec<Record>, RecordError> {
+        Records::new(self.header.clone(), self.content(limit_bytes)?)?.into_vec()
+    }
+
+    /// Returns the bytes of the records, unpacked to at most `limit_bytes`.
+    pub fn content(&self, limit_bytes: usize) -> Result<Bytes, RecordError> {
         let packed = self.bytes.slice(HEADER_BYTES.min(self.bytes.len())..);
-        let content = match self.header.compression()? {
-            Compression::None => packed,
-            codec => codec.decompress(&packed, limit_bytes)?,
-        };
-        decode::records(&self.header, content)
+        match self.header.compression()? {
+            Compression::None => Ok(packed),
+            codec => codec.decompress(&packed, limit_bytes),
+        }
     }
 }
 

@@ -46,23 +46,51 @@ impl Header {
     }
 }
 
-/// Decodes the records in `content`, which is unpacked and must hold exactly as many as `header`
-/// says.
-pub(super) fn records(header: &BatchHeader, content: Bytes) -> Result<Vec<Record>, RecordError> {
-    let count = usize::try_from(header.record_count)
-        .map_err(|_| RecordError::Invalid("the record count is negative"))?;
-    if count > content.len() / MIN_RECORD_BYTES {
-        return Err(RecordError::Invalid("more records are claimed than fit"));
+/// Decodes the records of a batch one by one: short ones take many times their bytes when decoded.
+/// Ends after the first error.
+#[derive(Debug)]
+pub struct Records {
+    header: BatchHeader,
+    rest: Cursor,
+    left: usize,
+}
+
+impl Records {
+    /// `content` is unpacked, and must hold exactly as many records as `header` says.
+    pub fn new(header: BatchHeader, content: Bytes) -> Result<Records, RecordError> {
+        let left = usize::try_from(header.record_count)
+            .map_err(|_| RecordError::Invalid("the record count is negative"))?;
+        if left > content.len() / MIN_RECORD_BYTES {
+            return Err(RecordError::Invalid("more records are claimed than fit"));
+        }
+        Ok(Records { header, rest: Cursor { bytes: content }, left })
     }
-    let mut rest = Cursor { bytes: content };
-    let mut records = Vec::with_capacity(count);
-    for _ in 0..count {
-        records.push(next(header, &mut rest)?);
+
+    /// Decodes all that are left.
+    pub(super) fn into_vec(self) -> Result<Vec<Record>, RecordError> {
+        let mut records = Vec::with_capacity(self.left);
+        for record in self {
+            records.push(record?);
+        }
+        Ok(records)
     }
-    if !rest.bytes.is_empty() {
-        return Err(RecordError::Invalid("bytes are left behind the last record"));
+}
+
+impl Iterator for Records {
+    type Item = Result<Record, RecordError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let record = match self.left {
+            0 if self.rest.bytes.is_empty() => return None,
+            0 => Err(RecordError::Invalid("bytes are left behind the last record")),
+            _ => next(&self.header, &mut self.rest),
+        };
+        match record {
+            Ok(_) => self.left -= 1,
+            Err(_) => (self.left, self.rest.bytes) = (0, Bytes::new()),
+        }
+        Some(record)
     }
-    Ok(records)
 }
 
 /// Decodes the record at the start of `bytes`, which begin with its length.
@@ -111,6 +139,7 @@ fn record_header(body: &mut Cursor) -> Result<Header, RecordError> {
 }
 
 /// A reader that takes bytes from the front.
+#[derive(Debug)]
 struct Cursor {
     bytes: Bytes,
 }

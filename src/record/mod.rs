@@ -34,7 +34,7 @@ pub use batch::{Batch, Batches, MAX_DECOMPRESSED_BYTES, batches, verify_crc};
 pub use builder::BatchBuilder;
 pub use compression::Compression;
 pub use control::{ControlType, EndTransactionMarker, TransactionEnd};
-pub use decode::{Header, Record};
+pub use decode::{Header, Record, Records};
 pub use error::RecordError;
 pub use header::{BatchHeader, BatchSpan, CRC_FROM, HEADER_BYTES, TimestampType};
 pub use raw::{RawRecord, RawRecords, raw_records};

@@ -2,74 +2,125 @@
 //! are records of aborted transactions.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::client::consumed::{ConsumedRecord, TimestampKind};
 use crate::client::consumer::fetcher::Fetched;
 use crate::client::error::ClientFailure;
+use crate::client::memory::{Pool, guarded};
 use crate::client::options::ConsumerOptions;
-use crate::record::{self, Batch, RecordError, TimestampType};
-use crate::types::{Offset, ProducerId};
+use crate::record::{
+    self, Batch, BatchHeader, Batches, Compression, MAX_DECOMPRESSED_BYTES, RecordError, Records,
+    TimestampType,
+};
+use crate::types::{Offset, ProducerId, TopicPartition};
 
-/// Returns the records of one answer, starting at the position.
-pub(in crate::client) fn records(
-    fetched: &Fetched,
-    options: &ConsumerOptions,
-) -> Result<Vec<ConsumedRecord>, ClientFailure> {
-    let mut aborted = Aborted::new(&fetched.aborted);
-    let mut found = Vec::new();
-    for batch in record::batches(&fetched.records) {
-        let batch = match batch {
-            Ok(batch) => batch,
-            // The size limit cuts off the last batch of an answer. It comes whole the next time.
-            Err(RecordError::Incomplete { .. }) => break,
-            Err(error) => return Err(bad(fetched, &error)),
-        };
-        if batch.header.next_offset() <= fetched.from {
-            continue;
-        }
-        if options.check_crcs {
-            batch.verify_crc().map_err(|error| bad(fetched, &error))?;
-        }
-        let is_hidden = options.is_read_committed && aborted.hides(&batch);
-        if batch.header.is_control() || is_hidden {
-            continue;
-        }
-        decode(&batch, fetched, &mut found)?;
-    }
-    Ok(found)
+/// Decodes one partition's part of a fetch response. Only one batch is unpacked at a time: half a
+/// MiB of them may unpack to a GiB.
+#[derive(Debug)]
+pub(in crate::client) struct Decoder {
+    pub(in crate::client) topic_partition: TopicPartition,
+    /// Everything before this offset was returned or skipped.
+    pub(in crate::client) next_offset: Offset,
+    batches: Batches,
+    open: Option<(BatchHeader, Records)>,
+    /// None without read_committed.
+    aborted: Option<Aborted>,
+    check_crcs: bool,
+    unpacked: Option<Arc<Pool>>,
 }
 
-fn decode(
-    batch: &Batch,
-    fetched: &Fetched,
-    found: &mut Vec<ConsumedRecord>,
-) -> Result<(), ClientFailure> {
-    let timestamp_kind = match batch.header.timestamp_type() {
-        TimestampType::CreateTime => TimestampKind::CreateTime,
-        TimestampType::LogAppendTime => TimestampKind::LogAppendTime,
-    };
-    for record in batch.records().map_err(|error| bad(fetched, &error))? {
-        if record.offset < fetched.from {
-            continue;
+impl Decoder {
+    pub(in crate::client) fn new(fetched: Fetched, options: &ConsumerOptions) -> Decoder {
+        Decoder {
+            next_offset: fetched.from,
+            batches: record::batches(&fetched.records),
+            open: None,
+            aborted: options.is_read_committed.then(|| Aborted::new(&fetched.aborted)),
+            check_crcs: options.check_crcs,
+            unpacked: options.memory.as_ref().map(|memory| Arc::clone(&memory.unpacked)),
+            topic_partition: fetched.topic_partition,
         }
-        found.push(ConsumedRecord {
-            topic: fetched.topic_partition.topic.clone(),
-            partition: fetched.topic_partition.partition,
-            offset: record.offset,
-            leader_epoch: batch.header.partition_leader_epoch,
-            timestamp: record.timestamp,
-            timestamp_kind,
-            key: record.key,
-            value: record.value,
-            headers: record.headers,
-        });
     }
-    Ok(())
-}
 
-fn bad(fetched: &Fetched, error: &dyn std::fmt::Display) -> ClientFailure {
-    let partition = &fetched.topic_partition;
-    ClientFailure::Batch(format!("cannot read the records of {partition}: {error}"))
+    pub(in crate::client) fn has_open_batch(&self) -> bool {
+        self.open.is_some()
+    }
+
+    /// Unpacks the next batch that has records to return. False if there is none.
+    pub(in crate::client) fn open_batch(&mut self) -> Result<bool, ClientFailure> {
+        self.open = self.unpack().map_err(|error| self.bad(&error))?;
+        Ok(self.open.is_some())
+    }
+
+    /// Returns the next record of the open batch. After the last one it closes the batch.
+    pub(in crate::client) fn next_record(
+        &mut self,
+    ) -> Result<Option<ConsumedRecord>, ClientFailure> {
+        while let Some((header, records)) = &mut self.open {
+            let record = match records.next() {
+                Some(Ok(record)) if record.offset < self.next_offset => continue,
+                Some(Ok(record)) => record,
+                Some(Err(error)) => return Err(self.bad(&error)),
+                None => {
+                    self.next_offset = self.next_offset.max(header.next_offset());
+                    self.open = None;
+                    break;
+                }
+            };
+            self.next_offset = record.offset.plus(1);
+            return Ok(Some(ConsumedRecord {
+                topic: self.topic_partition.topic.clone(),
+                partition: self.topic_partition.partition,
+                offset: record.offset,
+                leader_epoch: header.partition_leader_epoch,
+                timestamp: record.timestamp,
+                timestamp_kind: match header.timestamp_type() {
+                    TimestampType::CreateTime => TimestampKind::CreateTime,
+                    TimestampType::LogAppendTime => TimestampKind::LogAppendTime,
+                },
+                key: record.key,
+                value: record.value,
+                headers: record.headers,
+            }));
+        }
+        Ok(None)
+    }
+
+    fn unpack(&mut self) -> Result<Option<(BatchHeader, Records)>, RecordError> {
+        for batch in self.batches.by_ref() {
+            let batch = match batch {
+                // The size limit cuts off the last batch of a response. It comes whole the next time.
+                Err(RecordError::Incomplete { .. }) => break,
+                batch => batch?,
+            };
+            if batch.header.next_offset() <= self.next_offset {
+                continue;
+            }
+            if self.check_crcs {
+                batch.verify_crc()?;
+            }
+            let is_hidden = self.aborted.as_mut().is_some_and(|aborted| aborted.hides(&batch));
+            if batch.header.is_control() || is_hidden {
+                self.next_offset = batch.header.next_offset();
+                continue;
+            }
+            let mut content = batch.content(MAX_DECOMPRESSED_BYTES)?;
+            if let Some(pool) = &self.unpacked
+                && batch.header.compression()? != Compression::None
+            {
+                let reservation = pool.charge(content.len());
+                content = guarded(content, reservation);
+            }
+            return Ok(Some((batch.header.clone(), Records::new(batch.header, content)?)));
+        }
+        Ok(None)
+    }
+
+    fn bad(&self, error: &RecordError) -> ClientFailure {
+        let partition = &self.topic_partition;
+        ClientFailure::Batch(format!("cannot read the records of {partition}: {error}"))
+    }
 }
 
 /// The producers with an aborted transaction at the current point of the log.

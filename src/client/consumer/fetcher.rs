@@ -1,20 +1,18 @@
-//! The task that fetches records. It sends one request at a time to each leader, for all of its
-//! partitions. The position advances as soon as an answer is passed on, so the next fetch runs
-//! while the last answer is decoded.
+//! Fetches records. It sends one request at a time to each leader, for all of its partitions. The
+//! position advances as soon as a response is taken, so the next fetch runs while that is decoded.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use futures::StreamExt;
-use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
-use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 
 use crate::client::batch;
 use crate::client::cluster::Cluster;
 use crate::client::consumer::{EARLIEST, LATEST, list_offset};
 use crate::client::error::ClientFailure;
+use crate::client::memory::{ConsumerMemory, guarded};
 use crate::client::options::{ConsumerOptions, Reset};
 use crate::protocol::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
@@ -22,6 +20,12 @@ use crate::protocol::messages::fetch::{
 use crate::types::{
     ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, ProducerId, TopicName, TopicPartition,
 };
+
+/// The memory that is reserved for a response: a batch of the largest size that brokers take by
+/// default. It comes whole, however little the request asks for.
+const RESPONSE_BYTES: usize = 1 << 20;
+/// The pause after a fetch that found nothing and could not be a long poll.
+const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// One partition's part of a fetch response.
 #[derive(Debug)]
@@ -37,13 +41,14 @@ pub(in crate::client) struct Fetched {
 
 type Answer = (NodeId, BTreeSet<TopicPartition>, Result<FetchResponse, ClientFailure>);
 
-/// Fetches until the receiver is dropped.
+#[derive(Debug)]
 pub(super) struct Fetcher {
     cluster: Arc<Cluster>,
     options: ConsumerOptions,
     positions: BTreeMap<TopicPartition, Position>,
-    sender: mpsc::Sender<Result<Fetched, ClientFailure>>,
-    in_flight: FuturesUnordered<BoxFuture<'static, Answer>>,
+    /// The parts of the last response that were not returned yet.
+    fetched: VecDeque<Fetched>,
+    in_flight: JoinSet<Answer>,
     asked: BTreeSet<NodeId>,
 }
 
@@ -60,7 +65,6 @@ impl Fetcher {
         cluster: Arc<Cluster>,
         options: ConsumerOptions,
         positions: Vec<(TopicPartition, Offset)>,
-        sender: mpsc::Sender<Result<Fetched, ClientFailure>>,
     ) -> Self {
         let positions = positions
             .into_iter()
@@ -72,33 +76,54 @@ impl Fetcher {
             cluster,
             options,
             positions,
-            sender,
-            in_flight: FuturesUnordered::new(),
+            fetched: VecDeque::new(),
+            in_flight: JoinSet::new(),
             asked: BTreeSet::new(),
         }
     }
 
-    pub(super) async fn run(mut self) {
+    /// Waits for the next records of some partition. May be dropped and called again: a position
+    /// advances only when its records are queued, so what is dropped is fetched again.
+    pub(super) async fn next(&mut self) -> Result<Fetched, ClientFailure> {
         loop {
-            let has_orphans = self.fetch_from_free_leaders().await;
+            if let Some(fetched) = self.fetched.pop_front() {
+                return Ok(fetched);
+            }
+            let has_orphans = self.fetch_from_free_leaders();
             let backoff = self.options.retry_backoff;
-            let outcome = tokio::select! {
+            tokio::select! {
                 biased;
-                () = self.sender.closed() => return,
-                Some(answer) = self.in_flight.next() => self.answered(answer).await,
-                () = tokio::time::sleep(backoff), if has_orphans => self.look_for_leaders().await,
-            };
-            if let Err(failure) = outcome {
-                // The receiver may be gone, and then nobody needs the error.
-                let _ = self.sender.send(Err(failure)).await;
-                return;
+                Some(answer) = self.in_flight.join_next() => {
+                    let failed = |error| ClientFailure::Batch(format!("fetching failed: {error}"));
+                    self.answered(answer.map_err(failed)?).await?;
+                }
+                () = tokio::time::sleep(backoff), if has_orphans => self.look_for_leaders().await?,
+                else => std::future::pending().await,
+            }
+            if !self.options.memory.as_ref().is_some_and(|memory| memory.pressure.is_high()) {
+                self.fetch_from_free_leaders();
+            }
+        }
+    }
+
+    /// Drops all that it has fetched or is fetching. Those records and the `unread` ones, which it has
+    /// returned before, are fetched again when they are wanted.
+    pub(super) fn rewind(&mut self, unread: impl Iterator<Item = (TopicPartition, Offset)>) {
+        self.in_flight = JoinSet::new();
+        self.asked.clear();
+        let queued = self.fetched.drain(..).map(|it| (it.topic_partition, it.from));
+        for (topic_partition, offset) in queued.chain(unread) {
+            if let Some(position) = self.positions.get_mut(&topic_partition)
+                && offset < position.offset
+            {
+                *position = Position { offset, last_epoch: LeaderEpoch::NONE };
             }
         }
     }
 
     /// Sends a fetch to each leader without a pending one. Returns true if some partitions have no
     /// known leader.
-    async fn fetch_from_free_leaders(&mut self) -> bool {
+    fn fetch_from_free_leaders(&mut self) -> bool {
         let mut has_orphans = false;
         let mut by_leader: BTreeMap<NodeId, Vec<(TopicPartition, LeaderEpoch)>> = BTreeMap::new();
         for topic_partition in self.positions.keys() {
@@ -115,14 +140,17 @@ impl Fetcher {
                 continue;
             }
             let request = self.request(&partitions);
-            let cluster = self.cluster.clone();
+            let (cluster, memory) = (self.cluster.clone(), self.options.memory.clone());
             let names = partitions.into_iter().map(|(topic_partition, _)| topic_partition);
             let names: BTreeSet<TopicPartition> = names.collect();
             self.asked.insert(leader);
-            self.in_flight.push(Box::pin(async move {
-                let answer = async { Ok(cluster.broker(leader).await?.poll(&request).await?) };
-                (leader, names, answer.await)
-            }));
+            self.in_flight.spawn(async move {
+                let response = match memory {
+                    Some(memory) => fetch_within(&memory, &cluster, leader, request).await,
+                    None => fetch(&cluster, leader, &request).await,
+                };
+                (leader, names, response)
+            });
         }
         has_orphans
     }
@@ -179,7 +207,7 @@ impl Fetcher {
         let mut must_look = false;
         for (topic_partition, data) in self.by_name(&asked, response) {
             match ErrorCode::from_code(data.error_code) {
-                Some(ErrorCode::None) => self.take(topic_partition, data).await?,
+                Some(ErrorCode::None) => self.take(topic_partition, data)?,
                 Some(ErrorCode::OffsetOutOfRange) => self.reset(&topic_partition).await?,
                 Some(code) if code.is_retriable() => must_look = true,
                 _ => {
@@ -223,8 +251,8 @@ impl Fetcher {
         named
     }
 
-    /// Passes records on and advances the position past them.
-    async fn take(
+    /// Queues records and advances the position past them.
+    fn take(
         &mut self,
         topic_partition: TopicPartition,
         data: PartitionData,
@@ -256,8 +284,7 @@ impl Fetcher {
         };
         position.offset = position.offset.max(next);
         position.last_epoch = epoch;
-        // If the receiver is gone, the main loop notices.
-        let _ = self.sender.send(Ok(fetched)).await;
+        self.fetched.push_back(fetched);
         Ok(())
     }
 
@@ -291,4 +318,40 @@ impl Fetcher {
             _ => Ok(()),
         }
     }
+}
+
+async fn fetch(
+    cluster: &Cluster,
+    leader: NodeId,
+    request: &FetchRequest,
+) -> Result<FetchResponse, ClientFailure> {
+    Ok(cluster.broker(leader).await?.poll(request).await?)
+}
+
+/// Fetches once there is memory for the response. Its records keep that memory reserved.
+async fn fetch_within(
+    memory: &ConsumerMemory,
+    cluster: &Cluster,
+    leader: NodeId,
+    mut request: FetchRequest,
+) -> Result<FetchResponse, ClientFailure> {
+    let mut reservation = memory.fetched.reserve(RESPONSE_BYTES).await;
+    let long_poll = memory.long_polls.try_acquire().ok();
+    if long_poll.is_none() {
+        request.max_wait_ms = 0;
+    }
+    let mut response = fetch(cluster, leader, &request).await?;
+    let partitions = response.responses.iter_mut().flat_map(|topic| &mut topic.partitions);
+    let records = partitions.filter_map(|data| data.records.as_mut()).map(|it| &mut it.held);
+    let records: Vec<&mut Bytes> = records.filter(|records| !records.is_empty()).collect();
+    reservation.resize(records.iter().map(|records| records.len()).sum());
+    if records.is_empty() && long_poll.is_none() {
+        tokio::time::sleep(POLL_PAUSE).await;
+    }
+    // All are slices of one frame.
+    let reservation = Arc::new(reservation);
+    for records in records {
+        *records = guarded(std::mem::take(records), Arc::clone(&reservation));
+    }
+    Ok(response)
 }

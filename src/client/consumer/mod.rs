@@ -1,8 +1,9 @@
-//! The consumer of assigned partitions. A task fetches ahead, and the caller takes the records.
+//! The consumer of assigned partitions. It fetches one response ahead, and decodes records as the
+//! caller takes them.
 //!
 //! - [`Consumer`]: assignment, starting positions, returning records
 //! - [`seeking`]: the consumer whose positions can be read and changed
-//! - [`fetcher`]: the task: one fetch at a time to each leader, positions, leader changes
+//! - [`fetcher`]: one fetch at a time to each leader, positions, leader changes
 //! - [`group`]: the consumer that is a member of a group
 //! - [`decode`]: decodes batches into records, without aborted transactions
 
@@ -14,10 +15,6 @@ pub mod seeking;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use tokio::sync::mpsc;
-use tokio::task::JoinSet;
-
-use crate::client::batch;
 use crate::client::cluster::Cluster;
 use crate::client::consumed::ConsumedRecord;
 use crate::client::error::ClientFailure;
@@ -26,10 +23,12 @@ use crate::protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
-use fetcher::{Fetched, Fetcher};
+use decode::Decoder;
+use fetcher::Fetcher;
 
-/// The number of answers that may be queued: one is decoded while the next one is fetched.
-const ANSWERS_AHEAD: usize = 2;
+/// The most that is decoded ahead of the caller. At least one record is, however large it is.
+const READY_RECORDS: usize = 1_000;
+const READY_BYTES: usize = 256 << 10;
 /// The code for the end of the log in ListOffsets.
 const LATEST: i64 = -1;
 /// The code for the start of the log in ListOffsets.
@@ -47,16 +46,16 @@ pub enum Start {
 
 #[derive(Debug)]
 pub struct Consumer {
-    fetched: mpsc::Receiver<Result<Fetched, ClientFailure>>,
+    fetcher: Fetcher,
+    decoder: Option<Decoder>,
     ready: VecDeque<ConsumedRecord>,
-    /// The offset after the last record that was fetched from each partition.
+    /// The offset after the last record that was decoded from each partition.
     positions: BTreeMap<TopicPartition, Offset>,
     options: ConsumerOptions,
-    task: JoinSet<()>,
 }
 
 impl Consumer {
-    /// Finds the starting positions, and starts to fetch.
+    /// Finds the starting positions. It fetches once records are wanted.
     pub async fn start(
         cluster: Arc<Cluster>,
         options: ConsumerOptions,
@@ -73,11 +72,9 @@ impl Consumer {
             };
             positions.push((topic_partition, offset));
         }
-        let (sender, fetched) = mpsc::channel(ANSWERS_AHEAD);
-        let mut task = JoinSet::new();
-        task.spawn(Fetcher::new(cluster, options.clone(), positions, sender).run());
+        let fetcher = Fetcher::new(cluster, options.clone(), positions);
         let positions = BTreeMap::new();
-        Ok(Self { fetched, ready: VecDeque::new(), positions, options, task })
+        Ok(Self { fetcher, decoder: None, ready: VecDeque::new(), positions, options })
     }
 
     /// Waits for the next record. May be dropped and called again.
@@ -118,22 +115,56 @@ impl Consumer {
         self.positions.get(place).copied()
     }
 
-    /// Waits for the next answer and decodes it. May be dropped and called again.
+    /// Decodes some more records, after waiting for a response if none is left. May be dropped and
+    /// called again.
     pub async fn fill(&mut self) -> Result<(), ClientFailure> {
-        match self.fetched.recv().await {
-            Some(fetched) => {
-                let fetched = fetched?;
-                self.ready.extend(decode::records(&fetched, &self.options)?);
-                if let Some((end, _)) = batch::end_of(&fetched.records)? {
-                    self.positions.insert(fetched.topic_partition, end);
-                }
-                Ok(())
-            }
-            None => match self.task.join_next().await {
-                Some(Err(error)) => Err(ClientFailure::Batch(format!("fetching failed: {error}"))),
-                _ => Err(ClientFailure::Batch("fetching has ended".to_owned())),
-            },
+        if self.decoder.is_none() {
+            self.decoder = Some(Decoder::new(self.fetcher.next().await?, &self.options));
         }
+        let is_in_batch = self.decoder.as_ref().is_some_and(Decoder::has_open_batch);
+        let _turn = match &self.options.memory {
+            Some(memory) if !is_in_batch => {
+                let turn = memory.pressure.during(memory.unpacking.reserve(1)).await;
+                Some((turn, memory.unpacked.reserve(1).await))
+            }
+            _ => None,
+        };
+        // After an error nothing is skipped: the next call meets it again.
+        self.decode(!is_in_batch).inspect_err(|_| self.release_memory())
+    }
+
+    fn decode(&mut self, may_unpack: bool) -> Result<(), ClientFailure> {
+        let Some(decoder) = &mut self.decoder else { return Ok(()) };
+        let (mut count, mut size_bytes, mut has_more) = (0, 0, true);
+        while has_more && count < READY_RECORDS && size_bytes < READY_BYTES {
+            match decoder.next_record()? {
+                Some(record) => {
+                    count += 1;
+                    size_bytes += record.size_bytes() + size_of_val(&record.headers[..]);
+                    self.ready.push_back(record);
+                }
+                None if may_unpack => has_more = decoder.open_batch()?,
+                None => break,
+            }
+        }
+        self.positions.insert(decoder.topic_partition.clone(), decoder.next_offset);
+        if !has_more {
+            self.decoder = None;
+        }
+        Ok(())
+    }
+
+    /// Drops the records that were not taken yet. They are fetched again when they are wanted.
+    pub fn release_memory(&mut self) {
+        let ready = std::mem::take(&mut self.ready).into_iter();
+        let ready = ready
+            .map(|it| (TopicPartition { topic: it.topic, partition: it.partition }, it.offset));
+        let undecoded = self.decoder.take().map(|it| (it.topic_partition, it.next_offset));
+        self.fetcher.rewind(ready.chain(undecoded).inspect(|(place, offset)| {
+            if let Some(position) = self.positions.get_mut(place) {
+                *position = (*position).min(*offset);
+            }
+        }));
     }
 }
 

@@ -21,7 +21,7 @@ pub struct SeekingConsumer {
 }
 
 impl SeekingConsumer {
-    /// Starts to fetch the partitions in `positions`.
+    /// Starts to read the partitions in `positions`.
     pub async fn start(
         cluster: Arc<Cluster>,
         options: ConsumerOptions,
@@ -61,12 +61,19 @@ impl SeekingConsumer {
         self.restart().await
     }
 
-    /// Waits for the next answer; forever if there are no partitions. May be dropped and called
+    /// Waits for more records; forever if there are no partitions. May be dropped and called
     /// again.
     pub async fn fill(&mut self) -> Result<(), ClientFailure> {
         match &mut self.consumer {
             Some(consumer) => consumer.fill().await,
             None => std::future::pending().await,
+        }
+    }
+
+    /// Drops the records that were not taken yet. They are fetched again when they are wanted.
+    pub fn release_memory(&mut self) {
+        if let Some(consumer) = &mut self.consumer {
+            consumer.release_memory();
         }
     }
 

@@ -83,7 +83,8 @@ pub(super) async fn show(
         (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
         (header::CONTENT_DISPOSITION, file),
     ];
-    Ok((headers, bytes).into_response())
+    // A slice would keep its whole batch in memory until the client has read it.
+    Ok((headers, bytes.to_vec()).into_response())
 }
 
 /// The header that marks a response as a file. Topic names contain no characters that need escaping

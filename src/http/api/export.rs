@@ -2,7 +2,6 @@
 //! read, so topics of any size can be exported. If an error occurs, the connection is cut off,
 //! which browsers report as a failed download.
 
-use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
@@ -31,6 +30,8 @@ use crate::types::{ErrorCode, TimestampMs, TopicName};
 /// A search with at most this limit is sorted by time. With a higher limit, messages are written as
 /// they are found.
 const MOST_SORTED: usize = 1_000;
+/// The most memory for the messages that are sorted. Further ones are read again in their turn.
+const SORTED_BYTES: usize = 2 << 20;
 /// Makes spreadsheets read the file as UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 const COLUMNS: [&str; 8] =
@@ -148,7 +149,7 @@ pub(super) async fn export(
     Named(name): Named<String>,
     Params(params): Params<ExportParams>,
 ) -> Result<Response, ApiError> {
-    let place = node.stream_place()?;
+    let held = (node.stream_place()?, node.memory.scan().await?);
     let limit = params.limit.unwrap_or(usize::MAX);
     let messages = match params.is_search() {
         true => found(&node, &name, &params.search()?, limit).await?,
@@ -165,7 +166,7 @@ pub(super) async fn export(
     let format = params.format;
     let lines = messages.map(move |messages| {
         // Kept until the stream ends, and then given back.
-        let _held = &place;
+        let _held = &held;
         let messages = messages.map_err(|error| {
             tracing::warn!("an export was broken off: {}", error.message);
             io::Error::other(error.message)
@@ -226,15 +227,18 @@ async fn found(
     if limit <= MOST_SORTED {
         let is_backwards = params.order.is_some();
         let sorted = async move {
-            let mut all = Vec::new();
+            let (mut all, mut memory_bytes) = (Vec::new(), 0);
             while let Some(event) = events.next().await {
-                all.extend(matched(event)?);
+                let Some(mut found) = matched(event)? else { continue };
+                memory_bytes += found.message.as_ref().map_or(0, Message::memory_bytes);
+                found.message.take_if(|_| memory_bytes > SORTED_BYTES);
+                all.push(found);
             }
-            all.sort_by_key(|it| (it.timestamp_ms, it.partition, it.offset));
+            all.sort_by_key(|it| (it.timestamp_ms, it.place));
             if is_backwards {
                 all.reverse();
             }
-            Ok::<_, ApiError>(VecDeque::from(all))
+            Ok::<_, ApiError>(all)
         };
         let sorted = once(sorted).flat_map(|all| match all {
             Ok(all) => futures::stream::iter(all).map(Ok).boxed(),
@@ -246,11 +250,24 @@ async fn found(
     Ok(completed(node, topic, found.boxed()))
 }
 
+/// A message that a search has found.
+struct Found {
+    timestamp_ms: i64,
+    /// Its partition and offset.
+    place: (i32, i64),
+    /// None if it must be read again.
+    message: Option<Message>,
+}
+
 /// Returns the message in a search event, if it has one. An error if the search is incomplete,
 /// because messages would be missing from the file.
-fn matched(event: SearchEvent) -> Result<Option<Message>, ApiError> {
+fn matched(event: SearchEvent) -> Result<Option<Found>, ApiError> {
     match event {
-        SearchEvent::Match(message) => Ok(Some(message)),
+        SearchEvent::Match(message) => Ok(Some(Found {
+            timestamp_ms: message.timestamp_ms,
+            place: (message.partition, message.offset),
+            message: Some(message).filter(|message| !message.is_cut()),
+        })),
         SearchEvent::Progress(_) => Ok(None),
         SearchEvent::Done(done) => {
             check_readable(&done.unreadable)?;
@@ -266,20 +283,20 @@ fn matched(event: SearchEvent) -> Result<Option<Message>, ApiError> {
     }
 }
 
-/// Reads messages again if the search returned only their beginnings.
+/// Reads messages again if they were not kept whole.
 fn completed(
     node: Arc<Node>,
     topic: TopicName,
-    found: BoxStream<'static, Result<Message, ApiError>>,
+    found: BoxStream<'static, Result<Found, ApiError>>,
 ) -> Messages {
-    let complete = move |found: Result<Message, ApiError>| {
+    let complete = move |found: Result<Found, ApiError>| {
         let (node, topic) = (Arc::clone(&node), topic.clone());
         async move {
-            let message = found?;
-            if !message.is_cut() {
+            let found = found?;
+            if let Some(message) = found.message {
                 return Ok(vec![message]);
             }
-            let record = record_at(&node, &topic, (message.partition, message.offset)).await?;
+            let record = record_at(&node, &topic, found.place).await?;
             // It may have been deleted meanwhile.
             Ok(record.map(|record| Message::of(record, usize::MAX)).into_iter().collect())
         }

@@ -117,6 +117,12 @@ impl Data {
         }
     }
 
+    /// Its memory, or its length as JSON if that is more: a control character takes six bytes there.
+    fn memory_bytes(&self) -> usize {
+        let content = self.content().0;
+        content.len() + 5 * content.bytes().filter(|byte| *byte < b' ').count()
+    }
+
     /// True if this is only the beginning.
     pub fn is_cut(&self) -> bool {
         self.truncated_from_bytes.is_some()
@@ -142,6 +148,13 @@ impl Data {
 }
 
 impl Message {
+    /// The approximate memory that it takes, by itself or as JSON.
+    pub fn memory_bytes(&self) -> usize {
+        let data = |data: &Option<Data>| data.as_ref().map_or(0, Data::memory_bytes);
+        let headers = self.headers.iter().map(|it| size_of_val(it) + it.0.len() + data(&it.1));
+        size_of::<Message>() + data(&self.key) + data(&self.value) + headers.sum::<usize>()
+    }
+
     /// True if a key, value or header is not shown in full.
     pub fn is_cut(&self) -> bool {
         let headers = self.headers.iter().filter_map(|(_, value)| value.as_ref());

@@ -1,6 +1,6 @@
 //! Reads a topic's messages in pages, and writes a message.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -13,12 +13,10 @@ use tokio::sync::oneshot;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::client::Cluster;
-use crate::client::consumed::ConsumedRecord;
 use crate::client::log_offsets::LogPoint;
-use crate::client::options::ConsumerOptions;
 use crate::client::producer::{Producer, ProducerRecord};
-use crate::client::reading::PageSize;
 use crate::http::api::message::{Data, MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
+use crate::http::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
 use crate::http::api::topic::places;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named, Params};
@@ -28,14 +26,10 @@ use crate::types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, Topic
 
 const DEFAULT_LIMIT: usize = 50;
 const MAX_LIMIT: usize = 500;
-/// The most bytes that are read for one page, of all partitions together.
-const MAX_PAGE_BYTES: usize = 32 << 20;
-/// The number of partitions that are read concurrently.
-pub(super) const PARTITIONS_AT_ONCE: usize = 8;
-/// If there are fewer records than offsets, reading goes further back: at most this many times,
-/// each time this many times as far.
-const LOOKS_BACK: usize = 6;
-const FURTHER: i64 = 8;
+/// The most bytes of records that are read for one page, of all partitions together.
+const MAX_READ_BYTES: usize = 32 << 20;
+/// The approximate size at which a page ends, even if it has fewer messages than its limit.
+const MAX_PAGE_BYTES: usize = 2 << 20;
 
 /// The selection of messages.
 #[derive(Debug, Default, Deserialize, IntoParams)]
@@ -54,7 +48,7 @@ pub(super) struct PageParams {
     /// The position to continue from: `next` of the previous response, in the form
     /// `partition:offset`, separated by commas. The other parameters must stay the same.
     pub page: Option<String>,
-    /// The number of messages: 50 by default, at most 500. With a limit of 1 and a single
+    /// The number of messages: 50 by default, at most 500. A page of large messages has fewer. With a limit of 1 and a single
     /// partition, up to 1 MiB of the key, the value and each header is returned.
     pub limit: Option<usize>,
 }
@@ -155,111 +149,51 @@ pub(super) async fn spans(
     Ok((spans, unreadable))
 }
 
-/// The messages read from one partition.
-pub(super) struct Part {
-    partition: PartitionId,
-    span: Range<Offset>,
-    /// Sorted by offset.
-    pub messages: VecDeque<Message>,
-    /// The end of the range that was read; when reading backwards, its beginning.
-    pub reached: Offset,
-}
-
-/// Reads records for a page.
-pub(super) struct Reader<'a> {
-    pub cluster: &'a Cluster,
-    pub options: &'a ConsumerOptions,
-    pub size: PageSize,
-    /// The most bytes to keep of each key, value and header.
-    pub shown: usize,
-}
-
-impl Reader<'_> {
-    fn message(&self, record: ConsumedRecord) -> Message {
-        Message::of(record, self.shown)
-    }
-
-    /// Reads the first records of `span`.
-    pub async fn first(
-        &self,
-        place: TopicPartition,
-        span: Range<Offset>,
-    ) -> Result<Part, ApiError> {
-        let read = self.cluster.read_records(&place, span.clone(), self.size, self.options).await?;
-        let messages = read.records.into_iter().map(|it| self.message(it)).collect();
-        Ok(Part { partition: place.partition, span, messages, reached: read.next_offset })
-    }
-
-    /// Reads the last records of `span`. If many offsets have no record (compacted logs,
-    /// transaction markers), it goes further back, a limited number of times.
-    pub async fn last(&self, place: TopicPartition, span: Range<Offset>) -> Result<Part, ApiError> {
-        let mut messages = VecDeque::new();
-        let mut reached = span.end;
-        let mut step = i64::try_from(self.size.records).unwrap_or(i64::MAX);
-        for _ in 0..LOOKS_BACK {
-            let room = self.size.records.saturating_sub(messages.len());
-            if reached <= span.start || room == 0 {
-                break;
-            }
-            let begin = span.start.max(Offset(reached.0.saturating_sub(step)));
-            let size = PageSize { records: room, ..self.size };
-            let (mut before, from) = self.end_of(&place, begin..reached, size).await?;
-            before.append(&mut messages);
-            (messages, reached) = (before, from);
-            if from > begin {
-                break;
-            }
-            step = step.saturating_mul(FURTHER);
-        }
-        Ok(Part { partition: place.partition, span, messages, reached })
-    }
-
-    /// Reads all of `span`, forwards as logs are read, and keeps as many of the last messages as
-    /// `size` allows. Also returns the offset from which the result is complete.
-    async fn end_of(
-        &self,
-        place: &TopicPartition,
-        span: Range<Offset>,
-        size: PageSize,
-    ) -> Result<(VecDeque<Message>, Offset), ApiError> {
-        let (mut kept, mut bytes) = (VecDeque::<Message>::new(), 0);
-        let (mut from, mut at) = (span.start, span.start);
-        while at < span.end {
-            let read = self.cluster.read_records(place, at..span.end, size, self.options).await?;
-            if read.next_offset == at {
-                break;
-            }
-            at = read.next_offset;
-            for message in read.records.into_iter().map(|it| self.message(it)) {
-                bytes += message.size_bytes;
-                kept.push_back(message);
-                while kept.len() > size.records || (kept.len() > 1 && bytes > size.bytes) {
-                    let Some(dropped) = kept.pop_front() else { break };
-                    bytes -= dropped.size_bytes;
-                    from = Offset(dropped.offset + 1);
-                }
-            }
-        }
-        Ok((kept, from))
-    }
-}
-
-/// Merges the parts by time into the first `limit` messages, and notes where each partition
-/// continues.
-fn merge(parts: Vec<Part>, limit: usize, is_backwards: bool) -> Page {
-    let all = parts.iter().flat_map(|part| &part.messages);
+/// The partitions of a page's messages, in the order of the page.
+///
+/// Timestamps only decide which partition comes next. Within a partition, messages keep the order of
+/// their offsets even if its clock went wrong. Otherwise a page could end at a point that
+/// `partition:offset` cannot express.
+fn order(parts: &Parts, limit: Amount, is_backwards: bool) -> Vec<i32> {
+    let all = parts.values().flat_map(|part| &part.messages);
     let mut order: Vec<(i64, i32)> = all.map(|it| (it.timestamp_ms, it.partition)).collect();
     order.sort_unstable();
     if is_backwards {
         order.reverse();
     }
-    let mut parts: BTreeMap<i32, Part> =
-        parts.into_iter().map(|part| (part.partition.0, part)).collect();
-    // Timestamps only decide which partition comes next. Within a partition, messages keep the
-    // order of their offsets even if its clock went wrong. Otherwise a page could end at a point
-    // that `partition:offset` cannot express.
-    let messages = order.iter().take(limit).filter_map(|(_, partition)| {
-        let messages = &mut parts.get_mut(partition)?.messages;
+    let (mut left, mut amount) = (BTreeMap::new(), Amount::default());
+    let fits = |partition: &i32| {
+        let left = left.entry(*partition).or_insert_with(|| parts[partition].messages.iter());
+        let next = if is_backwards { left.next_back() } else { left.next() };
+        next.inspect(|message| amount.add(message)).is_some() && amount.is_within(limit)
+    };
+    order.into_iter().map(|(_, partition)| partition).take_while(fits).collect()
+}
+
+/// What was read for a page, by partition.
+type Parts = BTreeMap<i32, Part>;
+
+/// Drops the messages that have no place on the page, as if they had not been read.
+fn trim(parts: &mut Parts, limit: Amount, is_backwards: bool) {
+    let mut counts = BTreeMap::<i32, usize>::new();
+    for partition in order(parts, limit, is_backwards) {
+        *counts.entry(partition).or_default() += 1;
+    }
+    for (partition, Part { messages, reached, .. }) in parts {
+        while messages.len() > counts.get(partition).copied().unwrap_or(0) {
+            *reached = match is_backwards {
+                true => messages.pop_front().map_or(*reached, |it| Offset(it.offset + 1)),
+                false => messages.pop_back().map_or(*reached, |it| Offset(it.offset)),
+            };
+        }
+        messages.shrink_to_fit();
+    }
+}
+
+/// Merges the parts by time into a page, and notes where each partition continues.
+fn merge(mut parts: Parts, limit: Amount, is_backwards: bool) -> Page {
+    let messages = order(&parts, limit, is_backwards).into_iter().filter_map(|partition| {
+        let messages = &mut parts.get_mut(&partition)?.messages;
         if is_backwards { messages.pop_back() } else { messages.pop_front() }
     });
     let messages = messages.collect();
@@ -297,17 +231,28 @@ pub(super) async fn read(
     let cluster = node.cluster()?;
     let partitions = node.partitions(&name, params.partition)?;
     let (spans, unreadable) = spans(&cluster, partitions, &params, is_backwards).await?;
-    let size = PageSize { records: limit, bytes: MAX_PAGE_BYTES / spans.len().max(1) };
     let is_alone = limit == 1 && spans.len() == 1;
-    let shown = if is_alone { MAX_SHOWN_ALONE_BYTES } else { MAX_SHOWN_BYTES };
-    let reader = Reader { cluster: &cluster, options: &node.reading, size, shown };
-    let reading = spans.into_iter().map(|(place, span)| async {
-        match is_backwards {
-            true => reader.last(place, span).await,
-            false => reader.first(place, span).await,
+    let limit = Amount { messages: limit, record_bytes: usize::MAX, memory_bytes: MAX_PAGE_BYTES };
+    let reader = &PageReader {
+        cluster: &cluster,
+        options: &node.reading,
+        is_backwards,
+        limit: Amount { record_bytes: MAX_READ_BYTES / spans.len().max(1), ..limit },
+        shown: if is_alone { MAX_SHOWN_ALONE_BYTES } else { MAX_SHOWN_BYTES },
+    };
+    let reading =
+        spans.into_iter().map(|(place, span)| async move { reader.read(&place, span).await });
+    let mut reading = futures::stream::iter(reading).buffered(PARTITIONS_AT_ONCE);
+    let (mut parts, mut added_bytes) = (Parts::new(), 0);
+    while let Some(part) = reading.try_next().await? {
+        added_bytes += part.messages.iter().map(Message::memory_bytes).sum::<usize>();
+        parts.insert(part.partition.0, part);
+        // Each of thousands of partitions brings at least one message.
+        if added_bytes > MAX_PAGE_BYTES {
+            trim(&mut parts, limit, is_backwards);
+            added_bytes = 0;
         }
-    });
-    let parts = futures::stream::iter(reading).buffered(PARTITIONS_AT_ONCE).try_collect().await?;
+    }
     let mut page = merge(parts, limit, is_backwards);
     let mut schemas = node.schemas.reader();
     page.messages = page.messages.into_iter().map(|it| it.decoded(&mut schemas)).collect();
@@ -474,10 +419,14 @@ mod tests {
             (9, true, vec![(0, 99), (1, 99), (0, 98), (0, 97)], Some("0:97")),
             (2, false, vec![(0, 97), (0, 98)], Some("0:99,1:99")),
         ] {
-            let page = merge(vec![one(), other()], limit, is_backwards);
+            let limit = Amount { messages: limit, record_bytes: 0, memory_bytes: usize::MAX };
+            let mut parts = Parts::from([(0, one()), (1, other())]);
+            let page = merge(Parts::from([(0, one()), (1, other())]), limit, is_backwards);
             let found: Vec<_> = page.messages.iter().map(|it| (it.partition, it.offset)).collect();
-            assert_eq!(found, offsets, "{limit}");
-            assert_eq!(page.next.as_deref(), next, "{limit}");
+            assert_eq!(found, offsets, "{limit:?}");
+            assert_eq!(page.next.as_deref(), next, "{limit:?}");
+            trim(&mut parts, limit, is_backwards);
+            assert_eq!(merge(parts, limit, is_backwards).next, page.next, "{limit:?}");
         }
     }
 }

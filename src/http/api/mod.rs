@@ -6,7 +6,8 @@
 //!   `purge`: empties a topic. `copies`: copies a topic; `copier`: copies its records; `copy_list`:
 //!   this node's copies
 //! - `configs`: shows and changes configurations; `schemas`: the schemas of a topic
-//! - `messages`: reads pages of records and writes one; `message`: the format of a record;
+//! - `messages`: reads pages of records and writes one; `page_reader`: a page's part of one partition;
+//!   `message`: the format of a record;
 //!   `content`: a whole key or value. `tail`: new messages as they arrive. `search`: searches a
 //!   topic, with `search_params`; `sought`: excerpts around matches
 //! - `export`: messages as a file; `selection`: the messages for it, `csv`: the format of its cells
@@ -41,6 +42,7 @@ mod message;
 mod messages;
 mod offsets;
 pub(super) mod pace;
+mod page_reader;
 mod plans;
 mod producers;
 mod purge;

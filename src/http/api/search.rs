@@ -39,7 +39,10 @@ const WINDOW_GROWTH: i64 = 4;
 const LAST_WINDOW: i64 = 100_000;
 /// If the matches in a window exceed this size, it is searched again in smaller windows, because
 /// matches stay in memory until the whole window is searched.
-const MAX_WINDOW_BYTES: usize = 8 << 20;
+const MAX_WINDOW_BYTES: usize = 1 << 20;
+/// The most matches in a broker's first response for a partition. Later ones have as many as fit
+/// into `MAX_WINDOW_BYTES`, if they are like those before.
+const FIRST_MATCHES: usize = 8;
 /// The number of partitions that are searched concurrently. Each broker still runs its searches in
 /// turn.
 const PARTITIONS_AT_ONCE: usize = 4;
@@ -107,11 +110,14 @@ pub(super) async fn search(
     Params(params): Params<SearchParams>,
 ) -> Result<Response, ApiError> {
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
+    let reservation = node.memory.scan().await?;
     let events = begin(&node, &name, &params, limit).await?;
     let sought = Arc::new(Sought::new(&params));
     let (reader, topic) = (Arc::clone(&node), TopicName::new(&name));
     // One after the other, because the client reads them no faster.
     let events = events.then(move |event| {
+        // Held until the stream ends.
+        let _held = &reservation;
         let (node, topic, sought) = (Arc::clone(&reader), topic.clone(), Arc::clone(&sought));
         async move {
             match event {
@@ -172,10 +178,11 @@ pub(super) async fn begin(
             .and_then(|partition| sizes.log(partition.leader?, &topic.name, place.partition));
         total_bytes += share(size.unwrap_or(0), start..end, from);
         if from < end {
-            parts.push_back(Part { partition: place.partition.0, left: from..end, window });
+            let (partition, max_matches) = (place.partition.0, FIRST_MATCHES);
+            parts.push_back(Part { partition, left: from..end, window, max_matches });
         }
     }
-    let request = request(name, params, limit.min(MAX_LIMIT));
+    let request = request(name, params);
     let progress = Progress { total_bytes, ..Progress::default() };
     Ok(events(slices(cluster, request, parts, limit), progress, limit, unreadable).boxed())
 }
@@ -187,7 +194,7 @@ fn share(size: u64, log: Range<Offset>, from: Offset) -> u64 {
     u64::try_from(part).unwrap_or(u64::MAX)
 }
 
-fn request(topic: &str, params: &SearchParams, limit: usize) -> SearchRecordsRequest {
+fn request(topic: &str, params: &SearchParams) -> SearchRecordsRequest {
     SearchRecordsRequest {
         topic: topic.into(),
         text: params.query.as_str().into(),
@@ -200,7 +207,6 @@ fn request(topic: &str, params: &SearchParams, limit: usize) -> SearchRecordsReq
         },
         json_path: params.json_path.as_deref().filter(|path| !path.is_empty()).map(Into::into),
         from_timestamp: params.from_ms.unwrap_or(-1).max(-1),
-        max_matches: i32::try_from(limit).unwrap_or(i32::MAX),
         max_field_bytes: i32::try_from(MAX_SHOWN_BYTES).unwrap_or(i32::MAX),
         ..Default::default()
     }
@@ -212,6 +218,8 @@ struct Part {
     left: Range<Offset>,
     /// The number of offsets to search next, if the newest come first.
     window: Option<i64>,
+    /// The most matches in the next response.
+    max_matches: usize,
 }
 
 /// The result of searching a part of one partition.
@@ -235,7 +243,7 @@ fn slices(
         let (cluster, request) = (Arc::clone(&cluster), request.clone());
         async move {
             match part.window {
-                None => next(&cluster, request, part).await,
+                None => next(&cluster, request, part, limit).await,
                 Some(window) => last(&cluster, request, part, (window, limit)).await,
             }
         }
@@ -263,14 +271,18 @@ fn slices(
 type Looked = Result<(Slice, Option<Part>), ClientFailure>;
 
 /// Searches the next slice, from the beginning of what is left.
-async fn next(cluster: &Cluster, request: SearchRecordsRequest, part: Part) -> Looked {
-    let request = request_for(request, part.partition, &part.left);
-    let found = cluster.search_records(&request).await?;
-    let left = Offset(found.next_offset)..part.left.end;
-    let more = (!found.is_done).then_some(Part { left, ..part });
+async fn next(
+    cluster: &Cluster,
+    request: SearchRecordsRequest,
+    mut part: Part,
+    wanted: usize,
+) -> Looked {
+    part.max_matches = part.max_matches.min(wanted);
+    let found = cluster.search_records(&request_for(request, &part, &part.left)).await?;
+    let (left, is_done) = (Offset(found.next_offset)..part.left.end, found.is_done);
     let mut slice = Slice::default();
-    slice.take(part.partition, found);
-    Ok((slice, more))
+    slice.take(&mut part, found);
+    Ok((slice, (!is_done).then_some(Part { left, ..part })))
 }
 
 /// Searches the last `window` offsets that are left. Keeps the newest `wanted` matches, the newest
@@ -278,23 +290,21 @@ async fn next(cluster: &Cluster, request: SearchRecordsRequest, part: Part) -> L
 async fn last(
     cluster: &Cluster,
     request: SearchRecordsRequest,
-    part: Part,
+    mut part: Part,
     (window, wanted): (i64, usize),
 ) -> Looked {
-    let Part { partition, left, .. } = part;
+    let left = part.left.clone();
     let begin = left.start.max(Offset(left.end.0.saturating_sub(window)));
-    let max_matches = i32::try_from(MAX_LIMIT).unwrap_or(i32::MAX);
-    let request = SearchRecordsRequest { max_matches, ..request };
     let (mut slice, mut at) = (Slice::default(), begin);
     while at < left.end {
-        let request = request_for(request.clone(), partition, &(at..left.end));
+        let request = request_for(request.clone(), &part, &(at..left.end));
         let found = cluster.search_records(&request).await?;
         let (is_done, next) = (found.is_done, Offset(found.next_offset));
-        slice.take(partition, found);
+        slice.take(&mut part, found);
         slice.matches.drain(..slice.matches.len().saturating_sub(wanted));
-        if window > LEAST_WINDOW && slice.size_bytes() > MAX_WINDOW_BYTES {
-            let window = Some((window / WINDOW_GROWTH).max(LEAST_WINDOW));
-            return Ok((Slice::default(), Some(Part { partition, left, window })));
+        if slice.matches.len() > 1 && slice.memory_bytes() > MAX_WINDOW_BYTES {
+            let window = Some((window / WINDOW_GROWTH).max(1));
+            return Ok((Slice::default(), Some(Part { window, ..part })));
         }
         if is_done || next <= at {
             break;
@@ -302,31 +312,42 @@ async fn last(
         at = next;
     }
     slice.matches.make_contiguous().reverse();
-    let window = Some((window * WINDOW_GROWTH).min(LAST_WINDOW));
-    let more = (begin > left.start).then_some(Part { partition, left: left.start..begin, window });
+    // A window that would be too large is searched in vain.
+    let may_grow = slice.memory_bytes() < MAX_WINDOW_BYTES / WINDOW_GROWTH as usize;
+    let window = Some(if may_grow { (window * WINDOW_GROWTH).min(LAST_WINDOW) } else { window });
+    let more = (begin > left.start).then_some(Part { left: left.start..begin, window, ..part });
     Ok((slice, more))
 }
 
 fn request_for(
     request: SearchRecordsRequest,
-    partition: i32,
+    part: &Part,
     span: &Range<Offset>,
 ) -> SearchRecordsRequest {
-    SearchRecordsRequest { partition, from_offset: span.start.0, to_offset: span.end.0, ..request }
+    SearchRecordsRequest {
+        partition: part.partition,
+        max_matches: i32::try_from(part.max_matches).unwrap_or(i32::MAX),
+        from_offset: span.start.0,
+        to_offset: span.end.0,
+        ..request
+    }
 }
 
 impl Slice {
-    /// The approximate memory that the matches take. Of a long key or value, only the beginning is
-    /// kept.
-    fn size_bytes(&self) -> usize {
-        self.matches.iter().map(|found| found.size_bytes.min(2 * MAX_SHOWN_BYTES)).sum()
+    fn memory_bytes(&self) -> usize {
+        self.matches.iter().map(Message::memory_bytes).sum()
     }
 
-    fn take(&mut self, partition: i32, found: SearchRecordsResponse) {
+    /// Adds the matches of a response, and sizes the next response of `part` by them.
+    fn take(&mut self, part: &mut Part, found: SearchRecordsResponse) {
         let number = |count: i64| u64::try_from(count).unwrap_or(0);
         self.scanned_bytes += number(found.scanned_bytes);
         self.scanned_records += number(found.scanned_records);
-        self.matches.extend(found.matches.into_iter().map(|found| message(partition, found)));
+        self.matches.extend(found.matches.into_iter().map(|found| message(part.partition, found)));
+        if let Some(fit) = (MAX_WINDOW_BYTES * self.matches.len()).checked_div(self.memory_bytes())
+        {
+            part.max_matches = fit.clamp(1, MAX_LIMIT).min(part.max_matches * FIRST_MATCHES);
+        }
     }
 }
 

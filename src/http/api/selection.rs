@@ -8,15 +8,15 @@ use std::time::Duration;
 use futures::{StreamExt, TryStreamExt};
 
 use crate::client::Cluster;
-use crate::client::reading::PageSize;
 use crate::http::api::message::Message;
-use crate::http::api::messages::{PARTITIONS_AT_ONCE, PageParams, Reader, Spans, spans};
+use crate::http::api::messages::{PageParams, Spans, spans};
+use crate::http::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
 use crate::http::error::ApiError;
 use crate::http::node::Node;
 use crate::types::{ErrorCode, TopicPartition};
 
 /// The most bytes that are read ahead, of all partitions together.
-const READ_AHEAD_BYTES: usize = 8 << 20;
+const READ_AHEAD_BYTES: usize = 2 << 20;
 const READ_AHEAD_RECORDS: usize = 2_000;
 /// A new leader may not know for a moment which records are committed: retry after this pause.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -30,6 +30,10 @@ pub(super) struct Selection {
     left: Spans,
     /// The messages that were read ahead, in the order of output.
     ready: BTreeMap<TopicPartition, VecDeque<Message>>,
+    /// The memory of these messages.
+    ready_bytes: usize,
+    /// The timestamps of next messages for which there was no room. They are read again in their turn.
+    postponed: BTreeMap<TopicPartition, i64>,
 }
 
 impl Selection {
@@ -40,12 +44,17 @@ impl Selection {
         let partitions = node.partitions(topic, params.partition)?;
         let (left, unreadable) = spans(&cluster, partitions, params, is_backwards).await?;
         check_readable(&unreadable)?;
-        Ok(Selection { cluster, is_backwards, left, ready: BTreeMap::new() })
+        let (ready, postponed) = (BTreeMap::new(), BTreeMap::new());
+        Ok(Selection { cluster, is_backwards, left, ready, ready_bytes: 0, postponed })
     }
 
     /// Returns the next messages, few or many; none at the end.
     pub async fn next(&mut self, node: &Node) -> Result<Vec<Message>, ApiError> {
-        self.fill(node).await?;
+        self.fill(node, None).await?;
+        while let Some(place) = self.turn().filter(|place| self.postponed.contains_key(place)) {
+            self.postponed.remove(&place);
+            self.fill(node, Some(&place)).await?;
+        }
         let mut taken = Vec::new();
         while let Some(place) = self.turn() {
             let Some(queue) = self.ready.get_mut(&place) else { break };
@@ -58,58 +67,53 @@ impl Selection {
                 }
             }
         }
+        self.ready_bytes -= taken.iter().map(Message::memory_bytes).sum::<usize>();
         Ok(taken)
     }
 
     /// The partition whose next message comes first.
     fn turn(&self) -> Option<TopicPartition> {
-        let heads = self.ready.iter().filter_map(|(place, queue)| {
-            let at = queue.front()?.timestamp_ms;
-            Some((if self.is_backwards { at.saturating_neg() } else { at }, place))
-        });
+        let ready = self.ready.iter();
+        let ready = ready.filter_map(|(place, queue)| Some((place, queue.front()?.timestamp_ms)));
+        let heads = ready.chain(self.postponed.iter().map(|(place, at)| (place, *at)));
+        let heads = heads
+            .map(|(place, at)| (if self.is_backwards { at.saturating_neg() } else { at }, place));
         heads.min().map(|(_, place)| place.clone())
     }
 
-    /// Reads until at least one message is ready from every partition that has more.
-    async fn fill(&mut self, node: &Node) -> Result<(), ApiError> {
+    /// Reads until the next message of every partition is known. That of `due` is not postponed.
+    async fn fill(&mut self, node: &Node, due: Option<&TopicPartition>) -> Result<(), ApiError> {
         let parts = self.left.len().max(1);
-        let size = PageSize {
-            records: (READ_AHEAD_RECORDS / parts).max(20),
-            bytes: READ_AHEAD_BYTES / parts,
+        let (cluster, is_backwards) = (Arc::clone(&self.cluster), self.is_backwards);
+        let reader = &PageReader {
+            cluster: &cluster,
+            options: &node.reading,
+            is_backwards,
+            limit: Amount {
+                messages: (READ_AHEAD_RECORDS / parts).max(20),
+                record_bytes: usize::MAX,
+                memory_bytes: READ_AHEAD_BYTES / parts,
+            },
+            shown: usize::MAX,
         };
-        let cluster = Arc::clone(&self.cluster);
-        let reader = Reader { cluster: &cluster, options: &node.reading, size, shown: usize::MAX };
         let mut pauses = 0;
         loop {
             self.left.retain(|_, span| span.start < span.end);
-            let hungry = self.left.iter().filter(|(place, _)| !self.ready.contains_key(*place));
+            let is_known =
+                |place| self.ready.contains_key(place) || self.postponed.contains_key(place);
+            let hungry = self.left.iter().filter(|(place, _)| !is_known(*place));
             let hungry: Spans = hungry.map(|(place, span)| (place.clone(), span.clone())).collect();
             if hungry.is_empty() {
                 return Ok(());
             }
-            let is_backwards = self.is_backwards;
-            let reader = &reader;
             let reading = hungry.into_iter().map(|(place, span)| async move {
-                let part = match is_backwards {
-                    true => reader.last(place.clone(), span).await?,
-                    false => reader.first(place.clone(), span).await?,
-                };
-                Ok::<_, ApiError>((place, part))
+                reader.read(&place, span).await.map(|part| (place, part))
             });
-            let reading = futures::stream::iter(reading).buffered(PARTITIONS_AT_ONCE);
-            let parts: Vec<_> = reading.try_collect().await?;
+            let mut reading = futures::stream::iter(reading).buffered(PARTITIONS_AT_ONCE);
             let mut has_moved = false;
-            for (place, mut part) in parts {
-                let Some(span) = self.left.get_mut(&place) else { continue };
-                let edge = if is_backwards { &mut span.end } else { &mut span.start };
-                has_moved |= *edge != part.reached;
-                *edge = part.reached;
-                if is_backwards {
-                    part.messages.make_contiguous().reverse();
-                }
-                if !part.messages.is_empty() {
-                    self.ready.insert(place, part.messages);
-                }
+            while let Some((place, part)) = reading.try_next().await? {
+                let is_due = due == Some(&place);
+                has_moved |= self.keep(place, part, is_due);
             }
             if !has_moved {
                 pauses += 1;
@@ -120,6 +124,24 @@ impl Selection {
                 tokio::time::sleep(PAUSE).await;
             }
         }
+    }
+
+    /// Keeps what was read, if there is room. Returns false if reading has not got any further.
+    fn keep(&mut self, place: TopicPartition, mut part: Part, is_due: bool) -> bool {
+        let Some(span) = self.left.get_mut(&place) else { return false };
+        if self.is_backwards {
+            part.messages.make_contiguous().reverse();
+        }
+        if let Some(next) = part.messages.front() {
+            if self.ready_bytes > READ_AHEAD_BYTES && !is_due {
+                self.postponed.insert(place, next.timestamp_ms);
+                return true;
+            }
+            self.ready_bytes += part.messages.iter().map(Message::memory_bytes).sum::<usize>();
+            self.ready.insert(place, part.messages);
+        }
+        let edge = if self.is_backwards { &mut span.end } else { &mut span.start };
+        std::mem::replace(edge, part.reached) != part.reached
     }
 }
 

@@ -22,6 +22,12 @@ impl Objects {
         self.buffer.extend_from_slice(bytes);
     }
 
+    /// Frees the memory of the objects that were taken. Returns the length of what is left.
+    pub fn shrink(&mut self) -> usize {
+        self.buffer = BytesMut::from(&self.buffer[..]);
+        self.buffer.len()
+    }
+
     /// Takes the next whole object, if there is one.
     pub fn next(&mut self) -> Result<Option<Bytes>, RestError> {
         while let Some(&byte) = self.buffer.get(self.seen) {

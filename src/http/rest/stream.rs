@@ -5,7 +5,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use axum::body::{Body, BodyDataStream};
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use serde::Serialize;
 
+use crate::http::memory::upload::Upload;
 use crate::http::node::Node;
 use crate::http::rest::error::RestError;
 use crate::http::rest::media::is_json;
@@ -63,7 +64,7 @@ pub(super) async fn produce(
         return Err(RestError::new(415, "send records as 'Content-Type: application/json'"));
     }
     node.check_cluster(&cluster_id)?;
-    let body = request.into_body().into_data_stream();
+    let body = Upload::in_parts(request.into_body(), Arc::clone(&node.memory));
     let finder = Finder::new(Arc::clone(&node.schemas), &topic);
     let target = Target { node, cluster_id, topic, finder };
     let mut producing = Producing { target, body, objects: Objects::default(), has_ended: false };
@@ -82,7 +83,7 @@ pub(super) async fn produce(
 /// A request whose records are being produced.
 struct Producing {
     target: Target,
-    body: BodyDataStream,
+    body: Upload,
     objects: Objects,
     has_ended: bool,
 }
@@ -104,17 +105,24 @@ impl Producing {
             }
             if arrived.is_empty() && error.is_none() {
                 match self.body.next().await {
-                    Some(Ok(bytes)) => {
+                    Ok(Some(bytes)) => {
                         self.objects.add(&bytes);
                         continue;
                     }
-                    Some(Err(broken)) => error = Some(RestError::new(400, broken.to_string())),
-                    None => error = self.objects.end().err(),
+                    Err(broken) => error = Some(broken.into()),
+                    Ok(None) => error = self.objects.end().err(),
                 }
                 self.has_ended = true;
             }
             self.has_ended |= error.is_some();
-            let mut answers = self.target.write(arrived).await;
+            let mut answers = Vec::new();
+            if !arrived.is_empty() {
+                match self.body.reserve_to_parse().await {
+                    Ok(_reservation) => answers = self.target.write(arrived).await,
+                    Err(busy) => (error, self.has_ended) = (Some(busy.into()), true),
+                }
+            }
+            self.body.release(self.objects.shrink());
             if let Some(error) = error {
                 line(&mut answers, &Answer::Refused(error));
             }

@@ -1,6 +1,7 @@
 //! Tests the routes with a node that is a whole cluster in memory.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod memory;
 mod moving;
 mod users;
 mod whole;

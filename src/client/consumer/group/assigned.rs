@@ -66,6 +66,11 @@ impl AssignedConsumer {
         Ok(())
     }
 
+    /// Drops the records that were not taken yet. They are fetched again when they are wanted.
+    pub fn release_memory(&mut self) {
+        self.consumer.release_memory();
+    }
+
     /// The next record, if one is ready.
     pub fn peek(&self) -> Option<&ConsumedRecord> {
         self.consumer.peek()

@@ -137,6 +137,13 @@ impl GroupConsumer {
         &self.topics
     }
 
+    /// Drops the records that were not taken yet. They are fetched again when they are wanted.
+    pub fn release_memory(&mut self) {
+        if let Some(reading) = &mut self.reading {
+            reading.release_memory();
+        }
+    }
+
     /// The next record, if one is ready.
     pub fn peek(&self) -> Option<&ConsumedRecord> {
         self.reading.as_ref()?.peek()

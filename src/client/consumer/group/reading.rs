@@ -66,6 +66,11 @@ impl Reading {
         self.consumer.peek().is_some()
     }
 
+    /// Drops the records that were not taken yet. They are fetched again when they are wanted.
+    pub(super) fn release_memory(&mut self) {
+        self.consumer.release_memory();
+    }
+
     /// The next record, if one is ready.
     pub(super) fn peek(&self) -> Option<&ConsumedRecord> {
         self.consumer.peek()

@@ -2,13 +2,15 @@
 //!
 //! After a response with records it rests until the client asks for more. If the group rebalanced
 //! meanwhile, the client could not commit what it has just got.
+//!
+//! While no request waits, it drops what it has read ahead as soon as others need the memory.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use regex::Regex;
+use regex::bytes::RegexBuilder;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::broker::schemas::Schemas;
@@ -16,7 +18,8 @@ use crate::client::consumer::group::assigned::AssignedConsumer;
 use crate::client::consumer::group::{GroupConsumer, Subscription};
 use crate::client::groups::offsets::Offsets;
 use crate::client::{ClientFailure, Cluster};
-use crate::http::rest::consumers::response::{Response, Wanted};
+use crate::http::memory::pools::Memory;
+use crate::http::rest::consumers::response::{Response, Unconfirmed, Wanted};
 use crate::http::rest::consumers::settings::Settings;
 use crate::http::rest::consumers::source::Source;
 use crate::http::rest::embedded::Decoder;
@@ -29,6 +32,11 @@ use crate::types::{Monotonic, TopicName, TopicPartition, watch};
 const UNUSED: Duration = Duration::from_secs(300);
 /// The longest time for a commit.
 const COMMITTING: Duration = Duration::from_secs(20);
+/// The most memory for a subscription. It stays as long as its instance.
+const MAX_SUBSCRIPTION_BYTES: usize = 256 << 10;
+const MAX_PATTERN_BYTES: usize = 16 << 10;
+/// A response that is not written after this time is taken for a slow client's.
+const WRITING: Duration = Duration::from_secs(1);
 
 /// A request to an instance.
 pub(super) enum Order {
@@ -43,11 +51,15 @@ pub(super) type Job = Box<dyn for<'a> FnOnce(&'a mut Instance) -> BoxFuture<'a, 
 
 pub(super) struct Instance {
     cluster: Arc<Cluster>,
+    memory: Arc<Memory>,
     settings: Settings,
     decoder: Decoder,
     source: Source,
     subscribed: Option<Subscribed>,
     is_resting: bool,
+    /// False if it has dropped what it had read ahead, and has not fetched since.
+    has_read_ahead: bool,
+    unconfirmed: Option<Unconfirmed>,
     /// The reason why fetching has ended, until a client is told.
     failure: Option<RestError>,
     last_used: Monotonic,
@@ -65,13 +77,30 @@ impl Subscribed {
     fn subscription(&self) -> Result<Subscription, RestError> {
         match self {
             Subscribed::Topics(topics) => {
+                let size_bytes: usize = topics.iter().map(|it| size_of_val(it) + it.len()).sum();
+                if size_bytes > MAX_SUBSCRIPTION_BYTES {
+                    return Err(RestError::invalid(
+                        "these are too many topics: use a topic_pattern",
+                    ));
+                }
                 Ok(Subscription::Topics(topics.iter().map(|it| TopicName::new(it)).collect()))
             }
+            Subscribed::Pattern(pattern) if pattern.len() > MAX_PATTERN_BYTES => {
+                Err(RestError::invalid(format!(
+                    "topic_pattern has more than {MAX_PATTERN_BYTES} bytes"
+                )))
+            }
             Subscribed::Pattern(pattern) => {
-                let pattern = Regex::new(&format!("^(?:{pattern})$"))
+                let mut builder = RegexBuilder::new(&format!("^(?:{pattern})$"));
+                builder.size_limit(MAX_SUBSCRIPTION_BYTES).dfa_size_limit(MAX_SUBSCRIPTION_BYTES);
+                // Topic names are ASCII, and with Unicode a single `\w` takes 50 KB.
+                let pattern = builder
+                    .unicode(false)
+                    .build()
+                    .or_else(|_| builder.unicode(true).build())
                     .map_err(|error| RestError::invalid(format!("topic_pattern: {error}")))?;
                 Ok(Subscription::Matching(Arc::new(move |topic: &TopicName| {
-                    pattern.is_match(topic.as_str()) && !is_internal(topic.as_str())
+                    pattern.is_match(topic.as_str().as_bytes()) && !is_internal(topic.as_str())
                 })))
             }
         }
@@ -81,22 +110,32 @@ impl Subscribed {
 enum Event {
     Ordered(Option<Order>),
     Filled(Result<(), ClientFailure>),
-    /// The response is due, or its client has gone.
+    /// The response is due, or interrupted.
     Due,
+    /// Others wait for memory.
+    Pressure,
     Unused,
     Stopping,
 }
 
 impl Instance {
-    pub fn new(cluster: Arc<Cluster>, schemas: Arc<Schemas>, settings: Settings) -> Instance {
+    pub fn new(
+        cluster: Arc<Cluster>,
+        schemas: Arc<Schemas>,
+        memory: Arc<Memory>,
+        settings: Settings,
+    ) -> Instance {
         Instance {
             last_used: cluster.clock().monotonic(),
             cluster,
+            memory,
             decoder: Decoder { format: settings.format, schemas: SchemaReader::new(schemas) },
             settings,
             source: Source::Nothing,
             subscribed: None,
             is_resting: false,
+            has_read_ahead: false,
+            unconfirmed: None,
             failure: None,
         }
     }
@@ -116,29 +155,31 @@ impl Instance {
             match self.event(&mut response, &mut orders, &mut stopping).await {
                 Event::Ordered(Some(order)) => {
                     self.last_used = self.now();
+                    if !matches!(order, Order::Do(_)) {
+                        // The older request has waited long enough.
+                        self.send(response.take());
+                    }
+                    self.confirm().await;
                     match order {
-                        Order::Read(wanted) => {
-                            // The older request has waited long enough.
-                            self.send(response.take()).await;
-                            response = self.begin(wanted);
-                        }
+                        Order::Read(wanted) => response = self.begin(wanted),
                         Order::Do(job) => job(&mut self).await,
                         Order::Close(closed) => {
-                            self.send(response.take()).await;
                             self.source.settle();
                             break Some(closed);
                         }
                     }
                 }
-                Event::Filled(Ok(())) => {}
+                // Records may be ready for long, and other tasks need the thread too.
+                Event::Filled(Ok(())) => tokio::task::yield_now().await,
                 Event::Filled(Err(failure)) => self.fail(failure, &mut response).await,
-                Event::Due => self.send(response.take()).await,
+                Event::Due => self.send(response.take()),
+                Event::Pressure => self.release_memory(),
                 Event::Ordered(None) | Event::Unused | Event::Stopping => break None,
             }
             response = self.collect(response).await;
         };
         orders.close();
-        self.send(response).await;
+        self.send(response);
         self.source.close().await;
         // The client may not have waited for it.
         let _ = closed.map(|closed| closed.send(()));
@@ -150,8 +191,18 @@ impl Instance {
         orders: &mut mpsc::Receiver<Order>,
         stopping: &mut watch::Receiver<bool>,
     ) -> Event {
-        let Instance { source, settings, cluster, last_used, is_resting, .. } = self;
+        let Instance {
+            source,
+            settings,
+            cluster,
+            memory,
+            last_used,
+            is_resting,
+            has_read_ahead,
+            ..
+        } = self;
         let may_fill = response.is_some() || !(*is_resting || source.peek().is_some());
+        *has_read_ahead |= may_fill;
         let filling = async {
             match may_fill {
                 true => source.fill().await,
@@ -163,51 +214,50 @@ impl Instance {
             let now = cluster.clock().monotonic();
             let due = response.as_ref().map_or(last_used.plus(UNUSED), Response::due);
             let is_reading = response.is_some();
-            let abandoned = async {
+            let interrupted = async {
                 match response.as_mut() {
-                    Some(response) => response.abandoned().await,
+                    Some(response) => response.interrupted().await,
                     None => std::future::pending().await,
                 }
             };
+            let pressure = memory.pressure.high();
             let stopped = async {
                 // An error means that the node is gone, which also counts as a stop.
                 let _ = stopping.wait_for(|stopping| *stopping).await;
             };
             tokio::select! {
-                biased;
-                order = orders.recv() => match order {
-                    // Dropping `filling` would begin a join of the group anew.
-                    Some(Order::Read(wanted)) if may_fill && !is_reading => {
-                        *last_used = now;
-                        let (patience, min) = (settings.patience, settings.min_bytes);
-                        *response = Some(Response::begin(wanted, now, patience, min));
-                    }
-                    order => return Event::Ordered(order),
-                },
-                () = stopped => return Event::Stopping,
-                outcome = &mut filling => return Event::Filled(outcome),
-                () = abandoned => {
-                    if response.take_if(|it| it.is_empty()).is_none() {
-                        return Event::Due;
-                    }
-                }
-                () = tokio::time::sleep(due.since(now)) => match response.take_if(|it| it.is_empty()) {
-                    Some(response) => {
-                        *last_used = cluster.clock().monotonic();
-                        // It has no records that the client could miss.
-                        let _ = response.send();
-                    }
-                    None if is_reading => return Event::Due,
-                    None => return Event::Unused,
-                },
-            }
+                           biased;
+                           order = orders.recv() => match order {
+                               // Dropping `filling` would begin a join of the group anew.
+                               Some(Order::Read(wanted)) if may_fill && !is_reading => {
+                                   *last_used = now;
+                                   *response = Some(Response::begin(wanted, now, settings, memory));
+                               }
+                               order => return Event::Ordered(order),
+                           },
+                           () = stopped => return Event::Stopping,
+                           outcome = &mut filling => return Event::Filled(outcome),
+                           () = pressure, if !may_fill && *has_read_ahead => return Event::Pressure,
+            () = interrupted => {
+                               if response.take_if(|it| it.is_empty()).is_none() {
+                                   return Event::Due;
+                               }
+                           }
+                           () = tokio::time::sleep(due.since(now)) => match response.take_if(|it| it.is_empty()) {
+                               Some(response) => {
+                                   *last_used = cluster.clock().monotonic();
+                                   response.send();
+                               }
+                               None if is_reading => return Event::Due,
+                               None => return Event::Unused,
+                           },
+                       }
         }
     }
 
     /// Begins a response. The client has handled the records of the one before.
     fn begin(&mut self, wanted: Wanted) -> Option<Response> {
-        let (patience, min) = (self.settings.patience, self.settings.min_bytes);
-        let response = Response::begin(wanted, self.now(), patience, min);
+        let response = Response::begin(wanted, self.now(), &self.settings, &self.memory);
         if let Some(failure) = self.failure.take() {
             response.fail(failure);
             return None;
@@ -223,7 +273,7 @@ impl Instance {
         let now = self.now();
         match response.take(&mut self.source, &mut self.decoder, now).await {
             Ok(false) => return Some(response),
-            Ok(true) => self.send(Some(response)).await,
+            Ok(true) => self.send(Some(response)),
             Err(error) => {
                 self.is_resting = true;
                 response.fail(error);
@@ -232,16 +282,34 @@ impl Instance {
         None
     }
 
-    async fn send(&mut self, response: Option<Response>) {
+    fn send(&mut self, response: Option<Response>) {
         let Some(response) = response else { return };
         self.last_used = self.now();
         self.is_resting = !response.is_empty();
-        if let Err(unread) = response.send()
-            && !unread.is_empty()
-            && let Err(failure) = self.source.seek(&unread).await
+        self.unconfirmed = response.send();
+    }
+
+    /// Waits for the outcome of the last response. If it was not written, its records are next again.
+    async fn confirm(&mut self) {
+        let Some(Unconfirmed { firsts, mut written }) = self.unconfirmed.take() else { return };
+        let outcome = match tokio::time::timeout(WRITING, &mut written).await {
+            Ok(outcome) => outcome,
+            Err(_) => {
+                self.release_memory();
+                // The pressure ends the connection if its client has given up on it.
+                self.memory.pressure.during(written).await
+            }
+        };
+        if outcome.is_err()
+            && let Err(failure) = self.source.seek(&firsts).await
         {
             self.failure = Some(failure.into());
         }
+    }
+
+    fn release_memory(&mut self) {
+        self.source.release_memory();
+        (self.has_read_ahead, self.is_resting) = (false, true);
     }
 
     /// Tells the client why fetching has ended. The next request but one tries it again.
@@ -250,7 +318,7 @@ impl Instance {
         match response.take() {
             Some(empty) if empty.is_empty() => empty.fail(error),
             response => {
-                self.send(response).await;
+                self.send(response);
                 self.failure = Some(error);
             }
         }

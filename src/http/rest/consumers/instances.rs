@@ -11,14 +11,15 @@ use tokio::task::JoinSet;
 
 use crate::broker::schemas::Schemas;
 use crate::client::Cluster;
+use crate::http::memory::pools::Memory;
 use crate::http::rest::consumers::instance::{Instance, Job, Order};
-use crate::http::rest::consumers::response::Wanted;
+use crate::http::rest::consumers::response::{Records, Wanted};
 use crate::http::rest::consumers::settings::Settings;
 use crate::http::rest::error::RestError;
 use crate::http::rest::media::Format;
 use crate::types::watch;
 
-/// The most instances. Each may hold a few answers of brokers in memory.
+/// The most instances.
 const MAX_INSTANCES: usize = 100;
 /// The most requests that wait for one instance.
 const MAX_ORDERS: usize = 8;
@@ -74,8 +75,8 @@ impl Handle {
     /// Waits for records, as JSON.
     pub async fn read(
         &self,
-        wanted: impl FnOnce(oneshot::Sender<Result<Vec<u8>, RestError>>) -> Wanted,
-    ) -> Result<Vec<u8>, RestError> {
+        wanted: impl FnOnce(oneshot::Sender<Result<Records, RestError>>) -> Wanted,
+    ) -> Result<Records, RestError> {
         let (reply, records) = oneshot::channel();
         self.order(Order::Read(wanted(reply))).await?;
         records.await.map_err(|_| ended())?
@@ -96,7 +97,7 @@ impl Instances {
         &self,
         (group, name): (&str, &str),
         settings: Settings,
-        (cluster, schemas): (Arc<Cluster>, Arc<Schemas>),
+        (cluster, schemas, memory): (Arc<Cluster>, Arc<Schemas>, Arc<Memory>),
     ) -> Result<(), RestError> {
         if *self.is_ending.borrow() {
             return Err(RestError::new(50_302, "this node stops; ask another one"));
@@ -117,7 +118,7 @@ impl Instances {
         }
         let (orders, ordered) = mpsc::channel(MAX_ORDERS);
         running.handles.insert(key, Handle { format: settings.format, orders });
-        let instance = Instance::new(cluster, schemas, settings);
+        let instance = Instance::new(cluster, schemas, memory, settings);
         running.tasks.spawn(instance.run(ordered, self.is_ending.subscribe()));
         Ok(())
     }

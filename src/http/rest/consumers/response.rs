@@ -1,5 +1,6 @@
 //! The records that an instance collects for one request.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,6 +9,10 @@ use tokio::sync::oneshot;
 
 use crate::client::consumed::ConsumedRecord;
 use crate::client::groups::offsets::{Committed, Offsets};
+use crate::client::memory::Reservation;
+use crate::http::memory::delivery::Delivery;
+use crate::http::memory::pools::Memory;
+use crate::http::rest::consumers::settings::Settings;
 use crate::http::rest::consumers::source::Source;
 use crate::http::rest::embedded::{Decoder, Shown};
 use crate::http::rest::error::RestError;
@@ -19,6 +24,8 @@ use crate::types::{LeaderEpoch, Monotonic, TopicPartition};
 const MAX_BYTES: usize = 4 << 20;
 /// The length of the JSON at which a response is full. Data with a schema may be longer as JSON.
 const MAX_JSON: usize = 2 * MAX_BYTES;
+/// The length of the JSON at which a response is full while the node is short of memory.
+const SMALL_JSON: usize = 64 << 10;
 /// The time for which no further records arrive before a response without a minimum is sent. So it
 /// has what several brokers have.
 const QUIET: Duration = Duration::from_millis(100);
@@ -29,7 +36,22 @@ pub(super) struct Wanted {
     /// The longest wait, if the client has given one.
     pub patience: Option<Duration>,
     pub max_bytes: Option<usize>,
-    pub reply: oneshot::Sender<Result<Vec<u8>, RestError>>,
+    pub reply: oneshot::Sender<Result<Records, RestError>>,
+}
+
+/// A finished response.
+#[derive(Debug)]
+pub(super) struct Records {
+    pub json: Vec<u8>,
+    pub delivery: Delivery,
+}
+
+/// The records of a response that may not have reached its client.
+#[derive(Debug)]
+pub(super) struct Unconfirmed {
+    /// The first record from each partition.
+    pub firsts: Offsets,
+    pub written: oneshot::Receiver<()>,
 }
 
 /// The response to a request, while it grows.
@@ -43,10 +65,13 @@ pub(super) struct Response {
     max_bytes: usize,
     /// A JSON list without its end.
     json: Vec<u8>,
+    memory: Arc<Memory>,
+    /// The memory of `json`.
+    reservation: Reservation,
     size_bytes: usize,
     /// The first record that it has from each partition.
     firsts: Offsets,
-    reply: oneshot::Sender<Result<Vec<u8>, RestError>>,
+    reply: oneshot::Sender<Result<Records, RestError>>,
 }
 
 /// A record in a response.
@@ -60,13 +85,20 @@ struct Row<'a> {
 }
 
 impl Response {
-    pub fn begin(wanted: Wanted, now: Monotonic, patience: Duration, min: Option<usize>) -> Self {
+    pub fn begin(
+        wanted: Wanted,
+        now: Monotonic,
+        settings: &Settings,
+        memory: &Arc<Memory>,
+    ) -> Self {
         Response {
-            deadline: now.plus(wanted.patience.unwrap_or(patience)),
+            deadline: now.plus(wanted.patience.unwrap_or(settings.patience)),
             quiet: None,
-            min_bytes: min,
+            min_bytes: settings.min_bytes,
             max_bytes: wanted.max_bytes.unwrap_or(MAX_BYTES).min(MAX_BYTES),
             json: vec![b'['],
+            memory: Arc::clone(memory),
+            reservation: memory.responses.charge(0),
             size_bytes: 0,
             firsts: Offsets::new(),
             reply: wanted.reply,
@@ -82,9 +114,14 @@ impl Response {
         self.quiet.map_or(self.deadline, |quiet| quiet.min(self.deadline))
     }
 
-    /// Waits until the client has gone.
-    pub async fn abandoned(&mut self) {
-        self.reply.closed().await;
+    /// Waits until the client has gone, or others wait for the memory of its records.
+    pub async fn interrupted(&mut self) {
+        let has_records = !self.is_empty();
+        tokio::select! {
+            biased;
+            () = self.reply.closed() => {}
+            () = self.memory.pressure.high(), if has_records => {}
+        }
     }
 
     /// Takes the records that are ready. Returns true if there is room for no more. It ends before a
@@ -97,8 +134,9 @@ impl Response {
     ) -> Result<bool, RestError> {
         while let Some(record) = source.peek() {
             let size_bytes = record.size_bytes();
-            let is_full =
-                self.size_bytes + size_bytes > self.max_bytes || self.json.len() > MAX_JSON;
+            let is_full = self.size_bytes + size_bytes > self.max_bytes
+                || self.json.len() > MAX_JSON
+                || (self.json.len() > SMALL_JSON && self.memory.responses.is_full());
             if is_full && !self.is_empty() {
                 return Ok(true);
             }
@@ -135,16 +173,21 @@ impl Response {
             self.json.push(b',');
         }
         self.json.extend(row);
+        self.reservation.resize(self.json.len());
         let place = TopicPartition { topic: record.topic.clone(), partition: record.partition };
         let first = Committed { offset: record.offset, leader_epoch: LeaderEpoch::NONE };
         self.firsts.entry(place).or_insert(first);
         Ok(())
     }
 
-    /// Sends it. If the client has gone, returns the positions of the records that it did not get.
-    pub fn send(mut self) -> Result<(), Offsets> {
+    /// Hands it to its connection. Returns none if it has no records that the client could miss.
+    pub fn send(mut self) -> Option<Unconfirmed> {
         self.json.push(b']');
-        self.reply.send(Ok(self.json)).map_err(|_| self.firsts)
+        self.json.shrink_to_fit();
+        let (delivery, written) = Delivery::new(self.reservation);
+        // If the client has gone, `written` says so.
+        let _ = self.reply.send(Ok(Records { json: self.json, delivery }));
+        (!self.firsts.is_empty()).then_some(Unconfirmed { firsts: self.firsts, written })
     }
 
     /// Sends an error in its place.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -17,7 +18,7 @@ use crate::http::rest::base::BaseUrl;
 use crate::http::rest::consumers::request::{
     Handled, NewPositions, NewSubscription, PartitionName, PartitionNames, PartitionOffset,
 };
-use crate::http::rest::consumers::response::Wanted;
+use crate::http::rest::consumers::response::{Records, Wanted};
 use crate::http::rest::consumers::settings::NewInstance;
 use crate::http::rest::error::RestError;
 use crate::http::rest::media::V2;
@@ -58,8 +59,8 @@ pub(super) async fn create(
     });
     node.instances.start(
         (&group, &instance_id),
-        new.settings(&group)?,
-        (node.cluster()?, Arc::clone(&node.schemas)),
+        new.settings(&group, &node.reading)?,
+        (node.cluster()?, Arc::clone(&node.schemas), Arc::clone(&node.memory)),
     )?;
     let base_uri = base.with(&["consumers", &group, "instances", &instance_id]);
     Ok(V2(Created { instance_id, base_uri }))
@@ -218,8 +219,9 @@ pub(super) async fn records(
         max_bytes: max_bytes.filter(|max| *max > 0),
         reply,
     };
-    let records = instance.read(wanted).await?;
-    Ok(([(header::CONTENT_TYPE, instance.format.content_type())], records).into_response())
+    let Records { json, delivery } = instance.read(wanted).await?;
+    let headers = [(header::CONTENT_TYPE, instance.format.content_type())];
+    Ok((headers, Extension(delivery), json).into_response())
 }
 
 /// Commits the records up to the given offsets; without any, all that the instance has returned.

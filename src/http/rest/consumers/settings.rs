@@ -12,8 +12,6 @@ use crate::http::rest::media::Format;
 
 /// The longest name of an instance.
 const MAX_NAME_BYTES: usize = 255;
-/// The most bytes in an answer of a broker. A few answers wait in memory for each instance.
-const FETCH_BYTES: i32 = 512 << 10;
 /// The range of `fetch.min.bytes`; -1 stands for no minimum.
 const MIN_BYTES: std::ops::RangeInclusive<i64> = -1..=10_000_000;
 const DEFAULT_PATIENCE_MS: u64 = 1_000;
@@ -90,7 +88,8 @@ impl NewInstance {
         }
     }
 
-    pub fn settings(&self, group: &str) -> Result<Settings, RestError> {
+    /// `node` has the limits that all consumers of this node keep.
+    pub fn settings(&self, group: &str, node: &ConsumerOptions) -> Result<Settings, RestError> {
         let format = self.format.as_deref().unwrap_or("binary");
         let format =
             Format::named(format).filter(|format| *format != Format::Text).ok_or_else(|| {
@@ -115,8 +114,9 @@ impl NewInstance {
         Ok(Settings {
             format,
             reading: ConsumerOptions {
-                fetch_max_bytes: FETCH_BYTES,
-                max_partition_fetch_bytes: FETCH_BYTES,
+                fetch_max_bytes: node.fetch_max_bytes,
+                max_partition_fetch_bytes: node.max_partition_fetch_bytes,
+                memory: node.memory.clone(),
                 ..ConsumerOptions::from_properties(&properties).map_err(wrong)?
             },
             group: GroupOptions::from_properties(group, &properties).map_err(wrong)?,
@@ -132,6 +132,10 @@ mod tests {
     use super::*;
     use crate::client::options::Reset;
 
+    fn defaults() -> ConsumerOptions {
+        ConsumerOptions::from_properties(&Properties::default()).unwrap()
+    }
+
     #[test]
     fn values_are_taken_as_text_or_as_what_they_are() {
         for json in [
@@ -140,8 +144,10 @@ mod tests {
             r#"{"format": "json", "auto.offset.reset": "earliest", "enable.auto.commit": false,
                 "fetch.min.bytes": 7, "consumer.request.timeout.ms": "50"}"#,
         ] {
-            let settings =
-                serde_json::from_str::<NewInstance>(json).unwrap().settings("g").unwrap();
+            let settings = serde_json::from_str::<NewInstance>(json)
+                .unwrap()
+                .settings("g", &defaults())
+                .unwrap();
             assert_eq!((settings.format, settings.reading.reset), (Format::Json, Reset::Earliest));
             assert_eq!(settings.group.auto_commit_interval, None);
             assert_eq!(
@@ -162,7 +168,7 @@ mod tests {
             (r#"{"consumer.request.timeout.ms": -1}"#, 42_204, "consumer.request.timeout.ms"),
         ] {
             let new: NewInstance = serde_json::from_str(json).unwrap();
-            let error = new.settings("g").unwrap_err();
+            let error = new.settings("g", &defaults()).unwrap_err();
             assert_eq!(error.code, code, "{json}");
             assert!(error.message.contains(says), "{json}: {}", error.message);
         }

@@ -25,6 +25,15 @@ impl Source {
         }
     }
 
+    /// Drops the records that were not taken yet. They are fetched again when they are wanted.
+    pub fn release_memory(&mut self) {
+        match self {
+            Source::Nothing => {}
+            Source::Member(consumer) => consumer.release_memory(),
+            Source::Assigned(consumer) => consumer.release_memory(),
+        }
+    }
+
     /// The next record, if one is ready.
     pub fn peek(&self) -> Option<&ConsumedRecord> {
         match self {
