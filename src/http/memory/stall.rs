@@ -9,9 +9,10 @@ use futures::future::BoxFuture;
 
 use crate::client::memory::Pressure;
 
-/// A client has stalled if it has not moved `MIN_BYTES` in this time. A lost packet may cost a
-/// second.
-const STALL: Duration = Duration::from_secs(2);
+/// A client has stalled if it has not moved `MIN_BYTES` in this many ticks. A lost packet may cost a
+/// second. A tick that is late counts once: while the node is busy, the client is not to blame.
+const STALL_TICKS: usize = 40;
+const TICK: Duration = Duration::from_millis(50);
 const MIN_BYTES: usize = 128 << 10;
 
 /// The progress of a transfer, since the node began to wait for it.
@@ -34,10 +35,33 @@ impl Stall {
         let stalled = self.stalled.get_or_insert_with(|| {
             let pressure = Arc::clone(pressure);
             Box::pin(async move {
-                tokio::time::sleep(STALL).await;
+                for _ in 0..STALL_TICKS {
+                    tokio::time::sleep(TICK).await;
+                }
                 pressure.high().await;
             })
         });
         stalled.poll_unpin(context).map(|()| self.stalled = None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, poll_fn};
+
+    use futures::poll;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_time_in_which_the_node_is_busy_does_not_count() {
+        let (mut stall, pressure) = (Stall::default(), Arc::<Pressure>::default());
+        let mut stalled = poll_fn(|context| stall.poll(context, &pressure));
+        let mut waiting = Box::pin(pressure.during(pending::<()>()));
+        for _ in 0..3 {
+            assert!(poll!(&mut waiting).is_pending() && poll!(&mut stalled).is_pending());
+            tokio::time::advance(Duration::from_secs(10)).await;
+        }
+        stalled.await;
     }
 }
