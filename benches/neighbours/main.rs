@@ -29,7 +29,8 @@ use harness::Cluster;
 
 type Case = fn(&mut Cluster);
 
-const CASES: [(&str, Case); 11] = [
+const CASES: [(&str, Case); 12] = [
+    ("control", time::control),
     ("idle", time::idle_partitions),
     ("reassignment", time::reassignment),
     ("catch-up", time::catch_up),
@@ -54,7 +55,8 @@ fn main() {
         std::env::var_os("OTTLA").map_or(env!("CARGO_BIN_EXE_ottla").into(), PathBuf::from);
     for (name, case) in CASES {
         if chosen.is_empty() || chosen.iter().any(|it| it == name) {
-            let mut cluster = Cluster::start_program(&program, "log.cleaner.backoff.ms=500");
+            let properties = if name == "deletion" { "log.cleaner.backoff.ms=500" } else { "" };
+            let mut cluster = Cluster::start_program(&program, properties);
             wire::create(&cluster, yardstick::TOPIC, &[&[1, 2, 3]], &[]);
             case(&mut cluster);
         }

@@ -22,12 +22,24 @@ use crate::yardstick::{self, TOPIC, alone, beside};
 const LARGE: &str = "large";
 const PARTITIONS: i32 = 6;
 
+/// Shows what the machine's scheduler makes of the yardstick once no core is free, whatever the brokers do.
+pub fn control(cluster: &mut Cluster) {
+    let quiet = alone(cluster);
+    let spin = |_, goes_on: &dyn Fn() -> bool| (0..).take_while(|_| goes_on()).count();
+    let (sample, _) = beside(cluster, ottla::storage::cores(), spin);
+    sample.report(&quiet, "control: a busy loop on each core, which never talks to a broker", "");
+}
+
 pub fn idle_partitions(cluster: &mut Cluster) {
+    // Long enough for all that a broker does at intervals.
+    let alone = |cluster: &Cluster| {
+        yardstick::measure(cluster, |elapsed| elapsed < 5 * yardstick::MEASURED)
+    };
     let quiet = alone(cluster);
     wire::create_many(cluster, 5_000, 3);
     rustix::fs::sync();
     // The first checkpoints of the new logs are over by then.
-    sleep(Duration::from_secs(15));
+    sleep(Duration::from_secs(5));
     alone(cluster).report(&quiet, "10,000 idle partitions with three replicas", "");
 }
 

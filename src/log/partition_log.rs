@@ -11,6 +11,7 @@ use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::Semaphore;
 
 use crate::log::catalog_gate::CatalogGate;
 use crate::log::directory::free_space::Room;
@@ -62,6 +63,10 @@ pub(crate) struct DirectoryShared {
     pub(crate) offload: Arc<dyn Offload>,
     pub(crate) gate: CatalogGate,
     pub(crate) flush_timers: FlushTimers<Log>,
+    /// The logs at which the next checkpoint has to look, each once.
+    pub(crate) changed: Mutex<Vec<Weak<Log>>>,
+    /// The turns to read a piece of a response on an async worker.
+    pub(crate) streaming: Semaphore,
     /// Durations of segment syncs.
     pub(crate) syncs: Histogram,
     pub(super) offline: watch::Sender<Option<String>>,
@@ -108,6 +113,8 @@ pub struct Log {
     /// The data directory to which the log is about to move, or was when the last run ended.
     pub(crate) moving_to: Mutex<Option<DirectoryId>>,
     pub(crate) owner: Mutex<Option<LogOwner>>,
+    /// True while the log is among its directory's changed ones.
+    pub(crate) is_changed: AtomicBool,
     pub(crate) flushes: Flushes,
     pub(crate) names: NameSyncs,
     /// True while a file that will replace segments is being written: one at a time.
@@ -207,7 +214,7 @@ impl Log {
             segment.note_idle_since(now);
         }
         let first_unstable = parts.transactions.first_unstable().unwrap_or(Offset(i64::MAX));
-        Arc::new_cyclic(|me| Log {
+        let log = Arc::new_cyclic(|me| Log {
             me: Weak::clone(me),
             topic_partition: parts.topic_partition,
             topic_id: parts.topic_id,
@@ -244,6 +251,7 @@ impl Log {
             is_closed: AtomicBool::new(false),
             moving_to: Mutex::new(parts.moving_to),
             owner: Mutex::new(parts.owner),
+            is_changed: AtomicBool::new(false),
             flushes: Flushes::default(),
             names: NameSyncs::default(),
             is_replacing: AtomicBool::new(false),
@@ -251,7 +259,17 @@ impl Log {
             recovery: parts.summary,
             incidents: Mutex::new(parts.incidents),
             rot: Rot::default(),
-        })
+        });
+        log.note_change();
+        log
+    }
+
+    /// Has the next checkpoint look at this log. Whatever changes what a checkpoint stores calls this afterwards, so that
+    /// idle logs cost nothing.
+    pub(crate) fn note_change(&self) {
+        if !self.is_changed.swap(true, Ordering::AcqRel) {
+            self.shared.changed.lock().push(Weak::clone(&self.me));
+        }
     }
 
     pub fn topic_partition(&self) -> &TopicPartition {
@@ -308,7 +326,9 @@ impl Log {
     ) -> bool {
         let at = self.shared.clock.wall();
         let reason = reason.to_owned();
-        self.incidents.lock().add(Incident { at, kind, from, to, bytes, reason })
+        let is_new = self.incidents.lock().add(Incident { at, kind, from, to, bytes, reason });
+        self.note_change();
+        is_new
     }
 
     /// The first readable offset.
@@ -330,6 +350,7 @@ impl Log {
     pub fn set_high_watermark(&self, high_watermark: Offset) {
         let bounded = high_watermark.min(self.log_end_offset()).max(self.log_start_offset());
         self.ends.high_watermark.store(bounded.0, Ordering::Release);
+        self.note_change();
         if self.ends.first_unstable.load(Ordering::Acquire) != i64::MAX {
             let mut transactions = self.transactions.lock();
             transactions.replicated_to(bounded);

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use crate::log::catalog_gate::CatalogGate;
 use crate::log::directory::free_space::{RESERVE, Room};
@@ -15,7 +16,7 @@ use crate::log::flush::flush_timers::FlushTimers;
 pub(crate) use crate::log::partition_log::DirectoryShared;
 use crate::log::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX};
 use crate::meters::Histogram;
-use crate::storage::{Catalog, Disk, Offload};
+use crate::storage::{Catalog, Disk, Offload, cores};
 use crate::types::{Clock, DirectoryId, Monotonic, watch};
 
 /// Interval between two searches for stray logs.
@@ -41,6 +42,8 @@ impl DirectoryShared {
             offload,
             gate: CatalogGate::new(catalog),
             flush_timers: FlushTimers::default(),
+            changed: Mutex::default(),
+            streaming: Semaphore::new(cores().div_ceil(2)),
             syncs: Histogram::default(),
             offline: watch::Sender::new(None),
             is_offline: AtomicBool::new(false),

@@ -97,12 +97,14 @@ pub struct ThreadOffload {
 #[derive(Default)]
 struct Queue {
     state: Mutex<QueueState>,
-    changed: Condvar,
 }
 
 #[derive(Default)]
 struct QueueState {
     jobs: VecDeque<Job>,
+    /// Wakes the threads that wait for a job. The last one goes first: a thread keeps some of the memory that it has used,
+    /// so those that are not needed should stay unused.
+    idle: Vec<Arc<Condvar>>,
     closed: bool,
 }
 
@@ -156,8 +158,13 @@ impl fmt::Debug for ThreadOffload {
 
 impl Offload for ThreadOffload {
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
-        self.queue.state.lock().jobs.push_back(job);
-        self.queue.changed.notify_one();
+        let mut state = self.queue.state.lock();
+        state.jobs.push_back(job);
+        let idle = state.idle.pop();
+        drop(state);
+        if let Some(idle) = idle {
+            idle.notify_one();
+        }
     }
 
     fn run_bulk(&self, job: Box<dyn FnOnce() + Send>) {
@@ -167,7 +174,8 @@ impl Offload for ThreadOffload {
 
 impl Queue {
     fn work(&self) {
-        while let Some(job) = self.next() {
+        let woken = Arc::default();
+        while let Some(job) = self.next(&woken) {
             if let Err(panic) = catch_unwind(AssertUnwindSafe(job)) {
                 tracing::error!(message = panic_text(&*panic), "a background job panicked");
             }
@@ -175,7 +183,7 @@ impl Queue {
     }
 
     /// Waits for a job; `None` once the pool is closed and no job is left.
-    fn next(&self) -> Option<Job> {
+    fn next(&self, woken: &Arc<Condvar>) -> Option<Job> {
         let mut state = self.state.lock();
         loop {
             if let Some(job) = state.jobs.pop_front() {
@@ -184,20 +192,45 @@ impl Queue {
             if state.closed {
                 return None;
             }
-            self.changed.wait(&mut state);
+            state.idle.push(Arc::clone(woken));
+            woken.wait(&mut state);
         }
     }
 }
 
 impl Drop for ThreadOffload {
     fn drop(&mut self) {
-        self.queue.state.lock().closed = true;
-        self.queue.changed.notify_all();
+        {
+            let mut state = self.queue.state.lock();
+            state.closed = true;
+            state.idle.drain(..).for_each(|idle| _ = idle.notify_one());
+        }
         for thread in self.threads.drain(..) {
             // A job may hold the last reference to its own pool; a thread cannot wait for itself.
             if thread.thread().id() != thread::current().id() {
                 let _ = thread.join();
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use std::sync::mpsc;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn bulk_jobs_keep_no_other_job_from_its_thread_and_do_not_run_for_nobody() {
+        let pool = ThreadOffload::start("test", 1).unwrap().with_bulk_threads("bulk", 1).unwrap();
+        let (release, released) = mpsc::channel::<()>();
+        pool.run_bulk(Box::new(move || released.recv().unwrap_or_default()));
+        let (ran, has_run) = mpsc::channel();
+        let given_up = futures::FutureExt::now_or_never(offload_bulk(&pool, move || ran.send(())));
+        assert!(given_up.is_none());
+        assert_eq!(offload(&pool, || 7).await, Ok(7));
+        drop(release);
+        assert!(has_run.recv().is_err());
     }
 }

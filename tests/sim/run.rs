@@ -122,7 +122,7 @@ impl Options {
             upkeep: true,
             ..Plan::quiet()
         };
-        let working = Duration::from_secs(9);
+        let working = Duration::from_secs(7);
         let steady = Options::steady(seed);
         Options {
             plan,

@@ -71,11 +71,10 @@ impl Cleaner {
             let now = this.clock.monotonic();
             paused.retain(|_, until| *until > now);
             let threads = if config.is_enabled { config.threads.min(MOST_AT_ONCE) } else { 0 };
-            if threads > 0 {
-                this.roll_what_is_overdue().await;
-            }
+            let logs = if threads > 0 { this.compacted_logs().await } else { Vec::new() };
+            this.roll_what_is_overdue(&logs).await;
             while passes.len() < threads {
-                let Some(log) = this.filthiest(&busy, &paused) else { break };
+                let Some(log) = this.filthiest(&logs, &busy, &paused) else { break };
                 busy.push(log.topic_partition().clone());
                 passes.push(Box::pin(Arc::clone(&this).clean(log, Arc::clone(&throttle))));
             }
@@ -93,19 +92,26 @@ impl Cleaner {
         }
     }
 
-    fn logs(&self) -> impl Iterator<Item = Arc<Log>> {
-        self.replicas.online().into_iter().map(|partition| partition.log())
+    /// Finds the logs of compacted topics, off the async workers: there may be many thousands of others.
+    async fn compacted_logs(&self) -> Vec<Arc<Log>> {
+        let replicas = Arc::clone(&self.replicas);
+        let find = move || {
+            let logs = replicas.online().into_iter().map(|partition| partition.log());
+            logs.filter(|log| log.config().cleanup_compact).collect()
+        };
+        offload(&*self.offload, find).await.unwrap_or_default()
     }
 
     /// Returns the due log with the largest dirty ratio.
     fn filthiest(
         &self,
+        logs: &[Arc<Log>],
         busy: &[TopicPartition],
         paused: &BTreeMap<TopicPartition, Monotonic>,
     ) -> Option<Arc<Log>> {
         let now = self.clock.wall();
         let mut filthiest: Option<(f64, Arc<Log>)> = None;
-        for log in self.logs() {
+        for log in logs {
             let name = log.topic_partition();
             if busy.contains(name) || paused.contains_key(name) {
                 continue;
@@ -115,7 +121,7 @@ impl Cleaner {
             if part.is_due(log.config().min_cleanable_dirty_ratio)
                 && filthiest.as_ref().is_none_or(|(largest, _)| ratio > *largest)
             {
-                filthiest = Some((ratio, log));
+                filthiest = Some((ratio, Arc::clone(log)));
             }
         }
         filthiest.map(|(_, log)| log)
@@ -123,9 +129,9 @@ impl Cleaner {
 
     /// Seals active segments whose records are overdue by `max.compaction.lag.ms`: only sealed
     /// segments are compacted.
-    async fn roll_what_is_overdue(&self) {
+    async fn roll_what_is_overdue(&self, logs: &[Arc<Log>]) {
         let now = self.clock.wall();
-        for log in self.logs().filter(|log| log.must_roll_for_compaction(now)) {
+        for log in logs.iter().filter(|log| log.must_roll_for_compaction(now)).cloned() {
             let name = log.topic_partition().clone();
             let roll = move || log.roll_for_compaction_blocking(now);
             match offload(&*self.offload, roll).await.map_err(StorageError::from) {

@@ -316,11 +316,7 @@ impl Parts {
         let large = &self.large;
         // A restarted broker must not continue the sessions of its previous run.
         let first_session = i32::try_from(self.random.below(1 << 30)).unwrap_or(1);
-        let sessions = Sessions::new(
-            self.config.fetch_session_slots,
-            first_session,
-            self.config.replica.lag_time_max,
-        );
+        let sessions = Sessions::new(self.config.fetch_session_slots, first_session);
         vec![
             DispatchRow::new(Produce {
                 replicas: replicas(),

@@ -25,6 +25,10 @@ const BULK_THREADS: usize = 8;
 /// meanwhile.
 const QUORUM_THREADS: usize = 2;
 
+/// The threads that build and compress large responses. Each thread keeps some of the memory that it has used, so these
+/// are few.
+const RESPONSE_THREADS: usize = 2;
+
 /// Everything through which a node touches the world. A simulated node gets other implementations.
 #[derive(Clone)]
 pub struct Seams {
@@ -43,6 +47,8 @@ pub struct Seams {
     /// Blocking work of the metadata quorum. It has threads of its own, as a sync that waits behind
     /// checkpoints costs elections.
     pub quorum_offload: Arc<dyn Offload>,
+    /// The work on large responses.
+    pub response_offload: Arc<dyn Offload>,
     /// The id of the machine's present boot; empty if it is unknown.
     pub boot_id: String,
     /// The most files and connections that the process may have open; `None`: there is no limit.
@@ -74,6 +80,7 @@ impl Seams {
             random: Arc::new(SystemRandom),
             offload: Arc::new(offload.with_bulk_threads("ottla-bulk", BULK_THREADS)?),
             quorum_offload: Arc::new(ThreadOffload::start("ottla-quorum", QUORUM_THREADS)?),
+            response_offload: Arc::new(ThreadOffload::start("ottla-response", RESPONSE_THREADS)?),
             boot_id: kernel_boot_id(),
             most_open_files,
             loggers: Arc::new(Loggers::new(DEFAULT_DIRECTIVES, |_| Ok(()))),

@@ -242,7 +242,7 @@ impl Server {
             limits: self.limits(),
             large: LargeResponses::new(
                 Arc::clone(self.net.response_budget()),
-                Arc::clone(&seams.offload),
+                Arc::clone(&seams.response_offload),
                 Arc::clone(&seams.clock),
             ),
             cordons: self.config.is_broker.then(|| Arc::clone(&cordons)),

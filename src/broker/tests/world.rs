@@ -173,6 +173,7 @@ pub fn seams() -> Seams {
         random: Arc::new(SystemRandom),
         offload: Arc::new(InlineOffload),
         quorum_offload: Arc::new(InlineOffload),
+        response_offload: Arc::new(InlineOffload),
         boot_id: String::new(),
         most_open_files: None,
         loggers: Arc::new(Loggers::new(DEFAULT_DIRECTIVES, |_| Ok(()))),

@@ -220,6 +220,7 @@ impl Log {
             }
         }
         self.ends.log_end.store(run.log_end.0, Ordering::Release);
+        self.note_change();
         Ok(Appended::Run(count))
     }
 

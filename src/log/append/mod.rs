@@ -162,6 +162,7 @@ impl Log {
         self.publish_all(writer, active.segment(), self.latest_epoch(), published, now);
         let next_offset = extent.next_offset();
         self.ends.log_end.store(next_offset.0, Ordering::Release);
+        self.note_change();
         Ok(AppendInfo {
             base_offset: batches[0].header.base_offset,
             last_offset: extent.last_offset,

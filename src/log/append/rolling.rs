@@ -76,6 +76,7 @@ impl Log {
         segments.push(Arc::clone(&fresh));
         self.segments.store(Arc::new(segments));
         self.names.note_change();
+        self.note_change();
         writer.active_since = now;
         Ok(fresh)
     }

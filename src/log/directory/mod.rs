@@ -27,6 +27,7 @@ pub(in crate::log) mod to_open;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, RwLock};
@@ -327,9 +328,27 @@ impl LogDirectory {
             return self.shared.check_writable();
         }
         self.check_room()?;
-        checkpoint(&self.shared, &self.all_logs())?;
+        checkpoint(&self.shared, &self.take_changed())?;
         self.shared.empty_trash();
         self.remove_old_strays()
+    }
+
+    /// Returns the logs that have changed since the last call.
+    fn take_changed(&self) -> Vec<Arc<Log>> {
+        let changed = std::mem::take(&mut *self.shared.changed.lock());
+        let mut listed = Vec::new();
+        for log in changed.iter().filter_map(Weak::upgrade) {
+            log.is_changed.swap(false, Ordering::AcqRel);
+            let name = log.topic_partition();
+            let mut here = self.log(name).into_iter().chain(self.future(name));
+            if here.any(|here| Arc::ptr_eq(&here, &log)) {
+                listed.push(log);
+            } else if !log.is_closed.load(Ordering::Acquire) {
+                // It is still being created.
+                log.note_change();
+            }
+        }
+        listed
     }
 
     /// Durations of segment syncs.

@@ -38,9 +38,18 @@ struct StoredNote {
     incidents: Option<u64>,
 }
 
-/// Checkpoints those of `logs` that changed. Blocks.
+/// Checkpoints those of `logs` that need it. Blocks.
 pub(crate) fn checkpoint(shared: &DirectoryShared, logs: &[Arc<Log>]) -> Result<(), StorageError> {
-    let noted: Vec<Noted> = logs.iter().filter(|log| log.needs_checkpoint()).map(note).collect();
+    let mut noted = Vec::new();
+    for log in logs {
+        if log.needs_checkpoint() {
+            noted.push(note(log));
+            // The next checkpoint sees if this one has stored everything.
+            log.note_change();
+        } else {
+            log.page_out_aborted(log.recovery_point());
+        }
+    }
     let synced = sync_all(shared, noted)?;
     if synced.is_empty() {
         return Ok(());
@@ -168,10 +177,8 @@ fn publish(stored: StoredNote) {
     }
     log.ends.flushed.fetch_max(plan.log_end.0, Ordering::AcqRel);
     let before = log.ends.recovery_point.fetch_max(plan.log_end.0, Ordering::AcqRel);
-    if let Some(_trimming) = log.trimming.try_lock() {
-        // Those of this checkpoint stay until the next one, for the consumers that keep up.
-        log.transactions.lock().page_out(Offset(before).min(high_watermark));
-    }
+    // Those of this checkpoint stay until the next one, for the consumers that keep up.
+    log.page_out_aborted(Offset(before));
     log.ends.stored_high_watermark.store(high_watermark.0, Ordering::Release);
     if let Some(epoch) = epoch {
         log.ends.durable_epoch.fetch_max(epoch.0, Ordering::AcqRel);

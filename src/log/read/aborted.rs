@@ -45,6 +45,14 @@ impl Log {
         Ok(found.into_values().collect())
     }
 
+    /// Drops the committed aborted transactions below `recovery_point` from memory, unless somebody needs all of them.
+    pub(crate) fn page_out_aborted(&self, recovery_point: Offset) {
+        if let Some(_trimming) = self.trimming.try_lock() {
+            let below = recovery_point.min(self.recovery_point()).min(self.high_watermark());
+            self.transactions.lock().page_out(below);
+        }
+    }
+
     /// Brings all aborted transactions into memory, where they stay while `_trimming` is held.
     pub(crate) fn page_in_aborted(&self, _trimming: &Trimming) -> Result<(), ReadError> {
         let paged_out_below = self.transactions.lock().paged_out_below();

@@ -8,11 +8,11 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 
 use crate::log::error::ReadError;
-use crate::log::partition_log::Log;
+use crate::log::partition_log::{DirectoryShared, Log};
 use crate::log::read::Walk;
 use crate::log::segment::{MAX_CACHED_READ_BYTES, ReadMode, Segment};
 use crate::record::{BatchSpan, HEADER_BYTES};
-use crate::storage::{Offload, offload_bulk};
+use crate::storage::offload_bulk;
 use crate::types::{Offset, Source, Unread};
 
 /// Bytes that are read at once where batches are small.
@@ -33,7 +33,7 @@ struct InSegment {
     position: u64,
     /// How often the segment was cut before.
     cuts: u64,
-    offload: Arc<dyn Offload>,
+    shared: Arc<DirectoryShared>,
 }
 
 impl Log {
@@ -88,8 +88,8 @@ impl Log {
         let (next_offset, end) = (walk.floor, position + length as u64);
         segment.note_verified(position, end);
         segment.note_read_end(from, next_offset, end, cuts);
-        let offload = Arc::clone(&self.shared.offload);
-        let source = InSegment { segment, position, cuts: segment_cuts, offload };
+        let shared = Arc::clone(&self.shared);
+        let source = InSegment { segment, position, cuts: segment_cuts, shared };
         Ok(Some(Stretch { records: Unread::new(Arc::new(source), length), next_offset }))
     }
 }
@@ -154,13 +154,18 @@ impl Walk<'_> {
 impl Source for InSegment {
     fn read(self: Arc<Self>, at: usize, length: usize) -> BoxFuture<'static, io::Result<Bytes>> {
         let reading = async move {
-            // A client that takes whatever it gets would otherwise keep this worker for its whole response.
-            tokio::task::yield_now().await;
-            let read = match self.read_in(ReadMode::Cached, at, length) {
+            let cached = {
+                // Other tasks run between two pieces, and find only a few pieces ahead of them, however many consumers
+                // catch up.
+                let _turn = self.shared.streaming.acquire().await;
+                tokio::task::yield_now().await;
+                self.read_in(ReadMode::Cached, at, length)
+            };
+            let read = match cached {
                 Err(ReadError::WouldBlock) => {
                     let source = Arc::clone(&self);
                     let job = move || source.read_in(ReadMode::Blocking, at, length);
-                    offload_bulk(&*self.offload, job).await.map_err(io::Error::other)?
+                    offload_bulk(&*self.shared.offload, job).await.map_err(io::Error::other)?
                 }
                 read => read,
             };

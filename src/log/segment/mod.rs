@@ -105,6 +105,8 @@ pub struct Segment {
     /// True if room was reserved behind its end.
     is_allocated: AtomicBool,
     is_sealed: AtomicBool,
+    /// True once a read has missed the page cache.
+    has_missed: AtomicBool,
     /// Its size according to the catalog; `u64::MAX` if the catalog does not know the segment.
     stored_bytes: AtomicU64,
     /// Number of its index marks in the catalog, and the most that there may have been.
@@ -142,6 +144,7 @@ impl Segment {
             idle_since: AtomicI64::new(TimestampMs::NONE.0),
             is_allocated: AtomicBool::new(false),
             is_sealed: AtomicBool::new(false),
+            has_missed: AtomicBool::new(false),
             stored_bytes: AtomicU64::new(u64::MAX),
             stored_marks: AtomicUsize::new(0),
             most_marks: AtomicUsize::new(0),
@@ -445,13 +448,20 @@ impl Segment {
         if position >= self.synced_bytes.load(Ordering::Acquire) && self.file.is_open() {
             return self.bytes_at(position, length);
         }
+        // Even a read that does not wait makes the kernel read ahead, at the caller's expense.
+        if self.has_missed.load(Ordering::Relaxed) && !self.is_tail(position) {
+            return Err(ReadError::WouldBlock);
+        }
         match self.file.read_cached_at(usize::try_from(length).unwrap_or(usize::MAX), position) {
             Ok(bytes) => Ok(bytes.into()),
             Err(error) if error.kind() == io::ErrorKind::Unsupported && self.is_tail(position) => {
                 self.bytes_at(position, length)
             }
             // A blocking read tells what is wrong, if anything is.
-            Err(_) => Err(ReadError::WouldBlock),
+            Err(_) => {
+                self.has_missed.fetch_or(self.file.is_open(), Ordering::Relaxed);
+                Err(ReadError::WouldBlock)
+            }
         }
     }
 

@@ -10,7 +10,7 @@ use super::world::*;
 use crate::log::flush::timed::start_due;
 use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory, StorageError};
 use crate::storage::{DeviceWait, InlineOffload, ThreadOffload};
-use crate::types::Offset;
+use crate::types::{Offset, TopicPartition};
 
 /// Counts the syncs of segments, and can hold them up.
 #[derive(Debug, Default)]
@@ -37,6 +37,22 @@ impl Syncs {
         *self.is_held.lock() = is_held;
         self.released.notify_all();
     }
+}
+
+#[test]
+fn a_checkpoint_looks_only_at_logs_that_have_changed() {
+    let world = World::new();
+    let directory = world.open();
+    let create =
+        |index| directory.create(&TopicPartition::new("t", index), TOPIC_ID, LogConfig::default());
+    let logs: Vec<_> = (0..20).map(|index| create(index).unwrap()).collect();
+    let waiting = || logs[0].shared.changed.lock().len();
+    (0..2).for_each(|_| directory.checkpoint_blocking().unwrap());
+    assert_eq!(waiting(), 0);
+    (0..3).for_each(|_| append(&logs[7], 1));
+    assert_eq!(waiting(), 1);
+    (0..2).for_each(|_| directory.checkpoint_blocking().unwrap());
+    assert_eq!((waiting(), logs[7].recovery_point()), (0, Offset(3)));
 }
 
 /// Creates a log on a watched disk. With `threads`, blocking work runs beside the test.

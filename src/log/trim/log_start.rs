@@ -54,6 +54,7 @@ impl Log {
             self.transactions.lock().truncate_start(offset);
             self.segments.store(Arc::new(self.segments.load()[removed.len()..].to_vec()));
         }
+        self.note_change();
         for segment in &removed {
             self.discard_segment(segment).map_err(|error| self.poison_always(error))?;
         }

@@ -29,6 +29,9 @@ impl Log {
         let config = self.config();
         writer.producers.expire(now, config.producer_id_expiration);
         writer.verifications.expire(now);
+        if writer.producers.has_changed() {
+            self.note_change();
+        }
         let segments = self.segments.load_full();
         let deletable = self.count_deletable(&segments, &config, now);
         if deletable == 0 {

@@ -169,6 +169,7 @@ impl Log {
         }
         self.ends.flushed.fetch_max(plan.log_end.0, Ordering::AcqRel);
         self.ends.recovery_point.fetch_max(plan.log_end.0, Ordering::AcqRel);
+        self.note_change();
         Ok(())
     }
 
@@ -319,6 +320,7 @@ impl Log {
         }
         ends.log_end.store(offset.0, Ordering::Release);
         self.cuts.fetch_add(1, Ordering::AcqRel);
+        self.note_change();
         self.sync_directory()?;
         Ok(())
     }

@@ -285,6 +285,7 @@ impl LeaderState {
     /// Proposes to drop the members that have not been caught up for `replica.lag.time.max.ms`.
     /// Call it at intervals of half that time.
     pub fn shrink(&mut self, around: Circumstances<'_>) -> Option<IsrProposal> {
+        self.note_log_end(around);
         let IsrState::Committed { isr } = &self.isr else { return None };
         let lags = |node: &NodeId| {
             self.followers
@@ -382,6 +383,7 @@ impl LeaderState {
     /// Raises the high watermark as far as rules `watermark` and `minimum` allow. Returns it if it
     /// rose.
     pub fn advance(&mut self, around: Circumstances<'_>) -> Option<Offset> {
+        self.note_log_end(around);
         if self.is_below_minimum() {
             return None;
         }
@@ -447,10 +449,19 @@ impl LeaderState {
 
     /// True if a follower is in sync for good: it has everything up to `log_end`, all of that is committed, and the ISR
     /// is not about to change. So nothing is new for it until the log or the metadata changes.
-    pub fn has_nothing_for(&self, node: NodeId, log_end: Offset) -> bool {
-        let has_all = self.followers.get(&node).is_some_and(|it| it.log_end() == log_end);
+    /// It counts as idle then, and need not fetch to stay in the ISR.
+    pub fn let_idle(&mut self, node: NodeId, log_end: Offset) -> bool {
+        let Some(progress) = self.followers.get_mut(&node) else { return false };
         let is_member = matches!(&self.isr, IsrState::Committed { isr } if isr.contains(&node));
-        has_all && is_member && self.high_watermark == log_end
+        let is_idle = progress.log_end() == log_end && is_member && self.high_watermark == log_end;
+        if is_idle {
+            progress.set_idle();
+        }
+        is_idle
+    }
+
+    fn note_log_end(&mut self, around: Circumstances<'_>) {
+        self.followers.values_mut().for_each(|it| it.note_log_end(around.log_end, around.now));
     }
 
     /// True once the high watermark has reached the start of the reign (rule `reading`). After an

@@ -20,6 +20,8 @@ pub struct FollowerProgress {
     heard_at: Monotonic,
     /// The time when the controller removed it from the ISR.
     left_at: Option<Monotonic>,
+    /// True if it has everything, and its fetches leave this partition out until the log grows.
+    is_idle: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,6 +43,7 @@ impl FollowerProgress {
             caught_up_at: in_isr.then_some(now),
             heard_at: now,
             left_at: None,
+            is_idle: false,
         }
     }
 
@@ -51,6 +54,19 @@ impl FollowerProgress {
         self.caught_up_at = None;
         self.last_fetch = None;
         self.left_at = Some(now);
+        self.is_idle = false;
+    }
+
+    pub(super) fn set_idle(&mut self) {
+        self.is_idle = true;
+    }
+
+    /// Rule `lag`: an idle follower was caught up until the log grew, however long ago it last fetched.
+    pub(super) fn note_log_end(&mut self, leader_log_end: Offset, now: Monotonic) {
+        if self.is_idle && self.log_end < leader_log_end {
+            self.is_idle = false;
+            self.caught_up_at = Some(now);
+        }
     }
 
     /// True if a fetch that came at `since`, and may have waited for records from then on, is older
@@ -83,6 +99,7 @@ impl FollowerProgress {
         self.caught_up_at = self.caught_up_at.max(credited);
         self.last_fetch = Some(LastFetch { at: now, leader_log_end });
         self.heard_at = now;
+        self.is_idle = false;
         self.log_start = log_start;
         self.log_end = fetch_offset;
         self.broker_epoch = Some(broker_epoch);

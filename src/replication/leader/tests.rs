@@ -475,6 +475,20 @@ fn rule_lag_a_member_that_lags_too_long_is_proposed_to_leave_even_below_the_mini
 }
 
 #[test]
+fn rule_lag_an_idle_member_has_the_whole_lag_time_from_the_next_append_on() {
+    let mut stage = Stage::new(&[1, 2], &[1, 2], 1);
+    stage.fetch(2, 100);
+    assert!(stage.leader.let_idle(NodeId(2), Offset(100)));
+    stage.log_end = Offset(200);
+    for seconds in [500, 530] {
+        stage.now = second(seconds);
+        assert_eq!(stage.shrink(), None);
+    }
+    stage.now = second(531);
+    assert!(stage.shrink().is_some());
+}
+
+#[test]
 fn rule_lag_a_member_that_never_fetched_has_the_whole_lag_time() {
     let mut stage = Stage::new(&[1, 2], &[1, 2], 1);
     stage.now = second(30);

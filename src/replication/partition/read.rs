@@ -362,7 +362,7 @@ impl Partition {
                         None
                     };
                     let start_moved = progress && known_start != Some(fetch.log_start);
-                    let is_idle = progress && leader.has_nothing_for(*node, around.log_end);
+                    let is_idle = progress && leader.let_idle(*node, around.log_end);
                     Ok((leader.high_watermark(), proposal, start_moved, is_idle))
                 })?;
                 let (high_watermark, proposal, start_moved, is_idle) = progressed?;

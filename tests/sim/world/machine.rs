@@ -325,6 +325,7 @@ impl Machine {
             random: seeded(1),
             offload: offload(2, &self.slowness),
             quorum_offload: offload(3, &self.quorum_slowness),
+            response_offload: offload(4, &Arc::default()),
             boot_id: format!("boot-{boots}"),
             most_open_files: None,
             loggers: Arc::new(Loggers::new(DEFAULT_DIRECTIVES, |_| Ok(()))),

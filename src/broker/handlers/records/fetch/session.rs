@@ -127,8 +127,6 @@ pub(crate) struct Entered {
 #[derive(Debug)]
 pub(crate) struct Sessions {
     slots: usize,
-    /// The longest time for which a partition is idle. Serving it now and then shows that the follower is still there.
-    idle_max: Duration,
     next_id: i32,
     sessions: BTreeMap<i32, Session>,
 }
@@ -136,18 +134,17 @@ pub(crate) struct Sessions {
 /// A session that was unused for this long may be evicted for another.
 const EVICTABLE_AFTER: Duration = Duration::from_secs(120);
 
-/// Replication takes a follower for silent that has not fetched a partition for ten seconds.
-const IDLE_MAX: Duration = Duration::from_secs(6);
+/// The longest time for which a partition is idle. Its reader then hears of what woke nobody, such as a new log start.
+const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// A consumer's session with fewer partitions serves all of them each time: watching them would save nothing.
 const WATCHED_FROM: usize = 16;
 
 impl Sessions {
     /// Room for `slots` sessions (`max.incremental.fetch.session.cache.slots`), numbered from
-    /// `first_id`, which is random so that a restarted broker's ids differ. A follower may be silent for `lag_max`.
-    pub fn new(slots: usize, first_id: i32, lag_max: Duration) -> Sessions {
-        let idle_max = IDLE_MAX.min(lag_max / 4);
-        Sessions { slots, idle_max, next_id: first_id.max(1), sessions: BTreeMap::new() }
+    /// `first_id`, which is random so that a restarted broker's ids differ.
+    pub fn new(slots: usize, first_id: i32) -> Sessions {
+        Sessions { slots, next_id: first_id.max(1), sessions: BTreeMap::new() }
     }
 
     /// Applies a request to its session. Returns the partitions to serve now, in their order.
@@ -203,9 +200,8 @@ impl Sessions {
 
     /// Notes that a partition is watched and has nothing new for the reader.
     pub fn rest(&mut self, session: i32, place: &TopicPartition, now: Monotonic) {
-        let idle_max = self.idle_max;
         if let Some(session) = self.sessions.get_mut(&session) {
-            session.rest(place, now, idle_max);
+            session.rest(place, now);
         }
     }
 
@@ -334,13 +330,13 @@ impl Session {
         }
     }
 
-    fn rest(&mut self, place: &TopicPartition, now: Monotonic, idle_max: Duration) {
+    fn rest(&mut self, place: &TopicPartition, now: Monotonic) {
         let Some(entry) = self.entries.get_mut(place) else { return };
         let has_moved = std::mem::take(&mut entry.has_moved);
         if entry.idle_until.is_none() && !has_moved {
             // The times differ, so that not all partitions are served in one fetch.
             let share = u32::try_from(entry.number % 64).unwrap_or(0);
-            let until = now.plus(idle_max / 2 + idle_max / 128 * share);
+            let until = now.plus(IDLE_MAX / 2 + IDLE_MAX / 128 * share);
             entry.idle_until = Some(until);
             self.idle.insert((until, entry.number));
             self.order.remove(&entry.turn);
@@ -411,15 +407,13 @@ mod tests {
         Ask { session_id, epoch, is_replica: false, wanted, forgotten: Vec::new() }
     }
 
-    const LAG_MAX: Duration = Duration::from_secs(30);
-
     fn told(high_watermark: i64) -> Told {
         Told { high_watermark: Offset(high_watermark), log_start_offset: Offset(0) }
     }
 
     #[test]
     fn a_session_remembers_what_is_wanted_and_forgets_when_told() {
-        let mut sessions = Sessions::new(10, 7, LAG_MAX);
+        let mut sessions = Sessions::new(10, 7);
         let now = Monotonic::default();
         let entered =
             sessions.enter(ask(0, INITIAL_EPOCH, vec![wanted(0, 0), wanted(1, 0)]), now).unwrap();
@@ -436,7 +430,7 @@ mod tests {
 
     #[test]
     fn wrong_ids_and_epochs_are_refused_and_a_final_epoch_ends_the_session() {
-        let mut sessions = Sessions::new(10, 1, LAG_MAX);
+        let mut sessions = Sessions::new(10, 1);
         let now = Monotonic::default();
         sessions.enter(ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]), now).unwrap();
         let unknown = sessions.enter(ask(9, 1, vec![]), now).unwrap_err();
@@ -451,7 +445,7 @@ mod tests {
 
     #[test]
     fn an_answer_mentions_only_news() {
-        let mut sessions = Sessions::new(10, 1, LAG_MAX);
+        let mut sessions = Sessions::new(10, 1);
         let place = TopicPartition::new("t", 0);
         let first = ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
         sessions.enter(first, Monotonic::default()).unwrap();
@@ -466,7 +460,7 @@ mod tests {
 
     #[test]
     fn full_tables_make_room_for_replicas_and_after_two_minutes() {
-        let mut sessions = Sessions::new(1, 1, LAG_MAX);
+        let mut sessions = Sessions::new(1, 1);
         let now = Monotonic::default();
         let full = || ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
         assert_eq!(sessions.enter(full(), now).unwrap().context, Context::New(1));
@@ -481,7 +475,7 @@ mod tests {
 
     /// A replica's session 1 with partitions 0 to 2, of which 0 and 1 are idle since second 0.
     fn with_idle() -> Sessions {
-        let mut sessions = Sessions::new(10, 1, LAG_MAX);
+        let mut sessions = Sessions::new(10, 1);
         let mut first = ask(0, INITIAL_EPOCH, (0..3).map(|index| wanted(index, 0)).collect());
         first.is_replica = true;
         let entered = sessions.enter(first, Monotonic::default()).unwrap();
@@ -510,7 +504,7 @@ mod tests {
 
         let mut sessions = with_idle();
         assert_eq!(served(&mut sessions, 1, vec![], 2), [2]);
-        assert_eq!(served(&mut sessions, 2, vec![], 6), [0, 1, 2], "the follower may be gone");
+        assert_eq!(served(&mut sessions, 2, vec![], 60), [0, 1, 2], "they have rested for long");
     }
 
     #[test]
@@ -521,7 +515,7 @@ mod tests {
 
     #[test]
     fn a_large_consumer_session_serves_one_of_its_idle_partitions() {
-        let (mut sessions, now) = (Sessions::new(10, 1, LAG_MAX), Monotonic::default());
+        let (mut sessions, now) = (Sessions::new(10, 1), Monotonic::default());
         let all = |count| (0..count).map(|index| wanted(index, 0)).collect();
         assert!(sessions.enter(ask(0, INITIAL_EPOCH, all(100)), now).unwrap().idle.is_some());
         assert!(sessions.enter(ask(0, INITIAL_EPOCH, all(3)), now).unwrap().idle.is_none());
