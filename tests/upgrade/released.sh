@@ -54,6 +54,8 @@ lock = re.sub('name = "ottla"\nversion = .*', f'name = "ottla-released"\nversion
 (source / "Cargo.lock").write_text(lock)
 (source / "tests" / "nothing.rs").write_text("#![allow(missing_docs)]\n")
 PYTHON
+  # A test runs this, with the variables that Cargo sets for tests. With them ring would be built again, and today's package after it.
+  unset "${!CARGO_PKG_@}" "${!CARGO_MANIFEST_@}"
   (cd "$source" && CARGO_TARGET_DIR=$target cargo test --quiet --test nothing --no-run) >&2
 fi
 echo "$binary"
