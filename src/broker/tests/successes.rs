@@ -149,6 +149,7 @@ impl Round<'_> {
         let join = join_group::JoinGroupRequest {
             group_id: group_id.clone(),
             session_timeout_ms: TIMEOUT_MS,
+            rebalance_timeout_ms: TIMEOUT_MS,
             protocol_type: "test".into(),
             protocols,
             ..Default::default()
