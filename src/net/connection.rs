@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use tokio::io::{ReadHalf, WriteHalf};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Interval, MissedTickBehavior};
@@ -190,12 +190,15 @@ impl Connection {
         };
         // They are not polled any more, and may hold what the first phase waits for.
         self.answers = Answers::default();
-        if let Some(phase_one) = self.phase_one.take() {
-            phase_one.await;
-        }
-        if matches!(ended, Ended::Closed(_) | Ended::Header(_) | Ended::Frame(_)) {
-            let _ = tokio::time::timeout(LAST_WORDS, self.write_out()).await;
-        }
+        let phase_one = OptionFuture::from(self.phase_one.take());
+        let last_words = async {
+            if matches!(ended, Ended::Closed(_) | Ended::Header(_) | Ended::Frame(_)) {
+                let _ = tokio::time::timeout(LAST_WORDS, self.write_out()).await;
+            }
+            // Others wait for its memory, or for its turn to read, and the first phase may still take a while.
+            self.output = Output::default();
+        };
+        futures::future::join(phase_one, last_words).await;
         ended
     }
 
@@ -228,11 +231,7 @@ impl Connection {
                     self.note_received(received?);
                 }
                 () = when(&mut self.rest) => self.rest = None,
-                reason = self.place.evicted() => {
-                    // Others count on this memory, and a first phase may still take a while.
-                    self.output = Output::default();
-                    return Err(Ended::Evicted(reason));
-                }
+                reason = self.place.evicted() => return Err(Ended::Evicted(reason)),
                 changed = self.stage.changed() => self.note_stage(changed.is_err())?,
                 _ = self.ticks.tick() => self.note_tick()?,
             }

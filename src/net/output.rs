@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
+use std::pin::pin;
+use std::task::Poll;
 
 use bytes::{Buf, Bytes, BytesMut};
 use futures::future::BoxFuture;
@@ -34,6 +36,8 @@ pub struct Output {
     unread: usize,
     /// Reads the beginning of the first of them.
     reading: Option<BoxFuture<'static, io::Result<Bytes>>>,
+    /// True while the stream may keep the last bytes. TLS does so if the socket is full, until it is flushed.
+    is_unflushed: bool,
 }
 
 impl Output {
@@ -69,13 +73,19 @@ impl Output {
         self.length
     }
 
+    /// True if everything is written and flushed.
     pub fn is_empty(&self) -> bool {
-        self.length == 0
+        self.length == 0 && !self.is_unflushed
     }
 
     /// Writes as much as one write takes, and returns the number of bytes. Can be cancelled and
     /// called again.
     pub async fn write_to<W: AsyncWrite + Unpin>(&mut self, stream: &mut W) -> io::Result<usize> {
+        if self.length == 0 {
+            stream.flush().await?;
+            self.is_unflushed = false;
+            return Ok(0);
+        }
         self.seal();
         if self.unread > 0 {
             self.read_ahead().await?;
@@ -92,6 +102,9 @@ impl Output {
             return Err(io::ErrorKind::WriteZero.into());
         }
         self.advance(written);
+        // A plain socket needs no other call. If this one fails, the next tells why.
+        self.is_unflushed =
+            self.length > 0 || !matches!(futures::poll!(pin!(stream.flush())), Poll::Ready(Ok(())));
         Ok(written)
     }
 
@@ -146,7 +159,7 @@ mod tests {
     use std::pin::Pin;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use std::task::{Context, Poll};
+    use std::task::Context;
 
     use futures::FutureExt;
     use proptest::prelude::*;
@@ -296,6 +309,24 @@ mod tests {
             let _ = output.write_to(&mut stream).now_or_never();
         }
         assert_eq!(source.read_bytes.load(Ordering::Relaxed), READ_BYTES);
+    }
+
+    /// A stream with a buffer behaves like TLS over a full socket.
+    #[tokio::test(start_paused = true)]
+    async fn the_end_of_a_response_does_not_stay_in_the_buffer_of_a_stream() {
+        let (stream, mut client) = tokio::io::duplex(16);
+        let mut stream = tokio::io::BufWriter::new(stream);
+        let mut output = Output::default();
+        output.push_raw(vec![Bytes::from(vec![7; 100]).into()]);
+        let writing = async {
+            while !output.is_empty() {
+                output.write_to(&mut stream).await.unwrap();
+            }
+        };
+        let mut received = [0; 100];
+        let reading = tokio::io::AsyncReadExt::read_exact(&mut client, &mut received);
+        let reading = tokio::time::timeout(std::time::Duration::from_secs(60), reading);
+        assert!(tokio::join!(writing, reading).1.is_ok(), "the client waits for the rest");
     }
 
     #[tokio::test]
