@@ -131,8 +131,8 @@ impl Cleaner {
     /// segments are compacted.
     async fn roll_what_is_overdue(&self, logs: &[Arc<Log>]) {
         let now = self.clock.wall();
-        for log in logs.iter().filter(|log| log.must_roll_for_compaction(now)).cloned() {
-            let name = log.topic_partition().clone();
+        for log in logs.iter().filter(|log| log.must_roll_for_compaction(now)) {
+            let (name, log) = (log.topic_partition().clone(), Arc::clone(log));
             let roll = move || log.roll_for_compaction_blocking(now);
             match offload(&*self.offload, roll).await.map_err(StorageError::from) {
                 Ok(Ok(_)) => {}
