@@ -39,6 +39,9 @@ public class MirrorTest {
             near->far.groups=%s
             sync.group.offsets.enabled=true
             far.exactly.once.source.support=enabled
+            # A scan of all classes for plugins takes minutes on a busy machine.
+            near.plugin.discovery=service_load
+            far.plugin.discovery=service_load
             replication.factor=1
             checkpoints.topic.replication.factor=1
             heartbeats.topic.replication.factor=1
