@@ -1,4 +1,4 @@
-//! A configuration key, with all that is known of it.
+//! A configuration key, with all that is known of it, and the form of a table of keys.
 
 use crate::metadata::topic_config::Kind;
 
@@ -28,14 +28,20 @@ pub struct Key {
     pub update: Update,
 }
 
-impl Key {
-    /// The same key, but it can be set while the node runs: code that uses it reads `LiveConfig`.
-    pub(super) const fn cluster_wide(self) -> Key {
-        Key { update: Update::ClusterWide, ..self }
-    }
+/// Any text.
+pub(super) const ANY: Kind = Kind::List(&[]);
+pub(super) const MAX_SHORT: i64 = i16::MAX as i64;
+pub(super) const MAX_INT: i64 = i32::MAX as i64;
+pub(super) const MAX_LONG: i64 = i64::MAX;
 
-    /// As [`Key::cluster_wide`], for one broker only.
-    pub(super) const fn per_broker(self) -> Key {
-        Key { update: Update::PerBroker, ..self }
-    }
+/// Makes a table of keys. A row is `"name" kind, default, update mode, "sentence";`.
+///
+/// Code that uses a key whose mode is not `ReadOnly` must read it from `LiveConfig`.
+macro_rules! key_table {
+    ($($name:literal $kind:expr, $default:expr, $update:ident, $doc:literal;)*) => {
+        &[$(Key {
+            name: $name, kind: $kind, default: $default, doc: $doc, update: Update::$update,
+        }),*]
+    };
 }
+pub(super) use key_table;

@@ -2,12 +2,9 @@
 //! `listener.name.sasl_ssl.ssl.keystore.location`; those of a mechanism for that, too:
 //! `listener.name.sasl_ssl.plain.sasl.jaas.config`.
 
-use crate::broker::config::key::{Key, Update};
-use crate::metadata::topic_config::Kind;
+use crate::broker::config::key::{ANY, Key, MAX_INT, MAX_LONG, Update, key_table};
+use crate::metadata::topic_config::Kind::{Boolean, Int, List, Long, Name, Secret, Text};
 use crate::security::sasl::Mechanism;
-
-const ANY: Kind = Kind::List(&[]);
-const MAX_INT: i64 = i32::MAX as i64;
 
 /// The only authorizer: its rules are those of Kafka's.
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -17,211 +14,85 @@ pub const VALIDATOR: &str =
 /// Takes tokens without a signature.
 pub const UNSECURED: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
 
-const fn key(
-    name: &'static str,
-    kind: Kind,
-    default: Option<&'static str>,
-    doc: &'static str,
-) -> Key {
-    Key { name, kind, default, doc, update: Update::ReadOnly }
-}
-
 /// The keys, sorted by name.
-pub static KEYS: &[Key] = &[
-    key(
-        "allow.everyone.if.no.acl.found",
-        Kind::Boolean,
-        Some("false"),
-        "Whether everybody may use what no access rule is about.",
-    ),
-    key(
-        "authorizer.class.name",
-        Kind::Text(&["", STANDARD_AUTHORIZER]),
-        Some(""),
-        "Kafka's StandardAuthorizer, if access rules are to be kept; without it everybody may do everything.",
-    ),
-    key(
-        "connections.max.reauth.ms",
-        Kind::Long(0, i64::MAX),
-        Some("0"),
-        "How long after its sign-in a client has to sign in again; 0: never.",
-    ),
-    key(
-        "delegation.token.expiry.time.ms",
-        Kind::Long(1, i64::MAX),
-        Some("86400000"),
-        "How long a delegation token lasts unless it is renewed.",
-    ),
-    key(
-        "delegation.token.master.key",
-        Kind::Secret,
-        None,
-        "The older name of delegation.token.secret.key.",
-    ),
-    key(
-        "delegation.token.max.lifetime.ms",
-        Kind::Long(1, i64::MAX),
-        Some("604800000"),
-        "How long a delegation token lasts at most, however often it is renewed.",
-    ),
-    key(
-        "delegation.token.secret.key",
-        Kind::Secret,
-        None,
-        "The secret, the same on all nodes, from which the passwords of delegation tokens are made; without it there are none.",
-    ),
-    key(
-        "sasl.enabled.mechanisms",
-        Kind::List(&[]),
-        None,
-        "The mechanisms by which clients sign in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER.",
-    ),
-    key(
-        "sasl.jaas.config",
-        Kind::Secret,
-        None,
-        "The login module of one listener and mechanism, as in listener.name.sasl_ssl.plain.sasl.jaas.config.",
-    ),
-    key(
-        "sasl.mechanism.controller.protocol",
-        ANY,
-        None,
-        "The mechanism by which nodes sign in at controllers.",
-    ),
-    key(
-        "sasl.mechanism.inter.broker.protocol",
-        ANY,
-        None,
-        "The mechanism by which brokers sign in at each other.",
-    ),
-    key(
-        "sasl.oauthbearer.allow.unverified.audience",
-        Kind::Boolean,
-        Some("false"),
-        "Whether tokens for any audience are taken.",
-    ),
-    key(
-        "sasl.oauthbearer.allow.unverified.issuer",
-        Kind::Boolean,
-        Some("false"),
-        "Whether tokens of any issuer are taken.",
-    ),
-    key(
-        "sasl.oauthbearer.clock.skew.seconds",
-        Kind::Int(0, MAX_INT),
-        Some("30"),
-        "How far the clock of the tokens' issuer may be off.",
-    ),
-    key(
-        "sasl.oauthbearer.expected.audience",
-        ANY,
-        None,
-        "The audiences of which a token must name one.",
-    ),
-    key("sasl.oauthbearer.expected.issuer", ANY, None, "The issuer that a token must name."),
-    key(
-        "sasl.oauthbearer.jwks.endpoint.refresh.ms",
-        Kind::Long(1000, i64::MAX),
-        Some("3600000"),
-        "How often the issuer's keys are fetched.",
-    ),
-    key(
-        "sasl.oauthbearer.jwks.endpoint.url",
-        ANY,
-        None,
-        "Where the keys are that tokens are signed with: a file: or http(s): URL.",
-    ),
-    key(
-        "sasl.oauthbearer.scope.claim.name",
-        ANY,
-        Some("scope"),
-        "The claim of a token that has its scopes.",
-    ),
-    key(
-        "sasl.oauthbearer.sub.claim.name",
-        ANY,
-        Some("sub"),
-        "The claim of a token that has the user's name.",
-    ),
-    key(
-        "sasl.oauthbearer.token.endpoint.url",
-        ANY,
-        None,
-        "The file with the token by which this node signs in, as file:///run/token.",
-    ),
-    key(
-        "sasl.server.callback.handler.class",
-        Kind::Text(&["", VALIDATOR, UNSECURED]),
-        Some(""),
-        "Kafka's handler of bearer tokens; the unsecured one takes tokens that anybody can make.",
-    ),
-    key(
-        "ssl.cipher.suites",
-        Kind::List(&[]),
-        Some(""),
-        "The cipher suites that may be used, by Java's names; all if none is named.",
-    ),
-    key(
-        "ssl.client.auth",
-        Kind::Text(&["required", "requested", "none"]),
-        Some("none"),
-        "Whether clients have to show a certificate.",
-    ),
-    key(
-        "ssl.enabled.protocols",
-        Kind::List(&[]),
-        Some("TLSv1.2,TLSv1.3"),
-        "The versions of TLS that are spoken.",
-    ),
-    key(
-        "ssl.endpoint.identification.algorithm",
-        Kind::Text(&["", "https", "HTTPS"]),
-        Some("https"),
-        "Whether a server's certificate must name its host; empty: no.",
-    ),
-    key("ssl.key.password", Kind::Secret, None, "The password of the private key."),
-    key(
-        "ssl.keystore.certificate.chain",
-        Kind::Secret,
-        None,
-        "The certificates of this node, as PEM.",
-    ),
-    key("ssl.keystore.key", Kind::Secret, None, "The private key of this node, as PEM."),
-    key("ssl.keystore.location", ANY, None, "The file with the key and certificates of this node."),
-    key("ssl.keystore.password", Kind::Secret, None, "The password of that file."),
-    key(
-        "ssl.keystore.type",
-        Kind::Name(&["JKS", "PKCS12", "PEM"]),
-        Some("JKS"),
-        "The format of that file.",
-    ),
-    key(
-        "ssl.principal.mapping.rules",
-        ANY,
-        Some("DEFAULT"),
-        "How the subject of a client's certificate becomes the name of a user.",
-    ),
-    key(
-        "ssl.truststore.certificates",
-        Kind::Secret,
-        None,
-        "The certificates of trusted authorities, as PEM.",
-    ),
-    key(
-        "ssl.truststore.location",
-        ANY,
-        None,
-        "The file with the certificates of trusted authorities.",
-    ),
-    key("ssl.truststore.password", Kind::Secret, None, "The password of that file."),
-    key(
-        "ssl.truststore.type",
-        Kind::Name(&["JKS", "PKCS12", "PEM"]),
-        Some("JKS"),
-        "The format of that file.",
-    ),
-    key("super.users", ANY, Some(""), "The users who may do everything, as User:ada;User:bob."),
-];
+pub static KEYS: &[Key] = key_table! {
+    "allow.everyone.if.no.acl.found" Boolean, Some("false"), ReadOnly,
+        "Whether everybody may use what no access rule is about.";
+    "authorizer.class.name" Text(&["", STANDARD_AUTHORIZER]), Some(""), ReadOnly,
+        "Kafka's StandardAuthorizer, if access rules are to be kept; without it everybody may do everything.";
+    "connections.max.reauth.ms" Long(0, MAX_LONG), Some("0"), ReadOnly,
+        "How long after its sign-in a client has to sign in again; 0: never.";
+    "delegation.token.expiry.time.ms" Long(1, MAX_LONG), Some("86400000"), ReadOnly,
+        "How long a delegation token lasts unless it is renewed.";
+    "delegation.token.master.key" Secret, None, ReadOnly,
+        "The older name of delegation.token.secret.key.";
+    "delegation.token.max.lifetime.ms" Long(1, MAX_LONG), Some("604800000"), ReadOnly,
+        "How long a delegation token lasts at most, however often it is renewed.";
+    "delegation.token.secret.key" Secret, None, ReadOnly,
+        "The secret, the same on all nodes, from which the passwords of delegation tokens are made; without it there are none.";
+    "sasl.enabled.mechanisms" List(&[]), None, ReadOnly,
+        "The mechanisms by which clients sign in: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER.";
+    "sasl.jaas.config" Secret, None, ReadOnly,
+        "The login module of one listener and mechanism, as in listener.name.sasl_ssl.plain.sasl.jaas.config.";
+    "sasl.mechanism.controller.protocol" ANY, None, ReadOnly,
+        "The mechanism by which nodes sign in at controllers.";
+    "sasl.mechanism.inter.broker.protocol" ANY, None, ReadOnly,
+        "The mechanism by which brokers sign in at each other.";
+    "sasl.oauthbearer.allow.unverified.audience" Boolean, Some("false"), ReadOnly,
+        "Whether tokens for any audience are taken.";
+    "sasl.oauthbearer.allow.unverified.issuer" Boolean, Some("false"), ReadOnly,
+        "Whether tokens of any issuer are taken.";
+    "sasl.oauthbearer.clock.skew.seconds" Int(0, MAX_INT), Some("30"), ReadOnly,
+        "How far the clock of the tokens' issuer may be off.";
+    "sasl.oauthbearer.expected.audience" ANY, None, ReadOnly,
+        "The audiences of which a token must name one.";
+    "sasl.oauthbearer.expected.issuer" ANY, None, ReadOnly,
+        "The issuer that a token must name.";
+    "sasl.oauthbearer.jwks.endpoint.refresh.ms" Long(1000, MAX_LONG), Some("3600000"), ReadOnly,
+        "How often the issuer's keys are fetched.";
+    "sasl.oauthbearer.jwks.endpoint.url" ANY, None, ReadOnly,
+        "Where the keys are that tokens are signed with: a file: or http(s): URL.";
+    "sasl.oauthbearer.scope.claim.name" ANY, Some("scope"), ReadOnly,
+        "The claim of a token that has its scopes.";
+    "sasl.oauthbearer.sub.claim.name" ANY, Some("sub"), ReadOnly,
+        "The claim of a token that has the user's name.";
+    "sasl.oauthbearer.token.endpoint.url" ANY, None, ReadOnly,
+        "The file with the token by which this node signs in, as file:///run/token.";
+    "sasl.server.callback.handler.class" Text(&["", VALIDATOR, UNSECURED]), Some(""), ReadOnly,
+        "Kafka's handler of bearer tokens; the unsecured one takes tokens that anybody can make.";
+    "ssl.cipher.suites" List(&[]), Some(""), ReadOnly,
+        "The cipher suites that may be used, by Java's names; all if none is named.";
+    "ssl.client.auth" Text(&["required", "requested", "none"]), Some("none"), ReadOnly,
+        "Whether clients have to show a certificate.";
+    "ssl.enabled.protocols" List(&[]), Some("TLSv1.2,TLSv1.3"), ReadOnly,
+        "The versions of TLS that are spoken.";
+    "ssl.endpoint.identification.algorithm" Text(&["", "https", "HTTPS"]), Some("https"), ReadOnly,
+        "Whether a server's certificate must name its host; empty: no.";
+    "ssl.key.password" Secret, None, ReadOnly,
+        "The password of the private key.";
+    "ssl.keystore.certificate.chain" Secret, None, ReadOnly,
+        "The certificates of this node, as PEM.";
+    "ssl.keystore.key" Secret, None, ReadOnly,
+        "The private key of this node, as PEM.";
+    "ssl.keystore.location" ANY, None, ReadOnly,
+        "The file with the key and certificates of this node.";
+    "ssl.keystore.password" Secret, None, ReadOnly,
+        "The password of that file.";
+    "ssl.keystore.type" Name(&["JKS", "PKCS12", "PEM"]), Some("JKS"), ReadOnly,
+        "The format of that file.";
+    "ssl.principal.mapping.rules" ANY, Some("DEFAULT"), ReadOnly,
+        "How the subject of a client's certificate becomes the name of a user.";
+    "ssl.truststore.certificates" Secret, None, ReadOnly,
+        "The certificates of trusted authorities, as PEM.";
+    "ssl.truststore.location" ANY, None, ReadOnly,
+        "The file with the certificates of trusted authorities.";
+    "ssl.truststore.password" Secret, None, ReadOnly,
+        "The password of that file.";
+    "ssl.truststore.type" Name(&["JKS", "PKCS12", "PEM"]), Some("JKS"), ReadOnly,
+        "The format of that file.";
+    "super.users" ANY, Some(""), ReadOnly,
+        "The users who may do everything, as User:ada;User:bob.";
+};
 
 /// Takes a name apart: the listener's name, if it has one, and the rest.
 pub fn split(name: &str) -> (Option<&str>, &str) {
