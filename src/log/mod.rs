@@ -65,7 +65,6 @@ pub use integrity::finding::Finding;
 pub use integrity::mend::{MendStep, Mending};
 pub use integrity::scrubbed::ScrubProgress;
 pub use integrity::verify::SegmentCheck;
-pub use known::config::LogConfig;
 pub use known::epochs::{EpochEnd, EpochStart};
 pub use known::incidents::{Incident, IncidentKind, KEPT_INCIDENTS};
 pub use known::names::{METADATA_TOPIC, is_too_long_for_a_future};
@@ -82,6 +81,8 @@ pub use read::stretch::Stretch;
 pub use replace::{Replaced, ReplacementFile};
 pub use segment::{ReadMode, Segment};
 pub use together::rounds::{Round, Rounds, Unserved};
+
+pub use crate::metadata::topic_config::{TopicConfig, TopicConfig as LogConfig}; // TEMPORARY
 
 #[cfg(test)]
 mod tests;

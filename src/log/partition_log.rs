@@ -13,13 +13,13 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
+use crate::log::TopicConfig;
 use crate::log::catalog_gate::CatalogGate;
 use crate::log::directory::free_space::Room;
 use crate::log::error::StorageError;
 use crate::log::flush::flush_timers::FlushTimers;
 use crate::log::flush::progress::{Flushes, NameSyncs};
 use crate::log::integrity::finding::Rot;
-use crate::log::known::config::LogConfig;
 use crate::log::known::epochs::{EpochEnd, EpochHistory, EpochStart};
 use crate::log::known::incidents::{Incident, IncidentKind, Incidents};
 use crate::log::known::owner::LogOwner;
@@ -93,7 +93,7 @@ pub struct Log {
     pub(crate) topic_id: TopicId,
     pub(crate) path: PathBuf,
     pub(crate) shared: Arc<DirectoryShared>,
-    pub(crate) config: ArcSwap<LogConfig>,
+    pub(crate) config: ArcSwap<TopicConfig>,
     pub(crate) trimming: Mutex<Trimming>,
     /// Appends take this on the async workers. So it is held across a sync only while a follower truncates its log.
     pub(crate) writer: Mutex<Writer>,
@@ -132,7 +132,7 @@ pub(crate) struct LogParts {
     pub(crate) topic_partition: TopicPartition,
     pub(crate) topic_id: TopicId,
     pub(crate) path: PathBuf,
-    pub(crate) config: LogConfig,
+    pub(crate) config: TopicConfig,
     pub(crate) log_start: Offset,
     pub(crate) high_watermark: Offset,
     pub(crate) recovery_point: Offset,
@@ -154,7 +154,7 @@ impl LogParts {
         topic_partition: TopicPartition,
         topic_id: TopicId,
         path: PathBuf,
-        config: LogConfig,
+        config: TopicConfig,
         segment: Arc<Segment>,
     ) -> Self {
         Self {
@@ -294,12 +294,12 @@ impl Log {
         &self.path
     }
 
-    pub fn config(&self) -> Arc<LogConfig> {
+    pub fn config(&self) -> Arc<TopicConfig> {
         self.config.load_full()
     }
 
     /// Replaces the configuration; the next append obeys it.
-    pub fn set_config(&self, config: LogConfig) {
+    pub fn set_config(&self, config: TopicConfig) {
         self.config.store(Arc::new(config));
     }
 

@@ -10,8 +10,9 @@ use std::sync::Arc;
 use super::directories::is_cordoned;
 use super::partition::Partition;
 use super::replicas::{Hosted, Replicas};
+use super::throttle::ThrottledReplicas;
 use crate::controller::METADATA_TOPIC_ID;
-use crate::log::{CreateError, Log, LogConfig, LogDirectory, LogOwner, NewLog, StorageError};
+use crate::log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError, TopicConfig};
 use crate::metadata::{Image, LocalReplica, RemovedReplica, Topic};
 use crate::types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
 
@@ -99,15 +100,16 @@ impl Replicas {
         topic: &Topic,
         replica: &LocalReplica,
     ) -> Result<(Arc<LogDirectory>, Arc<Partition>), HostError> {
-        let settings = self.context.host.settings(image, topic);
+        let config = self.context.host.settings(image, topic);
+        let throttled = ThrottledReplicas::of(image, topic, self.context.node);
         let (directory, log) = match self.existing_log(image, replica).await? {
             Some((directory, log)) => {
-                log.set_config(settings.log.clone());
+                log.set_config(config.clone());
                 (directory, log)
             }
-            None => self.create(image, replica, settings.log.clone()).await?,
+            None => self.create(image, replica, config.clone()).await?,
         };
-        Ok((directory, Partition::new(log, Arc::clone(&self.context), &settings)))
+        Ok((directory, Partition::new(log, Arc::clone(&self.context), &config, &throttled)))
     }
 
     /// Finds the replica's log. A log of that name with another topic id belongs to a topic that is
@@ -172,7 +174,7 @@ impl Replicas {
         &self,
         image: &Image,
         replica: &LocalReplica,
-        config: LogConfig,
+        config: TopicConfig,
     ) -> Result<Place, HostError> {
         let directory = Arc::clone(self.directory_for(image, replica).ok_or(HostError::Offline)?);
         let topic_partition = replica.topic_partition.clone();

@@ -18,7 +18,7 @@
 //! - `hosting`, `places`, `chosen`: the data directory of each replica
 //! - `moves`: moves replicas to another data directory
 //! - `directories`: describes the data directories for tools
-//! - `settings`: a topic's configuration, as its replicas need it
+//! - `settings` TEMPORARY
 //! - `suspects`: leaders that are probably dead, until the controller has decided
 //! - `throttle`: keeps the copying of certain replicas within a rate
 //! - `options`: the node's settings, and the traits that the replicas need from outside

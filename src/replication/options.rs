@@ -11,9 +11,9 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use super::leader::{BrokerStanding, IsrConfirmed, IsrMember, IsrProposal, Standings};
 use super::partition::Partition;
-use super::settings::TopicSettings;
 use super::suspects::Suspects;
 use super::throttle::{Side, Throttle};
+use crate::log::TopicConfig;
 use crate::metadata::{BrokerRegistration, Image, Topic};
 use crate::meters::Traffic;
 use crate::types::{
@@ -63,7 +63,7 @@ pub struct PlacedReplica {
 /// The node around the replicas.
 pub trait ReplicaHost: Send + Sync + 'static {
     /// A topic's configuration, resolved against the broker's defaults.
-    fn settings(&self, image: &Image, topic: &Topic) -> TopicSettings;
+    fn settings(&self, image: &Image, topic: &Topic) -> TopicConfig;
 
     /// The bytes a second within which throttled replicas of this node keep.
     fn replication_rate(&self, _side: Side) -> u64 {

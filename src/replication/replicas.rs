@@ -23,7 +23,7 @@ use super::partition::{Partition, Registration};
 use super::places::Misplaced;
 use super::repair::Repairer;
 use super::suspects::Suspects;
-use super::throttle::Throttle;
+use super::throttle::{Throttle, ThrottledReplicas};
 use crate::log::LogDirectory;
 use crate::metadata::{BrokerRegistration, Image, LocalReplica, MetadataSource, broker_delta};
 use crate::meters::Traffic;
@@ -403,12 +403,13 @@ impl Replicas {
 
     fn configure(&self, image: &Image, topic: &TopicName) {
         let Some(topic) = image.topic(topic) else { return };
-        let settings = self.context.host.settings(image, topic);
+        let config = self.context.host.settings(image, topic);
+        let throttled = ThrottledReplicas::of(image, topic, self.context.node);
         for index in topic.partitions.keys() {
             let name = TopicPartition { topic: topic.name.clone(), partition: *index };
             let hosted = self.hosted.read().get(&name).cloned();
             if let Some(Hosted::Online(partition)) = hosted {
-                partition.configure(settings.clone());
+                partition.configure(&config, &throttled);
             }
         }
     }

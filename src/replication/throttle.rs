@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::metadata::{Image, Topic};
 use crate::types::{Monotonic, NodeId, PartitionId};
 
 /// After this time, in seconds, a replica looks again, since the rate may have changed.
@@ -73,6 +74,28 @@ impl Throttled {
             Self::None => false,
             Self::All => true,
             Self::Some(partitions) => partitions.contains(&partition),
+        }
+    }
+}
+
+/// The throttled replicas of one topic on this node.
+#[derive(Debug)]
+pub(super) struct ThrottledReplicas {
+    /// `leader.replication.throttled.replicas`.
+    pub(super) leader: Throttled,
+    /// `follower.replication.throttled.replicas`.
+    pub(super) follower: Throttled,
+    /// The partitions of which the cluster moves replicas by itself.
+    pub(super) balanced: Throttled,
+}
+
+impl ThrottledReplicas {
+    pub(super) fn of(image: &Image, topic: &Topic, node: NodeId) -> Self {
+        let listed = |key: &str| Throttled::read(topic.configs.get(key).map(String::as_str), node);
+        Self {
+            leader: listed("leader.replication.throttled.replicas"),
+            follower: listed("follower.replication.throttled.replicas"),
+            balanced: Throttled::of(image.balancing.moved_partitions(topic.id)),
         }
     }
 }

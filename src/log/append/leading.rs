@@ -8,13 +8,13 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 
+use crate::log::TopicConfig;
 use crate::log::append::extent::{Extent, Filled};
 use crate::log::append::{AppendInfo, check_producer};
 use crate::log::batches::recompress::recompress;
 use crate::log::batches::stamp::{Head, stamp};
 use crate::log::batches::validate::{AppendOrigin, Few, ValidBatch, validate};
 use crate::log::error::{AppendError, StorageError};
-use crate::log::known::config::LogConfig;
 use crate::log::known::producers::ProducerBatch;
 use crate::log::partition_log::{Log, Writer};
 use crate::log::together::rounds::Round;
@@ -169,7 +169,7 @@ impl Log {
     fn append_run(
         &self,
         writer: &mut Writer,
-        config: &LogConfig,
+        config: &TopicConfig,
         rest: &mut [Prepared],
         epoch: LeaderEpoch,
     ) -> Result<Appended, (AppendError, usize)> {

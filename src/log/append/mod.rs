@@ -17,11 +17,11 @@ use std::sync::atomic::Ordering;
 use arc_swap::Guard;
 use bytes::Bytes;
 
+use crate::log::TopicConfig;
 use crate::log::append::extent::{Extent, Filled};
 use crate::log::batches::validate::{AppendOrigin, Few};
 use crate::log::error::{AppendError, InvalidBatch, StorageError};
 use crate::log::known::applied::{marker_of, note_producer, producer_append};
-use crate::log::known::config::LogConfig;
 use crate::log::known::producers::{ProducerBatch, ProducerError, Sequence};
 use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::Segment;
@@ -178,7 +178,7 @@ impl Log {
     pub(crate) fn ready(
         &self,
         writer: &mut Writer,
-        config: &LogConfig,
+        config: &TopicConfig,
         extent: &Extent,
     ) -> Result<Active, AppendError> {
         let active = Active(self.segments.load());

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::log::TopicConfig;
 use crate::log::append::extent::{Extent, Filled};
 use crate::log::error::AppendError;
-use crate::log::known::config::LogConfig;
 use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::Segment;
 use crate::types::Offset;
@@ -19,7 +19,7 @@ impl Log {
         &self,
         writer: &Writer,
         filled: &Filled,
-        config: &LogConfig,
+        config: &TopicConfig,
         extent: &Extent,
     ) -> bool {
         let Filled { base_offset, size_bytes, first_timestamp } = *filled;
@@ -41,7 +41,7 @@ impl Log {
     /// The time by which a segment is sealed before `segment.ms` has passed. It depends on the
     /// segment's name, so that segments of many logs do not end together, and stays the same after
     /// a restart.
-    fn jitter(&self, config: &LogConfig, base_offset: Offset) -> Duration {
+    fn jitter(&self, config: &TopicConfig, base_offset: Offset) -> Duration {
         let bound = config.segment_jitter.min(config.segment_ms).as_millis();
         let bound = u64::try_from(bound).unwrap_or(u64::MAX);
         if bound == 0 {

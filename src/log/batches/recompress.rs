@@ -4,10 +4,10 @@
 
 use bytes::Bytes;
 
+use crate::log::TopicConfig;
 use crate::log::batches::unpacking::unpack;
 use crate::log::batches::validate::{ValidBatch, format_error};
 use crate::log::error::InvalidBatch;
-use crate::log::known::config::LogConfig;
 use crate::record::{Batch, BatchBuilder, BatchHeader, Compression, Record, RecordError};
 use crate::types::ErrorCode;
 
@@ -15,7 +15,7 @@ use crate::types::ErrorCode;
 pub(crate) fn recompress(
     batches: &mut [ValidBatch],
     codec: Compression,
-    config: &LogConfig,
+    config: &TopicConfig,
 ) -> Result<(), InvalidBatch> {
     for valid in batches {
         let came_in = valid.header.compression().map_err(|error| format_error(&error))?;
@@ -45,7 +45,7 @@ fn repack(
     header: &BatchHeader,
     records: &[Record],
     codec: Compression,
-    config: &LogConfig,
+    config: &TopicConfig,
 ) -> Result<Bytes, RecordError> {
     let mut builder = BatchBuilder::new(header.base_offset)
         .compression(codec)

@@ -5,10 +5,10 @@
 use bytes::Bytes;
 use smallvec::SmallVec;
 
+use crate::log::TopicConfig;
 use crate::log::batches::frames::{Frame, walk};
 use crate::log::batches::unpacking::unpack;
 use crate::log::error::{InvalidBatch, RecordError};
-use crate::log::known::config::LogConfig;
 use crate::log::known::verification::VerificationGuard;
 use crate::record::{Batch, BatchHeader, Compression, RecordError as FormatError, TimestampType};
 use crate::types::{ErrorCode, ProducerId, TimestampMs};
@@ -66,7 +66,7 @@ pub struct ValidBatch {
 pub fn validate(
     records: Bytes,
     origin: AppendOrigin,
-    config: &LogConfig,
+    config: &TopicConfig,
     now: TimestampMs,
 ) -> Result<Few<ValidBatch>, InvalidBatch> {
     let total_bytes = records.len();
@@ -106,7 +106,7 @@ pub fn validate(
 fn validate_batch(
     batch: Batch,
     origin: AppendOrigin,
-    config: &LogConfig,
+    config: &TopicConfig,
     now: TimestampMs,
 ) -> Result<ValidBatch, InvalidBatch> {
     if batch.bytes.len() > config.max_message_bytes {
@@ -135,7 +135,7 @@ fn validate_batch(
 fn validate_header(
     header: &BatchHeader,
     origin: AppendOrigin,
-    config: &LogConfig,
+    config: &TopicConfig,
 ) -> Result<(), InvalidBatch> {
     let in_offsets = i64::from(header.last_offset_delta) + 1;
     if in_offsets <= 0 {
@@ -187,7 +187,7 @@ fn validate_header(
 fn validate_records(
     batch: &Batch,
     origin: AppendOrigin,
-    config: &LogConfig,
+    config: &TopicConfig,
     now: TimestampMs,
 ) -> Result<TimestampMs, InvalidBatch> {
     let header = &batch.header;
@@ -226,7 +226,7 @@ impl<'a> RecordCheck<'a> {
     fn new(
         header: &'a BatchHeader,
         origin: AppendOrigin,
-        config: &LogConfig,
+        config: &TopicConfig,
         now: TimestampMs,
     ) -> Self {
         let bounded = origin.is_client() && config.timestamp_type == TimestampType::CreateTime;

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use crate::log::TopicConfig;
 use crate::log::directory::LogDirectory;
 use crate::log::directory::meta_properties::write_partition_metadata;
 use crate::log::directory::new_log::{Made, NewLog};
 use crate::log::error::{CreateError, StorageError};
-use crate::log::known::config::LogConfig;
 use crate::log::known::names::log_name;
 use crate::log::known::producers::{Forgotten, Producers};
 use crate::log::partition_log::{Log, LogParts};
@@ -35,7 +35,7 @@ impl LogDirectory {
         &self,
         topic_partition: &TopicPartition,
         topic_id: TopicId,
-        config: LogConfig,
+        config: TopicConfig,
     ) -> Made {
         let topic_partition = topic_partition.clone();
         let made = self.create_all(vec![NewLog {

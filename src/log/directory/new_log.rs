@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use crate::log::TopicConfig;
 use crate::log::error::CreateError;
-use crate::log::known::config::LogConfig;
 use crate::log::known::owner::LogOwner;
 use crate::log::partition_log::Log;
 use crate::types::{ProducerId, TopicId, TopicPartition};
@@ -12,7 +12,7 @@ use crate::types::{ProducerId, TopicId, TopicPartition};
 pub struct NewLog {
     pub topic_partition: TopicPartition,
     pub topic_id: TopicId,
-    pub config: LogConfig,
+    pub config: TopicConfig,
     /// The largest producer id that was assigned before the topic was created, if a topic of that
     /// name was deleted before. Producers up to this id may have written to that one, and go on with
     /// their old sequence numbers.

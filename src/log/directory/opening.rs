@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 
+use crate::log::TopicConfig;
 use crate::log::directory::damage::DamageNotes;
 use crate::log::directory::kafkas::is_kafkas_log;
 use crate::log::directory::marker::Markers;
@@ -19,7 +20,6 @@ use crate::log::directory::room::make_room_to_start;
 use crate::log::directory::to_open::LogToOpen;
 use crate::log::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::log::error::{OpenError, StorageError};
-use crate::log::known::config::LogConfig;
 use crate::log::known::names::{DirectoryName, METADATA_TOPIC};
 use crate::log::moving::future::futures_found;
 use crate::log::shared::DirectoryShared;
@@ -328,7 +328,7 @@ fn logs_found(
             topic_partition: partition,
             topic_id,
             path: log_path,
-            config: LogConfig::default(),
+            config: TopicConfig::default(),
             stored: stored.remove(&id),
             catalog_lost,
             cache_only: false,

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::log::known::config::LogConfig;
+use crate::log::TopicConfig;
 use crate::log::stored::StoredLog;
 use crate::types::{TopicId, TopicPartition};
 
@@ -11,7 +11,7 @@ pub(crate) struct LogToOpen {
     pub(crate) topic_partition: TopicPartition,
     pub(crate) topic_id: TopicId,
     pub(crate) path: PathBuf,
-    pub(crate) config: LogConfig,
+    pub(crate) config: TopicConfig,
     pub(crate) stored: Option<StoredLog>,
     /// True if the directory had a catalog that is gone.
     pub(crate) catalog_lost: bool,

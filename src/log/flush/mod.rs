@@ -13,8 +13,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use crate::log::TopicConfig;
 use crate::log::error::StorageError;
-use crate::log::known::config::LogConfig;
 use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::{Segment, SegmentPoint};
 use crate::storage::OffloadError;
@@ -115,7 +115,7 @@ impl Log {
     /// After an append: starts a sync if `flush.messages` requires it; otherwise ensures that one
     /// starts before `flush.ms` is over. Independently of this, the checkpoint syncs everything at
     /// its own pace.
-    pub(crate) fn flush_where_due(&self, config: &LogConfig, log_end: Offset) {
+    pub(crate) fn flush_where_due(&self, config: &TopicConfig, log_end: Offset) {
         let unsynced = u64::try_from(log_end.since(self.flushed_offset())).unwrap_or(0);
         if config.flush_messages.is_some_and(|messages| unsynced >= messages) {
             self.start_flush(log_end);

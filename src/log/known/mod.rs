@@ -9,11 +9,9 @@
 //! - `incidents`: the reasons why a log was cut, rebuilt or found damaged
 //! - `recovery_summary`: the findings of opening a log
 //! - `owner`: the cluster that a log belongs to
-//! - `names`: the names of directories; `config`: the settings of one log from its topic's
-//!   configuration
+//! - `names`: the names of directories
 
 pub(in crate::log) mod applied;
-pub(in crate::log) mod config;
 pub mod epochs;
 pub(in crate::log) mod incidents;
 pub(in crate::log) mod index;

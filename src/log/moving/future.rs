@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::log::TopicConfig;
 use crate::log::directory::LogDirectory;
 use crate::log::directory::meta_properties::{read_partition_metadata, write_partition_metadata};
 use crate::log::directory::to_open::LogToOpen;
 use crate::log::error::{CreateError, StorageError};
-use crate::log::known::config::LogConfig;
 use crate::log::known::names::{DirectoryName, discarded_name, is_too_long_for_a_future};
 use crate::log::partition_log::{Log, LogParts};
 use crate::log::segment::Segment;
@@ -45,7 +45,7 @@ impl LogDirectory {
         &self,
         topic_partition: &TopicPartition,
         topic_id: TopicId,
-        config: LogConfig,
+        config: TopicConfig,
         start: Offset,
     ) -> Result<Arc<Log>, CreateError> {
         let mut futures = self.futures.write();
@@ -136,7 +136,7 @@ pub(crate) fn futures_found(
             topic_partition: topic_partition.clone(),
             topic_id,
             path,
-            config: LogConfig::default(),
+            config: TopicConfig::default(),
             stored: stored.remove(&id),
             catalog_lost: false,
             cache_only: false,

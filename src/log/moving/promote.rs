@@ -14,12 +14,12 @@ use std::sync::Arc;
 
 use parking_lot::MutexGuard;
 
+use crate::log::TopicConfig;
 use crate::log::directory::LogDirectory;
 use crate::log::directory::damage::DamageNotes;
 use crate::log::directory::recovery::recover;
 use crate::log::directory::to_open::LogToOpen;
 use crate::log::error::{CopyError, StorageError};
-use crate::log::known::config::LogConfig;
 use crate::log::known::names::log_name;
 use crate::log::partition_log::Log;
 use crate::log::stored;
@@ -99,7 +99,7 @@ impl LogDirectory {
             topic_partition: name.clone(),
             topic_id: future.topic_id,
             path,
-            config: LogConfig::clone(&source.config()),
+            config: TopicConfig::clone(&source.config()),
             stored: Some(stored),
             catalog_lost: false,
             // This process wrote or rewrote all of it, and its syncs have not failed.

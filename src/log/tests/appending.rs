@@ -1,7 +1,7 @@
 //! Appends to a log.
 
 use super::world::*;
-use crate::log::{AppendError, AppendOrigin, LogConfig};
+use crate::log::{AppendError, AppendOrigin, TopicConfig};
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
 
 #[test]
@@ -55,10 +55,10 @@ fn an_empty_log_begins_with_a_batch_around_its_start() {
         ));
         let before = log.append_around_start_blocking(batch_at(Offset(2), EPOCH, 3), EPOCH);
         assert!(matches!(before, Err(AppendError::OffsetGap { .. })), "it ends before the start");
-        log.set_config(LogConfig { flush_messages: Some(1), ..LogConfig::default() });
+        log.set_config(TopicConfig { flush_messages: Some(1), ..TopicConfig::default() });
         log.append_around_start_blocking(around.clone(), EPOCH).unwrap();
         assert_eq!(log.flushed_offset(), Offset(8), "flush.messages holds here too");
-        log.set_config(LogConfig::default());
+        log.set_config(TopicConfig::default());
         log.append_as_follower(batch_at(Offset(8), EPOCH, 2), EPOCH).unwrap();
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(5), Offset(10)));
         let again = log.append_around_start_blocking(around, EPOCH);

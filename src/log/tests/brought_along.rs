@@ -1,7 +1,7 @@
 //! Logs that another cluster or another program wrote are never removed, however they came here.
 
 use super::world::*;
-use crate::log::{LogConfig, LogOwner, NewLog, OpenError, STRAY_KEPT};
+use crate::log::{LogOwner, NewLog, OpenError, STRAY_KEPT, TopicConfig};
 use crate::storage::{Disk, OpenMode};
 use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
 
@@ -33,7 +33,7 @@ fn only_stray_logs_of_this_cluster_are_removed() {
             let new = NewLog {
                 topic_partition: orders(),
                 topic_id: TOPIC_ID,
-                config: LogConfig::default(),
+                config: TopicConfig::default(),
                 older_producers: None,
                 owner: owner.clone(),
             };
@@ -52,7 +52,7 @@ fn only_stray_logs_of_this_cluster_are_removed() {
 fn a_log_that_comes_to_this_cluster_is_its_own_from_then_on() {
     let world = World::new();
     let directory = world.open();
-    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
     assert_eq!(log.owner(), None, "by an earlier release");
     let owner = LogOwner { cluster_id: "ours".into(), metadata_offset: Offset(3) };
     log.set_owner(owner.clone()).unwrap();
@@ -82,7 +82,7 @@ fn logs_of_earlier_releases_belong_to_the_cluster_of_their_directory() {
             let world = World::new();
             let (directory, log) = one_log(&world);
             directory
-                .create(&TopicPartition::new("other", 0), other, LogConfig::default())
+                .create(&TopicPartition::new("other", 0), other, TopicConfig::default())
                 .unwrap();
             if let Some(file) = file {
                 world.disk.open(&log.path().join(file), OpenMode::Create).unwrap();
@@ -181,7 +181,7 @@ fn a_log_of_kafkas_in_the_place_of_a_known_one_is_set_aside_for_good() {
     world.disk.write_atomic(&folder.join("00000000000000000000.log"), &batch(3)).unwrap();
     let directory = world.open();
     assert!(directory.log(&orders()).is_none());
-    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
     assert_eq!(log.log_end_offset(), Offset::ZERO);
     look_much_later(&world, &directory);
     assert_eq!(directory.strays().unwrap().len(), 1);

@@ -11,8 +11,8 @@ use super::world::*;
 use crate::log::known::producers::ProducerState;
 use crate::log::segment::file_name;
 use crate::log::{
-    AppendOrigin, CleanError, Cleaned, Cleaning, Log, LogConfig, LogDirectory, PassLimits,
-    ReadError, Step,
+    AppendOrigin, CleanError, Cleaned, Cleaning, Log, LogDirectory, PassLimits, ReadError, Step,
+    TopicConfig,
 };
 use crate::record::{BatchBuilder, Compression, EndTransactionMarker, batches};
 use crate::storage::{Disk, OpenMode, Operation};
@@ -21,14 +21,14 @@ use crate::types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timest
 pub const LIMITS: PassLimits =
     PassLimits { map_bytes: 1 << 16, load_factor: 0.9, read_bytes: 4 << 10, hash_key: [3, 4] };
 
-pub fn compacted() -> LogConfig {
-    LogConfig {
+pub fn compacted() -> TopicConfig {
+    TopicConfig {
         segment_bytes: 1_500,
         cleanup_compact: true,
         cleanup_delete: false,
         delete_retention: Duration::from_secs(60),
         file_delete_delay: Duration::ZERO,
-        ..LogConfig::default()
+        ..TopicConfig::default()
     }
 }
 
@@ -151,7 +151,7 @@ fn what_is_not_committed_or_too_young_is_not_touched() {
     let (directory, log) = compacted_log(&world);
     write(&world, &log, &[("a", Some("1")), ("a", Some("2"))]);
     settle(&directory, &log);
-    log.set_config(LogConfig { min_compaction_lag: Duration::from_secs(10), ..compacted() });
+    log.set_config(TopicConfig { min_compaction_lag: Duration::from_secs(10), ..compacted() });
     assert!(Cleaning::begin(&log, LIMITS, world.clock.wall()).is_none(), "too young");
     world.clock.advance(Duration::from_secs(11));
     assert!(Cleaning::begin(&log, LIMITS, world.clock.wall()).is_some());
@@ -165,7 +165,7 @@ fn what_is_not_committed_or_too_young_is_not_touched() {
     log.ends.high_watermark.store(2, std::sync::atomic::Ordering::Release);
     compact(&world, &log);
     assert_eq!(content(&log), ["1:a=2", "2:a=4"], "2 is above the high watermark");
-    log.set_config(LogConfig { cleanup_compact: false, ..compacted() });
+    log.set_config(TopicConfig { cleanup_compact: false, ..compacted() });
     assert!(Cleaning::begin(&log, LIMITS, world.clock.wall()).is_none(), "another policy");
 }
 
@@ -174,7 +174,7 @@ fn max_compaction_lag_seals_the_active_segment() {
     let world = World::new();
     let (_directory, log) = compacted_log(&world);
     let limit = Some(Duration::from_secs(10));
-    log.set_config(LogConfig { max_compaction_lag: limit, ..compacted() });
+    log.set_config(TopicConfig { max_compaction_lag: limit, ..compacted() });
     write(&world, &log, &[("a", Some("1"))]);
     let roll = || log.roll_for_compaction_blocking(world.clock.wall()).unwrap();
     assert!(!roll());
@@ -339,7 +339,7 @@ fn time_is_found_beside_batches_without_records() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     // Segments of one batch each, which do not become one.
-    log.set_config(LogConfig { segment_bytes: 100, ..compacted() });
+    log.set_config(TopicConfig { segment_bytes: 100, ..compacted() });
     let at = |second: i64| TimestampMs(START.0 + second * 1_000);
     for (key, second) in [("a", 1), ("b", 2), ("a", 9)] {
         append(&log, keyed(key, Some("v"), at(second)), AppendOrigin::Client);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::world::{EPOCH, World, batch_at, idempotent, read_all};
-use crate::log::{AppendOrigin, CreateError, Log, LogConfig, LogDirectory, NewLog};
+use crate::log::{AppendOrigin, CreateError, Log, LogDirectory, NewLog, TopicConfig};
 use crate::storage::Operation;
 use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicId, TopicPartition};
 
@@ -15,7 +15,7 @@ fn new_log(index: i32) -> NewLog {
     NewLog {
         topic_partition: TopicPartition::new("many", index),
         topic_id: TopicId(Uuid::from_u128(77)),
-        config: LogConfig::default(),
+        config: TopicConfig::default(),
         older_producers: None,
         owner: None,
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory};
+use crate::log::{AppendOrigin, Log, LogDirectory, TopicConfig};
 use crate::storage::{Disk, Operation};
 use crate::types::{Offset, TopicId, TopicPartition};
 
@@ -32,7 +32,7 @@ fn make_again(directory: &LogDirectory) -> Option<Arc<Log>> {
         assert_ne!(other.topic_id(), NEW_TOPIC_ID);
         directory.mark_stray_blocking(&orders(), None).ok()?;
     }
-    directory.create(&orders(), NEW_TOPIC_ID, LogConfig::default()).ok()
+    directory.create(&orders(), NEW_TOPIC_ID, TopicConfig::default()).ok()
 }
 
 fn is_new_and_holds(log: &Log, count: i64, case: &str) {
@@ -136,7 +136,7 @@ fn what_stands_in_a_new_logs_place_is_set_aside() {
     // Simulates a deletion that came no further than the catalog.
     directory.logs.write().remove(&orders());
     log.close();
-    let fresh = directory.create(&orders(), NEW_TOPIC_ID, LogConfig::default()).unwrap();
+    let fresh = directory.create(&orders(), NEW_TOPIC_ID, TopicConfig::default()).unwrap();
     is_new_and_holds(&fresh, 0, "set aside");
     assert_eq!(directory.strays().unwrap().len(), 1);
     assert_eq!(world.environment().disk.list(fresh.path()).unwrap().len(), 2, "its own files only");
@@ -144,7 +144,7 @@ fn what_stands_in_a_new_logs_place_is_set_aside() {
 
 #[test]
 fn a_deleted_logs_files_go_after_their_delay_or_with_the_process() {
-    let delay = LogConfig::default().file_delete_delay;
+    let delay = TopicConfig::default().file_delete_delay;
     for restart in [false, true] {
         let world = World::new();
         let (directory, _log) = old_log(&world);
@@ -175,7 +175,7 @@ fn many_logs_go_together_and_one_that_cannot_does_not_keep_the_others() {
         let directory = world.open();
         let names = ["a", "b", "c", "d"].map(|topic| TopicPartition::new(topic, 0));
         for name in &names[..3] {
-            directory.create(name, TOPIC_ID, LogConfig::default()).unwrap();
+            directory.create(name, TOPIC_ID, TopicConfig::default()).unwrap();
         }
         if let Some(nth) = nth {
             world.disk.fail(Operation::Any, nth);

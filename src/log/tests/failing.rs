@@ -6,7 +6,7 @@ use std::path::Path;
 use uuid::Uuid;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig, StorageError};
+use crate::log::{AppendOrigin, Log, StorageError, TopicConfig};
 use crate::storage::{Disk, OpenMode, Operation};
 use crate::types::{Clock, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
@@ -59,7 +59,7 @@ fn a_disk_that_fails_while_logs_are_made_or_set_aside_takes_the_directory_offlin
         let operations = world.disk.operations();
         world.disk.fail(Operation::Any, nth);
         let aside = directory.mark_stray_blocking(&orders(), None);
-        let made = directory.create(&orders(), TopicId(Uuid::from_u128(8)), LogConfig::default());
+        let made = directory.create(&orders(), TopicId(Uuid::from_u128(8)), TopicConfig::default());
         if world.disk.operations() - operations < nth {
             assert!(nth > 3 && aside.is_ok() && made.is_ok(), "operation {nth} did not fail");
             break;
@@ -107,7 +107,7 @@ fn a_full_disk_lets_old_records_go_reigns_begin_and_the_metadata_grow() {
     let other = world.disk.open(Path::new("/data/other"), OpenMode::Create).unwrap();
     other.set_len(1_000_000).unwrap();
     let metadata = TopicPartition::new("metadata", 0);
-    let config = LogConfig { uses_reserve: true, ..LogConfig::default() };
+    let config = TopicConfig { uses_reserve: true, ..TopicConfig::default() };
     let metadata = directory.create(&metadata, TopicId(Uuid::from_u128(9)), config).unwrap();
     directory.checkpoint_blocking().unwrap();
     // So much of the disk is reserved that nothing is left for records.
@@ -147,7 +147,7 @@ fn a_log_that_was_deleted_stays_deleted() {
     assert!(directory.delete_blocking(&orders()).unwrap());
     assert!(!directory.delete_blocking(&orders()).unwrap());
     assert!(log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).is_err());
-    let fresh = directory.create(&orders(), TOPIC_ID, crate::log::LogConfig::default()).unwrap();
+    let fresh = directory.create(&orders(), TOPIC_ID, crate::log::TopicConfig::default()).unwrap();
     assert_eq!(fresh.log_end_offset(), Offset(0));
     let directory = world.crash(3).open();
     let log = directory.log(&orders()).unwrap();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::world::*;
 use crate::log::{
-    AppendOrigin, CreateError, LogConfig, LogDirectory, LogEnvironment, StorageError,
+    AppendOrigin, CreateError, LogDirectory, LogEnvironment, StorageError, TopicConfig,
 };
 use crate::storage::BoundedDisk;
 use crate::types::{LeaderEpoch, TopicPartition};
@@ -33,7 +33,7 @@ fn too_many_open_files_are_no_failed_disk() {
         // The checkpoint may do what it can.
         let _ = directory.checkpoint_blocking();
         let other = TopicPartition::new("others", 0);
-        let refused = directory.create(&other, TOPIC_ID, LogConfig::default()).unwrap_err();
+        let refused = directory.create(&other, TOPIC_ID, TopicConfig::default()).unwrap_err();
         let is_short = matches!(refused, CreateError::Storage(StorageError::TooManyOpenFiles(_)));
         assert!(is_short, "{refused}");
         assert!(!directory.is_offline() && !log.is_poisoned(), "that passes");
@@ -41,7 +41,7 @@ fn too_many_open_files_are_no_failed_disk() {
 
         world.disk.set_most_open_files(None);
         append().unwrap();
-        directory.create(&other, TOPIC_ID, LogConfig::default()).unwrap();
+        directory.create(&other, TOPIC_ID, TopicConfig::default()).unwrap();
         directory.checkpoint_blocking().unwrap();
         let end = log.log_end_offset();
         assert_eq!(log.recovery_point(), end);

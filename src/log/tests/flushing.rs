@@ -8,7 +8,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::world::*;
 use crate::log::flush::timed::start_due;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory, StorageError};
+use crate::log::{AppendOrigin, Log, LogDirectory, StorageError, TopicConfig};
 use crate::storage::{DeviceWait, InlineOffload, ThreadOffload};
 use crate::types::{Offset, TopicPartition};
 
@@ -43,8 +43,9 @@ impl Syncs {
 fn a_checkpoint_looks_only_at_logs_that_have_changed() {
     let world = World::new();
     let directory = world.open();
-    let create =
-        |index| directory.create(&TopicPartition::new("t", index), TOPIC_ID, LogConfig::default());
+    let create = |index| {
+        directory.create(&TopicPartition::new("t", index), TOPIC_ID, TopicConfig::default())
+    };
     let logs: Vec<_> = (0..20).map(|index| create(index).unwrap()).collect();
     let waiting = || logs[0].shared.changed.lock().len();
     (0..2).for_each(|_| directory.checkpoint_blocking().unwrap());
@@ -70,7 +71,7 @@ fn watched(world: &World, threads: usize) -> (Arc<LogDirectory>, Arc<Log>, Arc<S
         threads => Arc::new(ThreadOffload::start("test", threads).unwrap()),
     };
     let directory = LogDirectory::open(World::options(), environment).unwrap();
-    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
     (directory, log, syncs)
 }
 
@@ -122,7 +123,7 @@ fn a_sync_begins_once_flush_messages_are_unsynced() {
     for (messages, appends, expected) in [(1, 5, 5), (3, 7, 2), (6, 5, 0), (6, 12, 2)] {
         let world = World::new();
         let (_directory, log, syncs) = watched(&world, 0);
-        log.set_config(LogConfig { flush_messages: Some(messages), ..LogConfig::default() });
+        log.set_config(TopicConfig { flush_messages: Some(messages), ..TopicConfig::default() });
         for _ in 0..appends {
             append(&log, 1);
         }
@@ -132,7 +133,7 @@ fn a_sync_begins_once_flush_messages_are_unsynced() {
     }
     let world = World::new();
     let (_directory, log, syncs) = watched(&world, 0);
-    log.set_config(LogConfig { flush_messages: Some(4), ..LogConfig::default() });
+    log.set_config(TopicConfig { flush_messages: Some(4), ..TopicConfig::default() });
     append(&log, 9);
     assert_eq!(syncs.begun(), 1, "it is records that count, not batches");
     let followed = batch_at(Offset(9), EPOCH, 4);
@@ -144,7 +145,7 @@ fn a_sync_begins_once_flush_messages_are_unsynced() {
 async fn an_append_does_not_wait_for_the_sync_that_it_begins() {
     let world = World::new();
     let (_directory, log, syncs) = watched(&world, 1);
-    log.set_config(LogConfig { flush_messages: Some(1), ..LogConfig::default() });
+    log.set_config(TopicConfig { flush_messages: Some(1), ..TopicConfig::default() });
     syncs.hold(true);
     for _ in 0..5 {
         append(&log, 1);
@@ -162,7 +163,7 @@ fn flush_ms_bounds_how_long_a_record_stays_unsynced() {
     append(&log, 1);
     assert_eq!(start_due(&log.shared, now()), None, "the checkpoint's pace is enough");
     let interval = Duration::from_millis(100);
-    log.set_config(LogConfig { flush_interval: Some(interval), ..LogConfig::default() });
+    log.set_config(TopicConfig { flush_interval: Some(interval), ..TopicConfig::default() });
     append(&log, 1);
     let due = start_due(&log.shared, now()).expect("a time to sync at");
     assert_eq!(due, now().plus(interval));
@@ -182,7 +183,7 @@ async fn flush_ms_is_kept_by_the_directorys_task() {
     let world = World::new();
     let (directory, log, _) = watched(&world, 1);
     let zero = Some(Duration::ZERO);
-    log.set_config(LogConfig { flush_interval: zero, ..LogConfig::default() });
+    log.set_config(TopicConfig { flush_interval: zero, ..TopicConfig::default() });
     directory.start_checkpoints();
     append(&log, 1);
     until("the sync", || log.flushed_offset() == Offset(1)).await;
@@ -205,7 +206,7 @@ async fn nobody_waits_for_a_sync_that_nobody_will_make() {
     let environment =
         crate::log::LogEnvironment { offload: Arc::new(Stopped), ..world.environment() };
     let directory = LogDirectory::open(World::options(), environment).unwrap();
-    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
     append(&log, 1);
     let flushed = tokio::time::timeout(Duration::from_secs(20), log.flush()).await;
     let refused = flushed.expect("waited 20 s for a refusal").unwrap_err();

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory};
+use crate::log::{AppendOrigin, Log, LogDirectory, TopicConfig};
 use crate::record::BatchBuilder;
 use crate::types::{Clock, Offset, TimestampMs};
 
@@ -28,7 +28,7 @@ struct Run {
     /// Indexed by offset, as every batch has one record.
     known: Vec<Known>,
     log_start: i64,
-    config: LogConfig,
+    config: TopicConfig,
 }
 
 impl Run {
@@ -36,7 +36,7 @@ impl Run {
         let mut random = StdRng::seed_from_u64(seed);
         let world = World::new();
         let (directory, log) = one_log(&world);
-        let config = LogConfig {
+        let config = TopicConfig {
             segment_bytes: 1_000,
             segment_ms: Duration::from_millis(random.random_range(1..20_000)),
             segment_jitter: Duration::from_millis(random.random_range(0..20_000)),
@@ -46,7 +46,7 @@ impl Run {
             file_delete_delay: Duration::from_secs(random.random_range(0..20)),
             preallocate: random.random_bool(0.5),
             flush_messages: random.random_bool(0.3).then(|| random.random_range(1..6)),
-            ..LogConfig::default()
+            ..TopicConfig::default()
         };
         log.set_config(config.clone());
         Run { random, world, directory, log, known: Vec::new(), log_start: 0, config }
@@ -136,7 +136,7 @@ impl Run {
         self.directory = self.world.open();
         self.log = self.directory.log(&orders()).unwrap_or_else(|| {
             assert_eq!(floor, 0, "the log is gone");
-            self.directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap()
+            self.directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap()
         });
         self.log.set_config(self.config.clone());
         let end = self.log.log_end_offset().0;

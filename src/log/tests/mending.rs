@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::world::*;
 use crate::log::segment::file_name;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory, MendError, MendStep, Mending};
+use crate::log::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending, TopicConfig};
 use crate::record::{Batch, HEADER_BYTES, batches};
 use crate::storage::{Disk, OpenMode, Operation};
 use crate::types::Offset;
@@ -27,7 +27,7 @@ fn path(base: Offset) -> PathBuf {
 /// Creates a log whose second segment has lost its second batch.
 fn damaged(world: &World) -> Damaged {
     let (directory, log) = one_log(world);
-    log.set_config(LogConfig { segment_bytes: 1_200, ..LogConfig::default() });
+    log.set_config(TopicConfig { segment_bytes: 1_200, ..TopicConfig::default() });
     for _ in 0..15 {
         log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
     }

@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory};
+use crate::log::{AppendOrigin, Log, LogDirectory, TopicConfig};
 use crate::record::{BatchBuilder, batches};
 use crate::storage::Operation;
 use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -67,7 +67,7 @@ impl Run {
     fn new(seed: u64) -> Run {
         let world = World::new();
         let (directory, log) = one_log(&world);
-        log.set_config(LogConfig { segment_bytes: 1_500, ..LogConfig::default() });
+        log.set_config(TopicConfig { segment_bytes: 1_500, ..TopicConfig::default() });
         directory.checkpoint_blocking().unwrap();
         let random = StdRng::seed_from_u64(seed);
         Run { random, world, directory, log, model: Model::default(), before: None, counter: 0 }
@@ -266,7 +266,7 @@ impl Run {
         self.world = if killed { self.world.kill() } else { self.world.crash(seed) };
         self.directory = self.world.open();
         self.log = self.directory.log(&orders()).expect("the log is there");
-        self.log.set_config(LogConfig { segment_bytes: 1_500, ..LogConfig::default() });
+        self.log.set_config(TopicConfig { segment_bytes: 1_500, ..TopicConfig::default() });
         self.check(floor);
     }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::compacting::{LIMITS, append, compacted, keyed, pass, settle};
 use super::world::*;
 use crate::log::{
-    AppendOrigin, CleanError, Cleaning, CreateError, Log, LogConfig, LogDirectory, LogEnvironment,
-    PromoteError, ReplaceError, ReplacementFile, Step, settle_moves,
+    AppendOrigin, CleanError, Cleaning, CreateError, Log, LogDirectory, LogEnvironment,
+    PromoteError, ReplaceError, ReplacementFile, Step, TopicConfig, settle_moves,
 };
 use crate::record::{BatchBuilder, EndTransactionMarker, batches};
 use crate::storage::{Disk, Operation};
@@ -73,7 +73,7 @@ impl Open {
     }
 
     fn future(&self, log: &Log) -> Arc<Log> {
-        let config = LogConfig::clone(&log.config());
+        let config = TopicConfig::clone(&log.config());
         let start = log.log_start_offset();
         self.to.create_future_blocking(&orders(), TOPIC_ID, config, start).unwrap()
     }
@@ -171,7 +171,10 @@ fn what_is_deleted_during_a_move_does_not_come_back() {
                 Some(start) => log.advance_log_start_blocking(Offset(start)).unwrap(),
                 None => {
                     let bytes = log.size_bytes() / 2;
-                    log.set_config(LogConfig { retention_bytes: Some(bytes), ..small_segments() });
+                    log.set_config(TopicConfig {
+                        retention_bytes: Some(bytes),
+                        ..small_segments()
+                    });
                     let now = machine.from.clock.wall();
                     assert!(log.delete_old_segments_blocking(now).unwrap() > 0, "{about}");
                 }
@@ -323,7 +326,7 @@ fn a_future_log_is_taken_up_again_or_given_up() {
     assert_eq!(open.to.futures().len(), 0);
     assert_eq!(open.only_log().log_end_offset(), log.log_end_offset());
     open.future(&open.only_log());
-    open.to.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    open.to.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
     assert_eq!(open.to.futures().len(), 0, "the log itself was wanted here");
 }
 
@@ -331,7 +334,7 @@ fn a_future_log_is_taken_up_again_or_given_up() {
 fn a_future_log_is_refused_where_the_log_lies_and_where_its_name_cannot_be_marked() {
     let (open, _log) = Machine::new().open().with_log();
     let make = |directory: &LogDirectory, name: &TopicPartition| {
-        directory.create_future_blocking(name, TOPIC_ID, LogConfig::default(), Offset::ZERO)
+        directory.create_future_blocking(name, TOPIC_ID, TopicConfig::default(), Offset::ZERO)
     };
     assert!(matches!(make(&open.from, &orders()), Err(CreateError::LiesHere(_))));
     let long = TopicPartition::new("x".repeat(240).as_str(), 0);

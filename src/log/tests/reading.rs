@@ -1,7 +1,7 @@
 //! Reads from a log.
 
 use super::world::*;
-use crate::log::{AppendOrigin, LogConfig, ReadError, ReadMode};
+use crate::log::{AppendOrigin, ReadError, ReadMode, TopicConfig};
 use crate::record::HEADER_BYTES;
 use crate::types::{Offset, TimestampMs, Unread};
 
@@ -72,7 +72,7 @@ fn contents(mut unread: Unread, step: usize) -> std::io::Result<Vec<u8>> {
 fn what_is_found_is_what_a_read_returns() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
-    log.set_config(LogConfig { segment_bytes: 1 << 20, ..LogConfig::default() });
+    log.set_config(TopicConfig { segment_bytes: 1 << 20, ..TopicConfig::default() });
     for records in [1, 3_000, 1, 1, 2_000, 9_000, 1, 5_000, 3_000, 1, 2_500, 1] {
         log.append_as_leader(batch(records), EPOCH, AppendOrigin::Client).unwrap();
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::world::*;
 use crate::log::segment::Segment;
 use crate::log::{
-    AppendOrigin, Log, LogConfig, LogDirectory, ReplaceError, Replaced, ReplacementFile,
+    AppendOrigin, Log, LogDirectory, ReplaceError, Replaced, ReplacementFile, TopicConfig,
 };
 use crate::record::{Batch, batches};
 use crate::storage::{Disk, MemoryDisk, Operation};
@@ -18,7 +18,7 @@ const BATCHES: i64 = 30;
 /// Creates a log of 30 batches of 3 records, 4 batches to a segment, all of it checkpointed.
 fn many_segments(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
     let (directory, log) = one_log(world);
-    log.set_config(LogConfig { segment_bytes: 1_200, ..LogConfig::default() });
+    log.set_config(TopicConfig { segment_bytes: 1_200, ..TopicConfig::default() });
     for _ in 0..BATCHES {
         log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
     }
@@ -258,7 +258,7 @@ fn what_does_not_cover_the_same_offsets_is_refused() {
 fn a_log_that_is_cut_in_a_gap_ends_where_its_last_batch_ends() {
     let world = World::new();
     let (directory, log) = one_log(&world);
-    log.set_config(LogConfig { segment_bytes: 1_500, ..LogConfig::default() });
+    log.set_config(TopicConfig { segment_bytes: 1_500, ..TopicConfig::default() });
     let follow = |base: i64| {
         log.append_as_follower(batch_at(Offset(base), EPOCH, 3), LeaderEpoch(9)).unwrap();
     };

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig};
+use crate::log::{AppendOrigin, Log, TopicConfig};
 use crate::storage::{Disk, OpenMode};
 use crate::types::Offset;
 
@@ -19,7 +19,7 @@ fn segment_path(log: &Log, base: i64) -> PathBuf {
 fn the_active_segment_has_room_and_a_sealed_one_gives_it_back() {
     let world = World::new();
     let directory = world.open();
-    let config = LogConfig { preallocate: true, segment_bytes: 10_000, ..LogConfig::default() };
+    let config = TopicConfig { preallocate: true, segment_bytes: 10_000, ..TopicConfig::default() };
     let log = directory.create(&orders(), TOPIC_ID, config.clone()).unwrap();
     let reserved = |log: &Log, base| world.disk.allocated_bytes(&segment_path(log, base));
     assert_eq!(reserved(&log, 0), 10_000);
@@ -31,7 +31,7 @@ fn the_active_segment_has_room_and_a_sealed_one_gives_it_back() {
     }
     let second = log.log_end_offset().0 - 1;
     assert_eq!((reserved(&log, 0), reserved(&log, second)), (0, 10_000));
-    log.set_config(LogConfig { preallocate: false, ..config });
+    log.set_config(TopicConfig { preallocate: false, ..config });
     while log.segment_count() == 2 {
         append(&log);
     }
@@ -49,7 +49,7 @@ fn a_disk_without_so_much_room_is_no_obstacle() {
     let world = World::new();
     world.disk.set_capacity(Some(100_000));
     let directory = world.open();
-    let config = LogConfig { preallocate: true, ..LogConfig::default() };
+    let config = TopicConfig { preallocate: true, ..TopicConfig::default() };
     let log = directory.create(&orders(), TOPIC_ID, config).unwrap();
     append(&log);
     assert_eq!(log.log_end_offset(), Offset(1));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig};
+use crate::log::{AppendOrigin, Log, TopicConfig};
 use crate::record::BatchBuilder;
 use crate::types::{Offset, TimestampMs, TopicId, TopicPartition};
 
@@ -32,14 +32,14 @@ fn bases(log: &Log) -> Vec<i64> {
     log.segments.load().iter().map(|segment| segment.base_offset().0).collect()
 }
 
-fn config() -> LogConfig {
-    LogConfig { timestamp_after_max: None, ..LogConfig::default() }
+fn config() -> TopicConfig {
+    TopicConfig { timestamp_after_max: None, ..TopicConfig::default() }
 }
 
 /// Creates a log whose records are a second apart, two to a segment.
-fn aged(world: &World, count: i64, config: &LogConfig) -> Arc<Log> {
+fn aged(world: &World, count: i64, config: &TopicConfig) -> Arc<Log> {
     let (_, log) = one_log(world);
-    log.set_config(LogConfig { segment_ms: Duration::from_millis(1_500), ..config.clone() });
+    log.set_config(TopicConfig { segment_ms: Duration::from_millis(1_500), ..config.clone() });
     for index in 0..count {
         append(&log, at(index * SECOND));
     }
@@ -52,7 +52,7 @@ fn aged(world: &World, count: i64, config: &LogConfig) -> Arc<Log> {
 fn a_segment_is_sealed_when_its_records_span_segment_ms() {
     let world = World::new();
     let (_, log) = one_log(&world);
-    log.set_config(LogConfig { segment_ms: Duration::from_secs(10), ..config() });
+    log.set_config(TopicConfig { segment_ms: Duration::from_secs(10), ..config() });
     for after_ms in [0, 10 * SECOND, 5 * SECOND, 10 * SECOND + 1, 30 * SECOND, 20 * SECOND] {
         append(&log, at(after_ms));
     }
@@ -68,14 +68,14 @@ fn a_segment_is_sealed_when_its_records_span_segment_ms() {
 fn records_without_timestamps_are_as_old_as_their_segment() {
     let world = World::new();
     let (directory, log) = one_log(&world);
-    log.set_config(LogConfig { segment_ms: Duration::from_secs(10), ..config() });
+    log.set_config(TopicConfig { segment_ms: Duration::from_secs(10), ..config() });
     for pass in [10, 0, 11, 10, 1] {
         world.clock.advance(Duration::from_secs(pass));
         append(&log, with_timestamp(TimestampMs::NONE));
     }
     assert_eq!(bases(&log), [0, 2, 4]);
     let day = Duration::from_secs(86_400);
-    log.set_config(LogConfig { retention_ms: Some(day), ..config() });
+    log.set_config(TopicConfig { retention_ms: Some(day), ..config() });
     log.set_high_watermark(log.log_end_offset());
     let clean = || log.delete_old_segments_blocking(world.environment().clock.wall()).unwrap();
     assert_eq!(clean(), 0);
@@ -94,7 +94,7 @@ fn jitter_seals_earlier_each_segment_at_its_own_time() {
     let mut ages = BTreeSet::new();
     for partition in 0..40 {
         let name = TopicPartition::new("jitter", partition);
-        let config = LogConfig {
+        let config = TopicConfig {
             segment_ms: Duration::from_secs(100),
             segment_jitter: Duration::from_secs(50),
             ..config()
@@ -113,8 +113,8 @@ fn jitter_seals_earlier_each_segment_at_its_own_time() {
     }
     assert!(ages.len() >= 5, "evenly spread: {ages:?}");
     // As in Kafka, the jitter is at most segment.ms itself.
-    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
-    log.set_config(LogConfig {
+    let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
+    log.set_config(TopicConfig {
         segment_ms: Duration::from_millis(5),
         segment_jitter: Duration::MAX,
         ..config()
@@ -128,15 +128,15 @@ fn jitter_seals_earlier_each_segment_at_its_own_time() {
 fn retention_by_time_looks_at_the_youngest_record_of_each_segment() {
     let world = World::new();
     let limit = Duration::from_secs(100);
-    let log = aged(&world, 9, &LogConfig { retention_ms: Some(limit), ..config() });
+    let log = aged(&world, 9, &TopicConfig { retention_ms: Some(limit), ..config() });
     assert_eq!(bases(&log), [0, 2, 4, 6, 8]);
     let clean = |after_ms: i64| log.delete_old_segments_blocking(TimestampMs(START.0 + after_ms));
     assert_eq!(clean(101 * SECOND).unwrap(), 0, "record 1 is exactly as old as allowed");
     assert_eq!(clean(101 * SECOND + 1).unwrap(), 1);
     assert_eq!(log.log_start_offset(), Offset(2));
-    log.set_config(LogConfig { retention_ms: None, ..config() });
+    log.set_config(TopicConfig { retention_ms: None, ..config() });
     assert_eq!(clean(i64::MAX / 2).unwrap(), 0, "-1: for ever");
-    log.set_config(LogConfig { retention_ms: Some(limit), ..config() });
+    log.set_config(TopicConfig { retention_ms: Some(limit), ..config() });
     assert_eq!(clean(200 * SECOND).unwrap(), 4, "the active segment is rolled and goes too");
     assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(9), Offset(9)));
     assert_eq!(bases(&log), [9]);
@@ -160,7 +160,7 @@ fn retention_by_bytes_keeps_at_least_so_many() {
         (record, 8),
         (0, 9),
     ] {
-        let by_bytes = LogConfig { retention_bytes: Some(limit), retention_ms: None, ..config() };
+        let by_bytes = TopicConfig { retention_bytes: Some(limit), retention_ms: None, ..config() };
         log.set_config(by_bytes);
         log.delete_old_segments_blocking(START).unwrap();
         assert_eq!(log.log_start_offset(), Offset(start), "limit {limit} of {size}");
@@ -171,16 +171,16 @@ fn retention_by_bytes_keeps_at_least_so_many() {
 fn only_what_is_committed_and_may_be_deleted_goes() {
     let world = World::new();
     let keep_nothing =
-        LogConfig { retention_bytes: Some(0), retention_ms: Some(Duration::ZERO), ..config() };
+        TopicConfig { retention_bytes: Some(0), retention_ms: Some(Duration::ZERO), ..config() };
     let log = aged(&world, 9, &keep_nothing);
     let late = TimestampMs(START.0 + 1_000_000);
     let compacted =
-        LogConfig { cleanup_compact: true, cleanup_delete: false, ..keep_nothing.clone() };
+        TopicConfig { cleanup_compact: true, cleanup_delete: false, ..keep_nothing.clone() };
     log.set_config(compacted.clone());
     assert_eq!(log.delete_old_segments_blocking(late).unwrap(), 0, "compaction decides");
     log.advance_log_start_blocking(Offset(3)).unwrap();
     assert_eq!(bases(&log), [2, 4, 6, 8], "what lies below the log start goes");
-    log.set_config(LogConfig { cleanup_delete: true, ..compacted });
+    log.set_config(TopicConfig { cleanup_delete: true, ..compacted });
     log.set_high_watermark(Offset(7));
     assert_eq!(log.delete_old_segments_blocking(late).unwrap(), 2);
     assert_eq!(log.log_start_offset(), Offset(6), "7 is in the segment of 6");
@@ -192,7 +192,7 @@ fn removed_files_stay_for_their_delay_and_no_longer_than_the_process() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     let delay = Duration::from_secs(60);
-    log.set_config(LogConfig { segment_bytes: 200, file_delete_delay: delay, ..config() });
+    log.set_config(TopicConfig { segment_bytes: 200, file_delete_delay: delay, ..config() });
     for _ in 0..3 {
         append(&log, at(0));
     }

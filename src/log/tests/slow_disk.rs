@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
 
 use super::replacing::replace;
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory, ReadError, ReadMode};
+use crate::log::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode, TopicConfig};
 use crate::storage::{DeviceWait, MemoryCatalog};
 use crate::types::{Clock, Offset, ProducerId};
 
@@ -21,10 +21,10 @@ impl Written {
     fn new(world: &mut World) -> Self {
         world.catalog = Arc::new(MemoryCatalog::new().on(&world.disk));
         let (directory, log) = one_log(world);
-        log.set_config(LogConfig {
+        log.set_config(TopicConfig {
             segment_bytes: 1_200,
             retention_bytes: Some(4_000),
-            ..LogConfig::default()
+            ..TopicConfig::default()
         });
         let written = Self { directory, log, sequence: Arc::default() };
         (0..30).for_each(|_| written.append());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendInfo, AppendOrigin, Log, LogConfig, Prepared, Round, Rounds};
+use crate::log::{AppendInfo, AppendOrigin, Log, Prepared, Round, Rounds, TopicConfig};
 use crate::record::TimestampType;
 use crate::storage::Operation;
 use crate::types::random::SeededRandom;
@@ -50,13 +50,13 @@ fn draw(random: &dyn Random, sequences: &mut [i32]) -> bytes::Bytes {
 fn batches_appended_together_are_answered_and_stored_as_if_each_had_come_alone() {
     for seed in 0..60 {
         let random: &dyn Random = &SeededRandom::new(seed);
-        let config = LogConfig {
+        let config = TopicConfig {
             segment_bytes: [6_000, 20_000][(seed % 2) as usize],
             timestamp_type: match seed % 3 {
                 0 => TimestampType::LogAppendTime,
                 _ => TimestampType::CreateTime,
             },
-            ..LogConfig::default()
+            ..TopicConfig::default()
         };
         let worlds = [World::new(), World::new()];
         let logs = worlds.each_ref().map(|world| one_log(world).1);

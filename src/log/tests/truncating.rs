@@ -4,7 +4,7 @@ use std::io::IoSlice;
 use std::time::Duration;
 
 use super::world::*;
-use crate::log::{AppendOrigin, LogConfig, ReadError};
+use crate::log::{AppendOrigin, ReadError, TopicConfig};
 use crate::record::{BatchBuilder, EndTransactionMarker};
 use crate::storage::{Disk, OpenMode};
 use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -68,7 +68,7 @@ fn a_rotten_batch_is_no_reason_not_to_cut() {
 fn retention_takes_old_segments_but_nothing_uncommitted() {
     let world = World::new();
     let (directory, log) = one_log(&world);
-    let config = LogConfig {
+    let config = TopicConfig {
         retention_ms: Some(Duration::from_secs(60)),
         file_delete_delay: Duration::from_secs(5),
         ..small_segments()

@@ -6,11 +6,11 @@ use bytes::{Bytes, BytesMut};
 
 use super::world::*;
 use crate::log::batches::validate::validate;
-use crate::log::{AppendOrigin, InvalidBatch, LogConfig};
+use crate::log::{AppendOrigin, InvalidBatch, TopicConfig};
 use crate::record::{Batch, BatchBuilder, Compression, Header, TimestampType, raw_records};
 use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
-fn check(records: &Bytes, config: &LogConfig) -> Result<(), InvalidBatch> {
+fn check(records: &Bytes, config: &TopicConfig) -> Result<(), InvalidBatch> {
     validate(records.clone(), AppendOrigin::Client, config, START).map(|_| ())
 }
 
@@ -33,7 +33,7 @@ fn at_time(timestamps: &[i64]) -> Bytes {
 
 #[test]
 fn every_codec_passes_and_damage_does_not() {
-    let config = LogConfig::default();
+    let config = TopicConfig::default();
     for codec in Compression::ALL {
         let batch = fill(BatchBuilder::new(Offset::ZERO).compression(codec), 20);
         check(&batch, &config).unwrap_or_else(|error| panic!("{codec:?}: {error}"));
@@ -45,7 +45,7 @@ fn every_codec_passes_and_damage_does_not() {
 
 #[test]
 fn a_header_that_lies_is_refused() {
-    let config = LogConfig::default();
+    let config = TopicConfig::default();
     let good = batch(3);
     let mut flipped = BytesMut::from(&good[..]);
     let last = flipped.len() - 1;
@@ -80,12 +80,12 @@ fn a_header_that_lies_is_refused() {
 
 #[test]
 fn a_topics_limits_are_kept() {
-    let small = LogConfig { max_message_bytes: 100, ..LogConfig::default() };
+    let small = TopicConfig { max_message_bytes: 100, ..TopicConfig::default() };
     assert_eq!(check(&batch(3), &small).unwrap_err().code, ErrorCode::MessageTooLarge);
-    let segment = LogConfig { segment_bytes: 100, ..LogConfig::default() };
+    let segment = TopicConfig { segment_bytes: 100, ..TopicConfig::default() };
     assert_eq!(check(&batch(3), &segment).unwrap_err().code, ErrorCode::RecordListTooLarge);
 
-    let unpacked = LogConfig { max_decompressed_message_bytes: 512, ..LogConfig::default() };
+    let unpacked = TopicConfig { max_decompressed_message_bytes: 512, ..TopicConfig::default() };
     for (codec, value, code) in [
         (Compression::Gzip, 4_096, Some(ErrorCode::InvalidRecord)),
         (Compression::Gzip, 400, None),
@@ -97,10 +97,10 @@ fn a_topics_limits_are_kept() {
         assert_eq!(checked.err().map(|error| error.code), code, "{codec:?} {value}");
     }
 
-    let timed = LogConfig {
+    let timed = TopicConfig {
         timestamp_before_max: Some(Duration::from_millis(50)),
         timestamp_after_max: Some(Duration::from_millis(10)),
-        ..LogConfig::default()
+        ..TopicConfig::default()
     };
     check(&at_time(&[-50, 10]), &timed).unwrap();
     let error = check(&at_time(&[0, -51, 11, 0]), &timed).unwrap_err();
@@ -108,7 +108,7 @@ fn a_topics_limits_are_kept() {
     let blamed: Vec<i32> = error.record_errors.iter().map(|record| record.batch_index).collect();
     assert_eq!(blamed, [1, 2]);
 
-    let compacted = LogConfig { cleanup_compact: true, ..LogConfig::default() };
+    let compacted = TopicConfig { cleanup_compact: true, ..TopicConfig::default() };
     check(&batch(2), &compacted).unwrap();
     let error = check(&at_time(&[0]), &compacted).unwrap_err();
     assert_eq!((error.code, error.record_errors.len()), (ErrorCode::InvalidRecord, 1));
@@ -127,8 +127,11 @@ fn odd_but_good() -> Bytes {
 /// Every look-up, search, recompression and consumer reads a stored batch from then on.
 #[test]
 fn what_producers_may_store_can_be_read_for_ever() {
-    let config =
-        LogConfig { timestamp_before_max: None, timestamp_after_max: None, ..LogConfig::default() };
+    let config = TopicConfig {
+        timestamp_before_max: None,
+        timestamp_after_max: None,
+        ..TopicConfig::default()
+    };
     let good = odd_but_good();
     let mut taken = 0;
     for at in crate::record::HEADER_BYTES..good.len() {
@@ -158,7 +161,7 @@ fn a_header_whose_name_is_no_text_stands_in_nobodys_way() {
     for compression in [None, Some(Compression::Zstd)] {
         let world = World::new();
         let (_directory, log) = one_log(&world);
-        log.set_config(LogConfig { compression, ..LogConfig::default() });
+        log.set_config(TopicConfig { compression, ..TopicConfig::default() });
         let headers = [Header { key: Bytes::from_static(b"K\xf6ln"), value: None }];
         let mut builder = BatchBuilder::new(Offset::ZERO);
         builder.push(START, Some(b"k"), Some(b"v"), &headers).unwrap();
@@ -178,10 +181,10 @@ fn the_broker_writes_what_is_its_own() {
     let (_directory, log) = one_log(&world);
     let lying = changed(&at_time(&[5, 9]), 35, &START.0.to_be_bytes());
     log.append_as_leader(lying, EPOCH, AppendOrigin::Client).unwrap();
-    log.set_config(LogConfig {
+    log.set_config(TopicConfig {
         timestamp_type: TimestampType::LogAppendTime,
         compression: Some(Compression::Zstd),
-        ..LogConfig::default()
+        ..TopicConfig::default()
     });
     let info = log.append_as_leader(at_time(&[-77]), EPOCH, AppendOrigin::Client).unwrap();
     assert_eq!(info.log_append_time, Some(START));
@@ -210,10 +213,10 @@ fn a_topics_codec_is_what_is_stored_at_its_level_and_nothing_else_changes() {
             let case = format!("{source:?} into {target:?} at {level:?}");
             let world = World::new();
             let (_directory, log) = one_log(&world);
-            log.set_config(LogConfig {
+            log.set_config(TopicConfig {
                 compression: target,
                 compression_level: level,
-                ..LogConfig::default()
+                ..TopicConfig::default()
             });
             log.append_as_leader(sent(source), EPOCH, AppendOrigin::Client).unwrap();
             let again = log.append_as_leader(sent(source), EPOCH, AppendOrigin::Client).unwrap();
@@ -248,10 +251,10 @@ fn a_batch_that_grows_too_large_when_it_is_stored_is_refused() {
     let small = builder.build().unwrap();
     let world = World::new();
     let (_directory, log) = one_log(&world);
-    log.set_config(LogConfig {
+    log.set_config(TopicConfig {
         compression: Some(Compression::None),
         max_message_bytes: 1_000,
-        ..LogConfig::default()
+        ..TopicConfig::default()
     });
     let refused = log.append_as_leader(small, EPOCH, AppendOrigin::Client).unwrap_err();
     assert_eq!(refused.error_code(), ErrorCode::MessageTooLarge);

@@ -9,7 +9,7 @@ use rand::{Rng, SeedableRng};
 
 use super::world::*;
 use crate::log::segment::file_name;
-use crate::log::{AppendOrigin, Finding, Log, LogConfig, ReadError};
+use crate::log::{AppendOrigin, Finding, Log, ReadError, TopicConfig};
 use crate::record::HEADER_BYTES;
 use crate::storage::{Disk, OpenMode};
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
@@ -36,7 +36,7 @@ fn verify(log: &Arc<Log>, base: Offset, budget: u64) -> Vec<Finding> {
 /// Creates a log of several segments and two leader epochs, with batches of different sizes.
 fn several_segments(world: &World) -> (Arc<crate::log::LogDirectory>, Arc<Log>) {
     let (directory, log) = one_log(world);
-    log.set_config(LogConfig { segment_bytes: 1_000, ..LogConfig::default() });
+    log.set_config(TopicConfig { segment_bytes: 1_000, ..TopicConfig::default() });
     for index in 0..12 {
         let epoch = LeaderEpoch(if index < 7 { 1 } else { 4 });
         let records = batch(1 + index % 5);
@@ -191,7 +191,7 @@ fn seeds_of_damage() {
 fn where_offsets_are_missing_the_batch_that_lies_is_found_out() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
-    log.set_config(LogConfig { cleanup_compact: true, ..LogConfig::default() });
+    log.set_config(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
     let mut positions = vec![0];
     for base in [0, 10, 20, 30] {
         let records = batch_at(Offset(base), EPOCH, 3);

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::log::{
-    AbortedTransaction, AppendOrigin, Log, LogConfig, LogDirectory, LogDirectoryOptions,
-    LogEnvironment, OpenError, ReadMode,
+    AbortedTransaction, AppendOrigin, Log, LogDirectory, LogDirectoryOptions, LogEnvironment,
+    OpenError, ReadMode, TopicConfig,
 };
 use crate::record::{BatchBuilder, Record, batches};
 use crate::storage::{Catalog, CatalogError, InlineOffload, MemoryCatalog, MemoryDisk};
@@ -106,14 +106,14 @@ pub fn orders() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-pub fn small_segments() -> LogConfig {
-    LogConfig { segment_bytes: 2_000, ..LogConfig::default() }
+pub fn small_segments() -> TopicConfig {
+    TopicConfig { segment_bytes: 2_000, ..TopicConfig::default() }
 }
 
 /// A directory with one log.
 pub fn one_log(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
     let directory = world.open();
-    let log = directory.create(&orders(), TOPIC_ID, LogConfig::default()).unwrap();
+    let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
     (directory, log)
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::log::TopicConfig;
 use crate::log::error::{AppendError, StorageError};
-use crate::log::known::config::LogConfig;
 use crate::log::partition_log::Log;
 use crate::log::segment::Segment;
 use crate::storage::offload;
@@ -55,7 +55,7 @@ impl Log {
     fn count_deletable(
         &self,
         segments: &[Arc<Segment>],
-        config: &LogConfig,
+        config: &TopicConfig,
         now: TimestampMs,
     ) -> usize {
         let high_watermark = self.high_watermark();

@@ -1,8 +1,38 @@
 //! The table of Kafka's topic configuration keys.
 
-use super::Kind::{Boolean, Double, Int, IntOr, List, Long, Replicas, Text};
-use super::{Synonym, TopicConfigKey};
+use super::kind::Kind::{self, Boolean, Double, Int, IntOr, List, Long, Replicas, Text};
 use crate::schema::SubjectStrategy;
+
+/// A broker key that sets the default of a topic key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Synonym {
+    pub name: &'static str,
+    /// The factor from the broker key's unit to the topic key's, e.g. from hours to milliseconds.
+    pub to_topic_unit: i64,
+}
+
+/// One topic configuration key.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct TopicConfigKey {
+    pub name: &'static str,
+    pub kind: Kind,
+    /// The value if none is set.
+    pub default: &'static str,
+    /// The broker keys that set its default. The first one that is set wins.
+    pub synonyms: &'static [Synonym],
+    pub doc: &'static str,
+}
+
+impl TopicConfigKey {
+    /// Validates `value`. Errors are in Kafka's words.
+    pub fn validate(&self, value: &str) -> Result<(), String> {
+        self.kind.judge(self.name, value)
+    }
+}
+
+pub fn key(name: &str) -> Option<&'static TopicConfigKey> {
+    KEYS.binary_search_by(|key| key.name.cmp(name)).ok().map(|index| &KEYS[index])
+}
 
 const fn same(name: &'static str) -> Synonym {
     Synonym { name, to_topic_unit: 1 }
@@ -119,4 +149,17 @@ keys! {
         "How long a segment is written before another is begun.";
     "unclean.leader.election.enable" Boolean, "false", [same("unclean.leader.election.enable")],
         "Whether a replica that may lack acknowledged messages may lead when no other can.";
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn topic_keys_are_sorted_and_their_defaults_are_valid() {
+        assert!(KEYS.windows(2).all(|pair| pair[0].name < pair[1].name));
+        for key in KEYS.iter().filter(|key| !key.default.is_empty()) {
+            assert_eq!(key.validate(key.default), Ok(()), "{}", key.name);
+        }
+    }
 }

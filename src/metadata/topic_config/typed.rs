@@ -1,111 +1,89 @@
-//! The values in effect for a topic: the topic's own, else the broker's, else Kafka's default.
+//! The values in effect for a topic, in the types that the code uses.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
+use std::time::Duration;
 
-use super::{KEYS, TopicConfigKey, items, key};
+use super::keys::key;
+use super::kind::items;
+use super::precedence::resolve;
+use crate::record::{Compression, TimestampType};
 
-/// The compression of stored batches.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CompressionType {
-    /// Stored as the producer sent them.
-    Producer,
-    Uncompressed,
-    Gzip,
-    Snappy,
-    Lz4,
-    Zstd,
-}
-
-/// The time that a message's timestamp stands for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TimestampType {
-    /// The time when the producer made the message.
-    CreateTime,
-    /// The time when the leader appended the message.
-    LogAppendTime,
-}
-
-/// The origin of a value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Source {
-    /// It was set for the topic.
-    Topic,
-    /// The named broker key was set.
-    Broker(&'static str),
-    /// Nobody set it.
-    Default,
-}
-
-/// The value of one key for one topic.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Resolved {
-    pub value: String,
-    pub source: Source,
-}
-
-/// Finds the value of `key` for a topic with `overrides` on a broker configured with `broker`.
-pub fn resolve(
-    key: &TopicConfigKey,
-    overrides: &BTreeMap<String, String>,
-    broker: &BTreeMap<String, String>,
-) -> Resolved {
-    if let Some(value) = overrides.get(key.name) {
-        return Resolved { value: value.clone(), source: Source::Topic };
-    }
-    for synonym in key.synonyms {
-        let Some(value) = broker.get(synonym.name) else { continue };
-        let value = match value.trim().parse::<i64>() {
-            // -1, "no limit", means the same in every unit.
-            Ok(number) if number > 0 && synonym.to_topic_unit != 1 => {
-                number.saturating_mul(synonym.to_topic_unit).to_string()
-            }
-            _ => value.clone(),
-        };
-        return Resolved { value, source: Source::Broker(synonym.name) };
-    }
-    Resolved { value: key.default.to_owned(), source: Source::Default }
-}
-
-/// A topic's configuration. Each field is named like its key.
+/// A topic's configuration. Each log holds that of its topic.
 #[derive(Debug, Clone, PartialEq)]
-// The keys' table has each key's meaning.
 pub struct TopicConfig {
-    pub cleanup_compact: bool,
-    pub cleanup_delete: bool,
-    pub compression_gzip_level: i32,
-    pub compression_lz4_level: i32,
-    pub compression_type: CompressionType,
-    pub compression_zstd_level: i32,
-    pub delete_retention_ms: i64,
-    pub file_delete_delay_ms: i64,
-    pub flush_messages: i64,
-    pub flush_ms: i64,
-    pub index_interval_bytes: i32,
-    pub max_compaction_lag_ms: i64,
-    pub max_decompressed_message_bytes: i32,
-    pub max_message_bytes: i32,
-    pub message_timestamp_after_max_ms: i64,
-    pub message_timestamp_before_max_ms: i64,
-    pub message_timestamp_type: TimestampType,
-    pub min_cleanable_dirty_ratio: f64,
-    pub min_compaction_lag_ms: i64,
-    pub min_insync_replicas: i32,
+    /// `segment.bytes`: a segment that an append would make larger is sealed first.
+    pub segment_bytes: u64,
+    /// `segment.ms`: a segment whose first batch is older than this is sealed by the next append.
+    pub segment_ms: Duration,
+    /// `segment.jitter.ms`: each segment is sealed up to this much earlier, by chance.
+    pub segment_jitter: Duration,
+    /// `preallocate`: a new segment's file is allocated in full.
     pub preallocate: bool,
-    pub retention_bytes: i64,
-    pub retention_ms: i64,
-    pub segment_bytes: i32,
-    pub segment_index_bytes: i32,
-    pub segment_jitter_ms: i64,
-    pub segment_ms: i64,
-    pub unclean_leader_election_enable: bool,
-    /// True if keys or values must name registered schemas.
+    /// `flush.messages`: at most this many records are appended before a sync; `None`: no limit.
+    pub flush_messages: Option<u64>,
+    /// `flush.ms`: no record stays unsynced for longer; `None`: the checkpoint's interval holds.
+    pub flush_interval: Option<Duration>,
+    /// `retention.ms`: sealed segments all of whose records are older go; `None` keeps them.
+    pub retention_ms: Option<Duration>,
+    /// `retention.bytes`: the oldest segments go while the rest is at least this; `None`: no limit.
+    pub retention_bytes: Option<u64>,
+    /// True if `cleanup.policy` contains `delete`.
+    pub cleanup_delete: bool,
+    /// True if `cleanup.policy` contains `compact`; records then need a key.
+    pub cleanup_compact: bool,
+    /// `min.cleanable.dirty.ratio`: a log is compacted once this share of it is uncompacted.
+    pub min_cleanable_dirty_ratio: f64,
+    /// `min.compaction.lag.ms`: younger records are not compacted.
+    pub min_compaction_lag: Duration,
+    /// `max.compaction.lag.ms`: no record stays uncompacted for longer; `None`: no limit.
+    pub max_compaction_lag: Option<Duration>,
+    /// `delete.retention.ms`: time for which the tombstone of a deleted key outlives its
+    /// compaction.
+    pub delete_retention: Duration,
+    /// `max.message.bytes`: the largest batch that a producer may send.
+    pub max_message_bytes: usize,
+    /// `max.decompressed.message.bytes`: the largest record in a compressed batch.
+    pub max_decompressed_message_bytes: usize,
+    /// `message.timestamp.type`.
+    pub timestamp_type: TimestampType,
+    /// `message.timestamp.before.max.ms`; `None`: no limit.
+    pub timestamp_before_max: Option<Duration>,
+    /// `message.timestamp.after.max.ms`; `None`: no limit.
+    pub timestamp_after_max: Option<Duration>,
+    /// `compression.type`; `None` is `producer`: batches stay as they came.
+    pub compression: Option<Compression>,
+    /// `compression.gzip.level`, `.lz4.level` or `.zstd.level`, whichever that codec has; `None`:
+    /// the codec's default.
+    pub compression_level: Option<i32>,
+    /// `file.delete.delay.ms`: time for which a removed segment's file stays, renamed.
+    pub file_delete_delay: Duration,
+    /// `min.insync.replicas`.
+    pub min_isr: usize,
+    /// True if `flush.messages` is 1: nothing is acknowledged, to clients or to a leader, before it
+    /// is synced.
+    pub flush_before_ack: bool,
+    /// True if `confluent.key.schema.validation` or `confluent.value.schema.validation` is set:
+    /// records must name registered schemas.
     pub validates_schemas: bool,
+    /// The broker's `producer.id.expiration.ms`, which no topic overrides: idle producers are
+    /// forgotten after this.
+    pub producer_id_expiration: Duration,
+    /// No key. True for the metadata log, without which the node could not go on: it may use the
+    /// room that is kept for the catalog when the disk is full.
+    pub uses_reserve: bool,
+    pub sends_slowly: crate::replication::Throttled, // TEMPORARY
+    pub gets_slowly: crate::replication::Throttled,  // TEMPORARY
+    pub balanced: crate::replication::Throttled,     // TEMPORARY
 }
 
 impl Default for TopicConfig {
-    /// Kafka's defaults.
+    /// Kafka's defaults, from the table of keys.
     fn default() -> Self {
-        Self::resolve(&BTreeMap::new(), &BTreeMap::new())
+        // Read once: every log begins with them when its directory is opened.
+        static DEFAULT: LazyLock<TopicConfig> =
+            LazyLock::new(|| TopicConfig::resolve(&BTreeMap::new(), &BTreeMap::new()));
+        DEFAULT.clone()
     }
 }
 
@@ -117,135 +95,229 @@ impl TopicConfig {
         overrides: &BTreeMap<String, String>,
         broker: &BTreeMap<String, String>,
     ) -> Self {
-        let values = Values::new(overrides, broker);
-        let policies = values.text("cleanup.policy");
-        let has_policy = |policy: &str| items(&policies).any(|item| item == policy);
+        Self::read(&Values(&|name| {
+            let Some(key) = key(name) else { return String::new() };
+            let value = resolve(key, overrides, broker).value;
+            if key.validate(&value).is_ok() { value.trim() } else { key.default }.to_owned()
+        }))
+    }
+
+    fn read(values: &Values<'_>) -> Self {
+        let has_policy = |policy| items(&values.text("cleanup.policy")).any(|item| item == policy);
+        let (compression, compression_level) = values.compression();
         Self {
-            cleanup_compact: has_policy("compact"),
+            segment_bytes: values
+                .number("internal.segment.bytes")
+                .or(values.number("segment.bytes"))
+                .unwrap_or(u64::MAX),
+            segment_ms: values.duration("segment.ms").unwrap_or(Duration::MAX),
+            segment_jitter: values.duration("segment.jitter.ms").unwrap_or_default(),
+            preallocate: values.boolean("preallocate"),
+            flush_messages: values.limit("flush.messages"),
+            flush_interval: values.duration("flush.ms"),
+            retention_ms: values.duration("retention.ms"),
+            retention_bytes: values.number("retention.bytes"),
             cleanup_delete: has_policy("delete"),
-            compression_gzip_level: values.int("compression.gzip.level"),
-            compression_lz4_level: values.int("compression.lz4.level"),
-            compression_type: compression(&values.text("compression.type")),
-            compression_zstd_level: values.int("compression.zstd.level"),
-            delete_retention_ms: values.long("delete.retention.ms"),
-            file_delete_delay_ms: values.long("file.delete.delay.ms"),
-            flush_messages: values.long("flush.messages"),
-            flush_ms: values.long("flush.ms"),
-            index_interval_bytes: values.int("index.interval.bytes"),
-            max_compaction_lag_ms: values.long("max.compaction.lag.ms"),
-            max_decompressed_message_bytes: values.int("max.decompressed.message.bytes"),
-            max_message_bytes: values.int("max.message.bytes"),
-            message_timestamp_after_max_ms: values.long("message.timestamp.after.max.ms"),
-            message_timestamp_before_max_ms: values.long("message.timestamp.before.max.ms"),
-            message_timestamp_type: match values.text("message.timestamp.type").as_str() {
-                "LogAppendTime" => TimestampType::LogAppendTime,
-                _ => TimestampType::CreateTime,
-            },
+            cleanup_compact: has_policy("compact"),
             min_cleanable_dirty_ratio: values
                 .text("min.cleanable.dirty.ratio")
                 .parse()
                 .unwrap_or(0.5),
-            min_compaction_lag_ms: values.long("min.compaction.lag.ms"),
-            min_insync_replicas: values.int("min.insync.replicas"),
-            preallocate: values.boolean("preallocate"),
-            retention_bytes: values.long("retention.bytes"),
-            retention_ms: values.long("retention.ms"),
-            segment_bytes: match values.text("internal.segment.bytes").parse() {
-                Ok(bytes) => bytes,
-                Err(_) => values.int("segment.bytes"),
+            min_compaction_lag: values.duration("min.compaction.lag.ms").unwrap_or(Duration::MAX),
+            max_compaction_lag: values.duration("max.compaction.lag.ms"),
+            delete_retention: values.duration("delete.retention.ms").unwrap_or(Duration::MAX),
+            max_message_bytes: values.number("max.message.bytes").unwrap_or(usize::MAX),
+            max_decompressed_message_bytes: values
+                .number("max.decompressed.message.bytes")
+                .unwrap_or(usize::MAX),
+            timestamp_type: match values.text("message.timestamp.type").as_str() {
+                "LogAppendTime" => TimestampType::LogAppendTime,
+                _ => TimestampType::CreateTime,
             },
-            segment_index_bytes: values.int("segment.index.bytes"),
-            segment_jitter_ms: values.long("segment.jitter.ms"),
-            segment_ms: values.long("segment.ms"),
-            unclean_leader_election_enable: values.boolean("unclean.leader.election.enable"),
+            timestamp_before_max: values.duration("message.timestamp.before.max.ms"),
+            timestamp_after_max: values.duration("message.timestamp.after.max.ms"),
+            compression,
+            compression_level,
+            file_delete_delay: values.duration("file.delete.delay.ms").unwrap_or_default(),
+            min_isr: values.number("min.insync.replicas").unwrap_or(1),
+            flush_before_ack: values.limit("flush.messages") == Some(1),
             validates_schemas: values.boolean("confluent.key.schema.validation")
                 || values.boolean("confluent.value.schema.validation"),
+            producer_id_expiration: Duration::from_secs(24 * 3600),
+            uses_reserve: false,
+            sends_slowly: Default::default(), // TEMPORARY
+            gets_slowly: Default::default(),  // TEMPORARY
+            balanced: Default::default(),     // TEMPORARY
         }
     }
 }
 
-fn compression(name: &str) -> CompressionType {
-    match name {
-        "uncompressed" => CompressionType::Uncompressed,
-        "gzip" => CompressionType::Gzip,
-        "snappy" => CompressionType::Snappy,
-        "lz4" => CompressionType::Lz4,
-        "zstd" => CompressionType::Zstd,
-        _ => CompressionType::Producer,
-    }
-}
+/// Gives the valid value of a key, by the key's name.
+struct Values<'a>(&'a dyn Fn(&'static str) -> String);
 
-/// The valid values of every key.
-struct Values(BTreeMap<&'static str, String>);
-
-impl Values {
-    fn new(overrides: &BTreeMap<String, String>, broker: &BTreeMap<String, String>) -> Self {
-        let valid = |key: &TopicConfigKey| {
-            let value = resolve(key, overrides, broker).value;
-            let value = if key.validate(&value).is_ok() { value } else { key.default.to_owned() };
-            value.trim().to_owned()
-        };
-        Self(KEYS.iter().map(|key| (key.name, valid(key))).collect())
+impl Values<'_> {
+    fn text(&self, name: &'static str) -> String {
+        (self.0)(name)
     }
 
-    fn text(&self, name: &str) -> String {
-        self.0.get(name).cloned().unwrap_or_default()
-    }
-
-    fn int(&self, name: &str) -> i32 {
-        let default = || key(name)?.default.parse().ok();
-        self.text(name).parse().ok().or_else(default).unwrap_or_default()
-    }
-
-    fn long(&self, name: &str) -> i64 {
-        let default = || key(name)?.default.parse().ok();
-        self.text(name).parse().ok().or_else(default).unwrap_or_default()
-    }
-
-    fn boolean(&self, name: &str) -> bool {
+    fn boolean(&self, name: &'static str) -> bool {
         self.text(name).eq_ignore_ascii_case("true")
+    }
+
+    /// `None` if the key has no value, or one that `T` cannot hold, such as -1.
+    fn number<T: TryFrom<i64>>(&self, name: &'static str) -> Option<T> {
+        T::try_from(self.text(name).parse::<i64>().ok()?).ok()
+    }
+
+    /// `None` for -1 and for the largest number: both mean that there is no limit.
+    fn limit(&self, name: &'static str) -> Option<u64> {
+        self.number::<u64>(name).filter(|limit| *limit != i64::MAX as u64)
+    }
+
+    /// A limit in milliseconds.
+    fn duration(&self, name: &'static str) -> Option<Duration> {
+        self.limit(name).map(Duration::from_millis)
+    }
+
+    /// The codec and its level.
+    fn compression(&self) -> (Option<Compression>, Option<i32>) {
+        let gzip_level = self.number("compression.gzip.level");
+        let lz4_level = self.number("compression.lz4.level");
+        let zstd_level = self.number("compression.zstd.level");
+        match self.text("compression.type").as_str() {
+            "uncompressed" => (Some(Compression::None), None),
+            "gzip" => (Some(Compression::Gzip), gzip_level),
+            "snappy" => (Some(Compression::Snappy), None),
+            "lz4" => (Some(Compression::Lz4), lz4_level),
+            "zstd" => (Some(Compression::Zstd), zstd_level),
+            _ => (None, None),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use std::cell::RefCell;
+    use std::collections::BTreeSet;
+
+    use super::super::keys::KEYS;
     use super::*;
+
+    /// The keys that have no field.
+    const WITHOUT_FIELD: &[&str] = &[
+        // They are read from the topic's metadata where they are used.
+        "confluent.key.subject.name.strategy",
+        "confluent.value.subject.name.strategy",
+        "follower.replication.throttled.replicas",
+        "leader.replication.throttled.replicas",
+        "unclean.leader.election.enable",
+        // They are accepted, and have no effect.
+        "errors.deadletterqueue.group.enable",
+        "index.interval.bytes",
+        "local.retention.bytes",
+        "local.retention.ms",
+        "remote.copy.lag.bytes",
+        "remote.copy.lag.ms",
+        "remote.log.copy.disable",
+        "remote.log.delete.on.disable",
+        "remote.storage.enable",
+        "segment.index.bytes",
+    ];
 
     fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
     }
 
     #[test]
-    fn kafkas_defaults() {
-        let config = TopicConfig::default();
-        assert!(config.cleanup_delete && !config.cleanup_compact);
-        assert_eq!(config.retention_ms, 7 * 24 * 3_600_000);
-        assert_eq!(config.max_message_bytes, 1_048_588);
-        assert_eq!(config.segment_bytes, 1 << 30);
-        assert_eq!(config.flush_messages, i64::MAX);
+    fn every_topic_key_has_its_row_and_is_read_into_a_field() {
+        let read = RefCell::new(BTreeSet::from_iter(WITHOUT_FIELD.iter().copied()));
+        TopicConfig::read(&Values(&|name| {
+            read.borrow_mut().insert(name);
+            String::new()
+        }));
+        let read: BTreeSet<&str> = read.into_inner();
+        let rows: BTreeSet<&str> = KEYS.iter().map(|key| key.name).collect();
+        let without_row: Vec<_> = read.difference(&rows).collect();
+        assert!(without_row.is_empty(), "{without_row:?}: add a row to keys.rs");
+        let unread: Vec<_> = rows.difference(&read).collect();
+        assert!(unread.is_empty(), "{unread:?}: read it into a field, or list it in WITHOUT_FIELD");
     }
 
     #[test]
-    fn a_topics_own_value_wins_over_the_brokers_and_that_over_kafkas() {
+    #[allow(clippy::needless_update, reason = "a new field need not be listed")]
+    fn default_topic_config_has_kafkas_defaults() {
+        let expected = TopicConfig {
+            uses_reserve: false,
+            segment_bytes: 1 << 30,
+            segment_ms: Duration::from_secs(7 * 24 * 3600),
+            segment_jitter: Duration::ZERO,
+            preallocate: false,
+            flush_messages: None,
+            flush_interval: None,
+            retention_ms: Some(Duration::from_secs(7 * 24 * 3600)),
+            retention_bytes: None,
+            cleanup_delete: true,
+            cleanup_compact: false,
+            min_cleanable_dirty_ratio: 0.5,
+            min_compaction_lag: Duration::ZERO,
+            max_compaction_lag: None,
+            delete_retention: Duration::from_secs(24 * 3600),
+            max_message_bytes: 1_048_588,
+            max_decompressed_message_bytes: 2_147_483_639,
+            timestamp_type: TimestampType::CreateTime,
+            timestamp_before_max: None,
+            timestamp_after_max: Some(Duration::from_secs(3600)),
+            compression: None,
+            compression_level: None,
+            file_delete_delay: Duration::from_secs(60),
+            producer_id_expiration: Duration::from_secs(24 * 3600),
+            min_isr: 1,
+            flush_before_ack: false,
+            validates_schemas: false,
+            ..TopicConfig::default()
+        };
+        assert_eq!(TopicConfig::default(), expected);
+    }
+
+    #[test]
+    fn topic_override_wins_over_broker_key_and_that_over_default() {
         let broker = map(&[("log.retention.hours", "2"), ("message.max.bytes", "1000")]);
         let config = TopicConfig::resolve(&map(&[("max.message.bytes", "2000")]), &broker);
-        assert_eq!(config.retention_ms, 2 * 3_600_000);
+        assert_eq!(config.retention_ms, Some(Duration::from_secs(2 * 3600)));
         assert_eq!(config.max_message_bytes, 2000);
         let finer = map(&[("log.retention.hours", "2"), ("log.retention.ms", "5")]);
-        assert_eq!(TopicConfig::resolve(&map(&[]), &finer).retention_ms, 5);
+        let config = TopicConfig::resolve(&map(&[]), &finer);
+        assert_eq!(config.retention_ms, Some(Duration::from_millis(5)));
         let forever = map(&[("log.retention.hours", "-1")]);
-        assert_eq!(TopicConfig::resolve(&map(&[]), &forever).retention_ms, -1);
+        assert_eq!(TopicConfig::resolve(&map(&[]), &forever).retention_ms, None);
     }
 
     #[test]
-    fn a_value_says_where_it_comes_from() {
-        let broker = map(&[("log.retention.minutes", "1")]);
-        let retention = key("retention.ms").unwrap();
-        assert_eq!(
-            resolve(retention, &map(&[]), &broker),
-            Resolved { value: "60000".into(), source: Source::Broker("log.retention.minutes") }
-        );
-        assert_eq!(resolve(retention, &map(&[]), &map(&[])).source, Source::Default);
+    fn compression_level_is_that_of_the_topics_codec() {
+        for (codec, level) in [
+            ("producer", None),
+            ("uncompressed", None),
+            ("gzip", Some(1)),
+            ("snappy", None),
+            ("lz4", Some(12)),
+            ("zstd", Some(-7)),
+        ] {
+            let overrides = map(&[
+                ("compression.type", codec),
+                ("compression.gzip.level", "1"),
+                ("compression.lz4.level", "12"),
+                ("compression.zstd.level", "-7"),
+            ]);
+            let config = TopicConfig::resolve(&overrides, &map(&[]));
+            assert_eq!(config.compression_level, level, "{codec}");
+        }
+    }
+
+    #[test]
+    fn flush_messages_1_means_flush_before_ack() {
+        let overrides = map(&[("flush.messages", "1"), ("retention.ms", "-1")]);
+        let config = TopicConfig::resolve(&overrides, &map(&[]));
+        assert!(config.flush_before_ack);
+        assert_eq!(config.retention_ms, None);
     }
 }

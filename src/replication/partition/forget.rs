@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Partition;
-use crate::log::{LogConfig, StorageError};
+use crate::log::{StorageError, TopicConfig};
 use crate::replication::waiters::Interest;
 use crate::types::{ErrorCode, Offset, TimestampMs};
 
@@ -64,6 +64,6 @@ impl Partition {
 }
 
 /// True if the topic promises to keep the last value of every key.
-fn keeps_every_key(config: &LogConfig) -> bool {
+fn keeps_every_key(config: &TopicConfig) -> bool {
     config.cleanup_compact && !config.cleanup_delete
 }

@@ -35,10 +35,9 @@ use parking_lot::{Mutex, RwLock};
 use super::follower::FollowerState;
 use super::leader::{Circumstances, IsrProposal, LeaderState};
 use super::options::NodeContext;
-use super::settings::TopicSettings;
-use super::throttle::Side;
+use super::throttle::{Side, ThrottledReplicas};
 use super::waiters::{Interest, Waiters};
-use crate::log::Log;
+use crate::log::{Log, TopicConfig};
 use crate::meters::{Flow, PartitionTraffic};
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, TopicId, TopicPartition};
 
@@ -135,7 +134,8 @@ impl Partition {
     pub(super) fn new(
         log: Arc<Log>,
         node: Arc<NodeContext>,
-        settings: &TopicSettings,
+        config: &TopicConfig,
+        throttled: &ThrottledReplicas,
     ) -> Arc<Self> {
         let index = log.topic_partition().partition;
         Arc::new(Self {
@@ -144,12 +144,12 @@ impl Partition {
             traffic: node.traffic.of(log.topic_partition()),
             log: ArcSwap::new(log),
             node,
-            min_isr: AtomicUsize::new(settings.min_isr),
-            flush_before_ack: AtomicBool::new(settings.flush_before_ack),
-            validates_schemas: AtomicBool::new(settings.validates_schemas),
-            sends_slowly: AtomicBool::new(settings.sends_slowly.has(index)),
-            gets_slowly: AtomicBool::new(settings.gets_slowly.has(index)),
-            is_balanced: AtomicBool::new(settings.balanced.has(index)),
+            min_isr: AtomicUsize::new(config.min_isr),
+            flush_before_ack: AtomicBool::new(config.flush_before_ack),
+            validates_schemas: AtomicBool::new(config.validates_schemas),
+            sends_slowly: AtomicBool::new(throttled.leader.has(index)),
+            gets_slowly: AtomicBool::new(throttled.follower.has(index)),
+            is_balanced: AtomicBool::new(throttled.balanced.has(index)),
             in_isr: AtomicBool::new(false),
             role: RwLock::new(Standing {
                 partition_epoch: PartitionEpoch(-1),
@@ -196,20 +196,20 @@ impl Partition {
     }
 
     /// Applies the topic's new configuration.
-    pub(super) fn configure(&self, settings: TopicSettings) {
-        self.min_isr.store(settings.min_isr, Ordering::Release);
-        self.flush_before_ack.store(settings.flush_before_ack, Ordering::Release);
-        self.validates_schemas.store(settings.validates_schemas, Ordering::Release);
+    pub(super) fn configure(&self, config: &TopicConfig, throttled: &ThrottledReplicas) {
+        self.min_isr.store(config.min_isr, Ordering::Release);
+        self.flush_before_ack.store(config.flush_before_ack, Ordering::Release);
+        self.validates_schemas.store(config.validates_schemas, Ordering::Release);
         let index = self.topic_partition.partition;
-        self.sends_slowly.store(settings.sends_slowly.has(index), Ordering::Release);
-        self.gets_slowly.store(settings.gets_slowly.has(index), Ordering::Release);
-        self.is_balanced.store(settings.balanced.has(index), Ordering::Release);
-        self.log().set_config(settings.log);
+        self.sends_slowly.store(throttled.leader.has(index), Ordering::Release);
+        self.gets_slowly.store(throttled.follower.has(index), Ordering::Release);
+        self.is_balanced.store(throttled.balanced.has(index), Ordering::Release);
+        self.log().set_config(config.clone());
         let changed = self.with_leader(|leader, around| {
-            leader.set_min_isr(settings.min_isr);
+            leader.set_min_isr(config.min_isr);
             leader.advance(around);
         });
-        // If the replica does not lead, its next reign begins with the new settings.
+        // If the replica does not lead, its next reign begins with the new configuration.
         changed.unwrap_or_default();
     }
 

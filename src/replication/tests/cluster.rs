@@ -15,7 +15,9 @@ use uuid::Uuid;
 use super::held_offload::HeldOffload;
 use super::seen::Seen;
 use super::service::{Fetches, ReplicaService};
-use crate::log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, settle_moves};
+use crate::log::{
+    Log, LogDirectory, LogDirectoryOptions, LogEnvironment, TopicConfig, settle_moves,
+};
 use crate::metadata::timeline::Occasion;
 use crate::metadata::{
     BrokerRegistration, Cause, ConfigResource, Endpoint, Image, LeaderRecoveryState,
@@ -27,7 +29,7 @@ use crate::record::{BatchBuilder, Record, batches};
 use crate::replication::leader::IsrConfirmed;
 use crate::replication::{
     AlterIsr, IsrChange, Partition, PlacedReplica, ReplicaHost, ReplicaOptions, Replicas,
-    ReplicasParts, Side, Throttled, TopicSettings,
+    ReplicasParts, Side,
 };
 use crate::storage::{Catalog, MemoryCatalog, MemoryDisk};
 use crate::types::clock::SystemClock;
@@ -186,26 +188,21 @@ fn configured_min_isr(topic: &Topic) -> Option<usize> {
 
 /// The surroundings of a node.
 pub(super) struct NodeWorld {
-    settings: TopicSettings,
+    settings: TopicConfig,
     live: AtomicBool,
-    node: NodeId,
     /// In bytes a second.
     replication_rate: AtomicU64,
     moving_rate: AtomicU64,
 }
 
 impl ReplicaHost for NodeWorld {
-    fn settings(&self, _image: &Image, topic: &Topic) -> TopicSettings {
+    fn settings(&self, _image: &Image, topic: &Topic) -> TopicConfig {
         let mut settings = self.settings.clone();
         settings.min_isr = configured_min_isr(topic).unwrap_or(settings.min_isr);
         if let Some(policy) = topic.configs.get("cleanup.policy") {
-            settings.log.cleanup_compact = policy.contains("compact");
-            settings.log.cleanup_delete = policy.contains("delete");
+            settings.cleanup_compact = policy.contains("compact");
+            settings.cleanup_delete = policy.contains("delete");
         }
-        let throttled =
-            |key: &str| Throttled::read(topic.configs.get(key).map(String::as_str), self.node);
-        settings.sends_slowly = throttled("leader.replication.throttled.replicas");
-        settings.gets_slowly = throttled("follower.replication.throttled.replicas");
         settings
     }
 
@@ -246,7 +243,7 @@ pub(super) struct Machine {
 pub(super) struct Cluster {
     pub(super) controller: Arc<Controller>,
     machines: BTreeMap<NodeId, Machine>,
-    settings: TopicSettings,
+    settings: TopicConfig,
     options: ReplicaOptions,
     next_topic: u128,
 }
@@ -255,13 +252,13 @@ pub(super) fn orders() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-pub(super) fn settings(min_isr: usize) -> TopicSettings {
-    TopicSettings { min_isr, ..TopicSettings::default() }
+pub(super) fn settings(min_isr: usize) -> TopicConfig {
+    TopicConfig { min_isr, ..TopicConfig::default() }
 }
 
 impl Cluster {
     /// Starts `count` nodes without a topic.
-    pub(super) async fn start(count: i32, settings: TopicSettings) -> Self {
+    pub(super) async fn start(count: i32, settings: TopicConfig) -> Self {
         let options = ReplicaOptions {
             fetch_wait_max: Duration::from_millis(300),
             ..ReplicaOptions::default()
@@ -271,7 +268,7 @@ impl Cluster {
 
     pub(super) async fn start_with(
         count: i32,
-        settings: TopicSettings,
+        settings: TopicConfig,
         options: ReplicaOptions,
     ) -> Self {
         let machine = || Machine {
@@ -343,7 +340,6 @@ impl Cluster {
         let world = Arc::new(NodeWorld {
             settings: self.settings.clone(),
             live: AtomicBool::new(true),
-            node: id,
             replication_rate: AtomicU64::new(1),
             moving_rate: AtomicU64::new(u64::MAX),
         });

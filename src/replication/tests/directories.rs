@@ -118,7 +118,7 @@ async fn a_move_that_was_begun_goes_on_after_a_restart_and_ends_with_its_topic()
     cluster.produce(1, 20, -1).await.unwrap();
     let second = cluster.node(1).second.clone().unwrap();
     let log = cluster.log_on(1);
-    let config = crate::log::LogConfig::clone(&log.config());
+    let config = crate::log::TopicConfig::clone(&log.config());
     second.create_future_blocking(&orders(), topic, config, Offset(0)).unwrap();
     second.checkpoint().await.unwrap();
     cluster.kill(1).await;
@@ -188,7 +188,7 @@ async fn a_log_that_came_back_with_its_directory_does_not_take_the_place_of_the_
     cluster.record_directories();
     cluster.produce(1, 5, -1).await.unwrap();
     let second = cluster.node(1).second.clone().unwrap();
-    let config = crate::log::LogConfig::default();
+    let config = crate::log::TopicConfig::default();
     second.create(&orders(), topic, config).unwrap();
     second.checkpoint().await.unwrap();
     cluster.kill(1).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, orders, settings};
-use crate::replication::TopicSettings;
+use crate::log::TopicConfig;
 use crate::types::{ErrorCode, Offset};
 
 #[tokio::test]
@@ -77,7 +77,7 @@ async fn a_failed_disk_takes_its_replicas_offline() {
 
 #[tokio::test]
 async fn with_flush_messages_1_nothing_unsynced_is_acknowledged() {
-    let settings = TopicSettings { flush_before_ack: true, ..settings(3) };
+    let settings = TopicConfig { flush_before_ack: true, ..settings(3) };
     let mut cluster = Cluster::start(3, settings).await;
     cluster.create("orders", &[1, 2, 3]);
     cluster.until_leading(1).await;

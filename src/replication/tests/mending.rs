@@ -7,21 +7,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, eventually, orders, records, settings};
-use crate::log::{Log, LogConfig, MendStep, Mending, ReplacementFile};
+use crate::log::{Log, MendStep, Mending, ReplacementFile, TopicConfig};
 use crate::record::{HEADER_BYTES, batches};
-use crate::replication::{
-    FetchPartition, FetchSpec, FetchedPartition, Isolation, MendOutcome, TopicSettings,
-};
+use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation, MendOutcome};
 use crate::storage::{Disk, OpenMode};
 use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicId};
 
-fn small_segments(min_isr: usize) -> TopicSettings {
-    let log = LogConfig { segment_bytes: 1_000, ..LogConfig::default() };
-    TopicSettings { log, ..settings(min_isr) }
+fn small_segments(min_isr: usize) -> TopicConfig {
+    TopicConfig { segment_bytes: 1_000, ..settings(min_isr) }
 }
 
 /// Starts nodes that all have the same segments of `orders`, checkpointed.
-async fn filled(replicas: &[i32], settings: TopicSettings) -> Cluster {
+async fn filled(replicas: &[i32], settings: TopicConfig) -> Cluster {
     let mut cluster = Cluster::start(3, settings).await;
     cluster.create("orders", replicas);
     cluster.until_leading(1).await;
@@ -259,8 +256,8 @@ async fn nothing_damaged_reaches_a_follower_that_catches_up() {
 #[tokio::test]
 async fn replicas_that_are_not_in_sync_help_too_but_not_with_compacted_logs() {
     for cleanup_compact in [false, true] {
-        let log = LogConfig { segment_bytes: 1_000, cleanup_compact, ..LogConfig::default() };
-        let cluster = filled(&[1, 2], TopicSettings { log, ..settings(1) }).await;
+        let config = TopicConfig { cleanup_compact, ..small_segments(1) };
+        let cluster = filled(&[1, 2], config).await;
         cluster.controller_refuses(Some(ErrorCode::IneligibleReplica));
         cluster.change(Some(1), &[1]);
         cluster.publish();
@@ -420,8 +417,8 @@ async fn batches_that_were_never_written_there_are_not_taken() {
 
 #[tokio::test]
 async fn a_compacted_log_is_taken_as_it_is_elsewhere() {
-    let log = LogConfig { segment_bytes: 1_000, cleanup_compact: true, ..LogConfig::default() };
-    let cluster = filled(&[1, 2], TopicSettings { log, ..settings(1) }).await;
+    let config = TopicConfig { cleanup_compact: true, ..small_segments(1) };
+    let cluster = filled(&[1, 2], config).await;
     let leader = cluster.log_on(1);
     // The leader has compacted its log, node 2 has not.
     for segment in leader.sealed_segments() {

@@ -10,7 +10,7 @@ use rand::{Rng, SeedableRng};
 use super::table::{Damage, Place, When};
 use crate::log::segment::file_name;
 use crate::log::tests::world::*;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory, LogEnvironment, OpenError};
+use crate::log::{AppendOrigin, Log, LogDirectory, LogEnvironment, OpenError, TopicConfig};
 use crate::record::batches;
 use crate::storage::{CatalogError, Disk, MemoryCatalog, OpenMode};
 use crate::types::{BrokerEpoch, LeaderEpoch, Offset};
@@ -66,7 +66,7 @@ impl Scene {
         let world = World::new();
         let (directory, log) = one_log(&world);
         directory.set_broker_epoch(REGISTERED).unwrap();
-        log.set_config(LogConfig { segment_bytes: 3_000, ..LogConfig::default() });
+        log.set_config(TopicConfig { segment_bytes: 3_000, ..TopicConfig::default() });
         let mut epoch = 1;
         let mut append = |log: &Log, random: &mut StdRng| {
             epoch += i32::from(random.random_range(0..5) == 0);
@@ -78,7 +78,7 @@ impl Scene {
         }
         directory.checkpoint_blocking().unwrap();
         let (recovery_point, durable_bytes) = (log.recovery_point(), log.active().size_bytes());
-        log.set_config(LogConfig::default());
+        log.set_config(TopicConfig::default());
         for _ in 0..random.random_range(3..8) {
             append(&log, &mut random);
         }

@@ -1,0 +1,170 @@
+//! The types and ranges of configuration keys. The keys of brokers and groups use them too.
+
+/// A key's type and range.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Kind {
+    /// `true` or `false`.
+    Boolean,
+    /// A 32-bit number in the range, inclusive.
+    Int(i64, i64),
+    /// A 32-bit number in the range of the first two, inclusive, or the third.
+    IntOr(i64, i64, i64),
+    /// A 64-bit number in the range, inclusive.
+    Long(i64, i64),
+    /// A fraction in the range, inclusive.
+    Double(f64, f64),
+    /// One of these texts.
+    Text(&'static [&'static str]),
+    /// One of these texts, in any letter case.
+    Name(&'static [&'static str]),
+    /// Where a share group begins to read: `earliest`, `latest`, or a time back in ISO 8601's form,
+    /// such as `by_duration:PT1H`.
+    Beginning,
+    /// Any of these texts, separated by commas; any text at all if none are listed.
+    List(&'static [&'static str]),
+    /// Any text, which is never shown.
+    Secret,
+    /// Replicas as partition:broker, separated by commas, or `*`.
+    Replicas,
+}
+
+impl Kind {
+    /// True if values can be appended to it and removed from it.
+    pub fn is_list(self) -> bool {
+        matches!(self, Self::List(_) | Self::Replicas)
+    }
+
+    /// Validates `value` for the key `name`. Errors are in Kafka's words.
+    ///
+    /// # Errors
+    /// One sentence.
+    pub fn judge(self, name: &str, value: &str) -> Result<(), String> {
+        let invalid = |why: &str| format!("Invalid value {value} for configuration {name}: {why}");
+        let trimmed = value.trim();
+        let int = || -> Result<i64, String> {
+            let number: Result<i32, _> = trimmed.parse();
+            number.map(i64::from).map_err(|_| invalid("Not a number of type INT"))
+        };
+        match self {
+            Self::Boolean => {
+                let is_boolean = ["true", "false"].iter().any(|b| trimmed.eq_ignore_ascii_case(b));
+                let fault = || invalid("Expected value to be either true or false");
+                is_boolean.then_some(()).ok_or_else(fault)
+            }
+            Self::Int(min, max) => in_range(int()?, min, max).map_err(|why| invalid(&why)),
+            Self::IntOr(min, max, other) => {
+                let number = int()?;
+                let fits = (min..=max).contains(&number) || number == other;
+                let fault = || {
+                    invalid(&format!("Value must be between {min} and {max} or equal to {other}"))
+                };
+                fits.then_some(()).ok_or_else(fault)
+            }
+            Self::Long(min, max) => {
+                let number: i64 =
+                    trimmed.parse().map_err(|_| invalid("Not a number of type LONG"))?;
+                in_range(number, min, max).map_err(|why| invalid(&why))
+            }
+            Self::Double(min, max) => {
+                let number: f64 =
+                    trimmed.parse().map_err(|_| invalid("Not a number of type DOUBLE"))?;
+                if number.is_nan() {
+                    return Err(invalid("Not a number of type DOUBLE"));
+                }
+                in_range(number, min, max).map_err(|why| invalid(&why))
+            }
+            Self::Text(allowed) => one_of(allowed, trimmed).map_err(|why| invalid(&why)),
+            Self::Name(allowed) => {
+                let is_known = allowed.iter().any(|name| name.eq_ignore_ascii_case(trimmed));
+                let fault = || {
+                    invalid(&format!(
+                        "String must be one of (case insensitive): {}",
+                        allowed.join(", ")
+                    ))
+                };
+                is_known.then_some(()).ok_or_else(fault)
+            }
+            Self::Beginning => {
+                let is_duration =
+                    |text: &str| text.strip_prefix("by_duration:").is_some_and(is_duration);
+                let fits = ["earliest", "latest"].contains(&trimmed) || is_duration(trimmed);
+                let fault = || {
+                    invalid(
+                        "The value must be either 'earliest', 'latest' or of the format \
+                         'by_duration:<PnDTnHnMn.nS>'.",
+                    )
+                };
+                fits.then_some(()).ok_or_else(fault)
+            }
+            Self::List(allowed) => {
+                items(value).filter(|_| !allowed.is_empty()).try_for_each(|item| {
+                    let message =
+                        |why| format!("Invalid value {item} for configuration {name}: {why}");
+                    one_of(allowed, item).map_err(message)
+                })
+            }
+            Self::Secret => Ok(()),
+            Self::Replicas => {
+                let is_replica = |item: &str| {
+                    item.split_once(':').is_some_and(|(partition, broker)| {
+                        partition.parse::<u32>().is_ok() && broker.parse::<u32>().is_ok()
+                    })
+                };
+                if trimmed == "*" || items(value).all(is_replica) {
+                    return Ok(());
+                }
+                Err(invalid(&format!(
+                    "{name} must be the literal '*' or a list of replicas in the following format: \
+                     [partitionId]:[brokerId],[partitionId]:[brokerId],..."
+                )))
+            }
+        }
+    }
+}
+
+fn in_range<T: PartialOrd + std::fmt::Display>(number: T, min: T, max: T) -> Result<(), String> {
+    if number < min {
+        Err(format!("Value must be at least {min}"))
+    } else if number > max {
+        Err(format!("Value must be no more than {max}"))
+    } else {
+        Ok(())
+    }
+}
+
+fn one_of(allowed: &[&str], text: &str) -> Result<(), String> {
+    if allowed.contains(&text) {
+        Ok(())
+    } else {
+        Err(format!("String must be one of: {}", allowed.join(", ")))
+    }
+}
+
+/// True for a duration as ISO 8601 and Java write it, e.g. `P1DT2H30M0.5S`.
+fn is_duration(text: &str) -> bool {
+    let text = text.to_ascii_uppercase();
+    let Some(parts) = text.strip_prefix('P') else { return false };
+    let (days, time) = parts.split_once('T').map_or((parts, None), |(d, t)| (d, Some(t)));
+    let has_units = |mut rest: &str, units: &[char]| {
+        for unit in units {
+            let Some((number, next)) = rest.split_once(*unit) else { continue };
+            let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+            let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+            let may_have_fraction = *unit == 'S' || !number.contains('.');
+            if whole.is_empty() || !are_digits(whole) || !are_digits(fraction) || !may_have_fraction
+            {
+                return false;
+            }
+            rest = next;
+        }
+        rest.is_empty()
+    };
+    has_units(days, &['D'])
+        && time
+            .map_or(!days.is_empty(), |time| !time.is_empty() && has_units(time, &['H', 'M', 'S']))
+}
+
+/// The items of a comma-separated list.
+pub(super) fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|item| !item.is_empty())
+}
