@@ -37,7 +37,7 @@ simulation=$(printf '%s\n' "$built" | sed -n 's/.*"executable":"\([^"]*\)".*/\1/
 try() {
   local said failed ended=0
   said=$(OTTLA_PLANTED=$1 OTTLA_SIM_STOP=1 OTTLA_SIM_SEEDS=$2 OTTLA_SIM_FROM=$from \
-    timeout 3600 "$simulation" what_was_acknowledged --nocapture 2>&1) || ended=$?
+    timeout 3600 "$simulation" acknowledged_records_survive --nocapture 2>&1) || ended=$?
   # The product says which bug it was asked for.
   if [[ $said != *"planted: Some(\"$1\")"* ]]; then
     echo "planted.sh: what was run is not the copy in which bugs can be chosen" >&2

@@ -21,11 +21,11 @@ number() {
   esac
 }
 
-test=what_was
+test=acknowledged_records_survive
 while [ $# -gt 0 ]; do
   case "$1" in
     --seeds) number "$@"; export OTTLA_SIM_SEEDS=$2; shift 2 ;;
-    --steady) number "$@"; export OTTLA_SIM_SEEDS=$2; test=nobody_is; shift 2 ;;
+    --steady) number "$@"; export OTTLA_SIM_SEEDS=$2; test=no_live_broker; shift 2 ;;
     --slow) number "$@"; export OTTLA_SIM_SEEDS=$2; test=slow_disks_cost; shift 2 ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;
     --seed) number "$@"; export OTTLA_SIM_SEED=$2 OTTLA_SIM_TIMELINE="$PWD/sim-$2.txt"; shift 2 ;;

@@ -114,8 +114,8 @@ impl Client {
             ..Default::default()
         };
         let address = self.any();
-        let asking = tokio::time::timeout(METADATA_PATIENCE, self.ask(&address, &request)).await;
-        let Ok(Ok(answer)) = asking else {
+        let response = tokio::time::timeout(METADATA_PATIENCE, self.ask(&address, &request)).await;
+        let Ok(Ok(answer)) = response else {
             self.hang_up(&address);
             return;
         };

@@ -42,11 +42,11 @@ mod world;
 
 use run::Options;
 
-/// Number of seeds that `what_was_acknowledged_is_kept` runs. `a_seed_is_one_history` takes the next two.
+/// Number of seeds that `acknowledged_records_survive_faults` runs. `same_seed_gives_the_same_history` takes the next two.
 const SEEDS: u64 = 6;
 
 #[test]
-fn a_seed_is_one_history() {
+fn same_seed_gives_the_same_history() {
     panics::watch();
     let options = Options::of(seeds::only().unwrap_or(seeds::first() + SEEDS));
     // The first run has the process for itself, the second goes on beside a third.
@@ -56,7 +56,7 @@ fn a_seed_is_one_history() {
         (run::run(&options), beside.join().unwrap())
     });
     for (seed, outcome) in [(options.seed, &once), (options.seed + 1, &beside)] {
-        let report = || seeds::report("what_was_acknowledged_is_kept", seed, outcome);
+        let report = || seeds::report("acknowledged_records_survive_faults", seed, outcome);
         assert!(outcome.complaint.is_none(), "{}", report());
     }
     let differs = once.lines.iter().zip(&again.lines).position(|(a, b)| a != b);
@@ -70,12 +70,12 @@ fn a_seed_is_one_history() {
 }
 
 #[test]
-fn what_was_acknowledged_is_kept() {
+fn acknowledged_records_survive_faults() {
     seeds::run_all(Options::of, SEEDS);
 }
 
 #[test]
-fn nobody_is_fenced_who_lives() {
+fn no_live_broker_is_fenced() {
     seeds::run_all(Options::steady, 1);
 }
 

@@ -311,14 +311,14 @@ impl Run<'_> {
             links,
             trace: Arc::clone(trace),
             recorder: Arc::clone(recorder),
-            told: Arc::default(),
+            responses: Arc::default(),
             schemas: Arc::default(),
         };
         for machine in clients::MACHINES {
             let around = Surroundings { machine: machine.to_owned(), ..around.clone() };
             sim.client(machine, clients::run(around, options.working));
         }
-        let invariants = Invariants::new(&around.told, options);
+        let invariants = Invariants::new(&around.responses, options);
         Run {
             sim,
             options: options.clone(),

@@ -12,14 +12,14 @@ pub fn check(history: &History, report: &mut Report) {
     // Acknowledged deletions: the operation, the time of its answer, and the new start of the log.
     let mut begins: BTreeMap<Log, Vec<(usize, Duration, Offset)>> = BTreeMap::new();
     // The highest offset that anybody asked to delete up to.
-    let mut asked: BTreeMap<Log, Offset> = BTreeMap::new();
+    let mut requested: BTreeMap<Log, Offset> = BTreeMap::new();
     for (place, operation) in history.operations.iter().enumerate() {
         let Action::DeleteRecords { log, before, outcome } = &operation.action else { continue };
         if let Outcome::Acknowledged(start) = outcome {
             begins.entry(*log).or_default().push((place, operation.completed, *start));
         }
         if *outcome != Outcome::Failed {
-            let most = asked.entry(*log).or_default();
+            let most = requested.entry(*log).or_default();
             *most = (*most).max(*before);
         }
     }
@@ -40,7 +40,7 @@ pub fn check(history: &History, report: &mut Report) {
             }
         }
     }
-    for (log, most) in asked {
+    for (log, most) in requested {
         if let Some(read) = history.final_reads.get(&log).filter(|read| read.start > most) {
             report.add(Anomaly::LostWrite, history.excuse(log, None), &[], || {
                 format!("{log} begins at {}, and nobody asked for more than {most}", read.start)

@@ -11,7 +11,7 @@ use super::report::Allowed;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Strength {
     /// Acknowledged, but not by all in-sync replicas.
-    Told,
+    Acknowledged,
     /// Acknowledged by all in-sync replicas.
     Promised,
     /// Given to a consumer.
@@ -119,7 +119,7 @@ impl<'a> Evidence<'a> {
             let mut offsets: Vec<Offset> = Vec::new();
             for witness in of_log {
                 let counts = match witness.strength {
-                    Strength::Told => false,
+                    Strength::Acknowledged => false,
                     _ if offsets.last() == Some(&witness.offset) => false,
                     Strength::Final => true,
                     // Compaction may have removed it before the consumer came by.
@@ -155,7 +155,7 @@ fn witnesses(history: &History) -> Vec<Witness> {
                 let Some(Some(offset)) = send.outcome.acknowledged() else { continue };
                 let strength = match send.acks {
                     Acks::All => Strength::Promised,
-                    Acks::Zero | Acks::One => Strength::Told,
+                    Acks::Zero | Acks::One => Strength::Acknowledged,
                 };
                 let (log, value, offset) = (send.log, send.value, *offset);
                 all.push(Witness { log, offset, value, strength, operation: operation_place });

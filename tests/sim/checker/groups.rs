@@ -92,9 +92,9 @@ impl Register {
             let places: Vec<usize> =
                 newer.map(|newer| newer.place).into_iter().chain([read.place]).collect();
             report.add(Anomaly::StaleOffset, None, &places, || {
-                let told = read.value.map_or("nothing".to_owned(), |value| value.to_string());
+                let fetched = read.value.map_or("nothing".to_owned(), |value| value.to_string());
                 let newest = newer.map_or("nothing".to_owned(), |newer| newer.value.to_string());
-                format!("{told} is said to be committed of {log}, and {newest} was")
+                format!("{fetched} is said to be committed of {log}, and {newest} was")
             });
         }
     }

@@ -132,7 +132,7 @@ fn lost(
         return;
     }
     let allowed = match strongest.strength {
-        Strength::Told => Some(Allowed::Acks),
+        Strength::Acknowledged => Some(Allowed::Acks),
         Strength::Promised | Strength::Read | Strength::Final => history.excuse(log, None),
     };
     let mut shown = vec![place];

@@ -13,7 +13,7 @@ use super::history::{Action, History, Outcome, TopicAnswer};
 use super::report::{Anomaly, Report};
 
 /// The pause before a broker asks another controller (`Controller::submit`).
-const ASKS_AGAIN: Duration = Duration::from_millis(25);
+const RETRIED_AFTER: Duration = Duration::from_millis(25);
 
 /// The effect of an operation on the register, or its observation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,8 +70,8 @@ fn steps(history: &History) -> BTreeMap<&str, Vec<Step>> {
             Outcome::Failed => continue,
         };
         let invoked = operation.invoked;
-        let asked_again = completed.is_some_and(|completed| completed - invoked >= ASKS_AGAIN);
-        let before = asked_again.then_some(change == Effect::Create);
+        let is_retried = completed.is_some_and(|completed| completed - invoked >= RETRIED_AFTER);
+        let before = is_retried.then_some(change == Effect::Create);
         let step = Step { place, invoked, completed, effect, before };
         all.entry(name).or_default().push(step);
     }
@@ -207,7 +207,7 @@ fn lagging_lists(history: &History, report: &mut Report) {
     for (place, operation) in history.operations.iter().enumerate() {
         let Action::ListTopics { current: false, outcome } = &operation.action else { continue };
         for name in outcome.acknowledged().into_iter().flatten() {
-            if created.get(name.as_str()).is_none_or(|asked| *asked > operation.completed) {
+            if created.get(name.as_str()).is_none_or(|invoked| *invoked > operation.completed) {
                 report.add(Anomaly::TopicNotLinearizable, None, &[place], || {
                     format!("topic {name} was listed before anybody created it")
                 });

@@ -39,11 +39,11 @@ fn within(
         return add(Anomaly::AbortedRead, allowed, operations, why, witness, report);
     }
     let ending = send.transaction.and_then(|id| evidence.endings.get(&id));
-    let asked = ending.and_then(|ending| ending.commit).map(|place| &history.operations[place]);
+    let commit = ending.and_then(|ending| ending.commit).map(|place| &history.operations[place]);
     let read = witness.operation.map(|place| &history.operations[place]);
-    let too_early = match (read, asked) {
+    let too_early = match (read, commit) {
         (_, None) => true,
-        (Some(read), Some(asked)) => read.completed < asked.invoked,
+        (Some(read), Some(commit)) => read.completed < commit.invoked,
         (None, Some(_)) => false,
     };
     if too_early {

@@ -12,7 +12,7 @@ use ottla::record::batches;
 use ottla::replication::{Asker, Isolation, ListOffset, Partition};
 use ottla::types::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
-use super::told::Word;
+use super::responses::ClientResponse;
 use super::writers::{Writers, Written};
 
 /// The longest time that two leaders may answer at once after the earlier one is fenced: their
@@ -266,9 +266,9 @@ impl History {
             asker: Asker::Consumer(Isolation::ReadUncommitted),
         };
         match partition.list_offset(latest) {
-            Ok(told) if told.offset < self.committed => Err(format!(
+            Ok(listed) if listed.offset < self.committed => Err(format!(
                 "is said to end at {}, and {} was committed",
-                told.offset, self.committed
+                listed.offset, self.committed
             )),
             Ok(_) | Err(_) => Ok(()),
         }
@@ -343,25 +343,25 @@ impl History {
 
     /// Checks that a client was told the truth. If the leader is gone since the last look, nobody
     /// saw how far it had got.
-    pub fn check(&self, word: &Word, flushed: bool, step: u64) -> Result<(), String> {
+    pub fn check(&self, response: &ClientResponse, flushed: bool, step: u64) -> Result<(), String> {
         let (name, committed) = (&self.name, self.committed);
         // What the leader before has told may come shortly after the first look at its successor.
         let (seen, inherited) = self.reign_seen;
-        let is_old = step <= seen + ON_THE_WAY && word.offset() < inherited;
+        let is_old = step <= seen + ON_THE_WAY && response.offset() < inherited;
         let leaders = self.reigns.values().rev().take(if is_old { 2 } else { 1 });
         let mut leaders = leaders.map(|(node, _)| self.replicas.get(node));
         if leaders.any(|leader| leader.is_none_or(|replica| replica.step != step)) {
             return Ok(());
         }
-        match word {
-            Word::Read(_, offset) if *offset >= committed => Err(format!(
+        match response {
+            ClientResponse::Read(_, offset) if *offset >= committed => Err(format!(
                 "{offset} of {name} was read, and no more than {committed} is committed"
             )),
-            Word::Acknowledged(_, offset) if *offset >= committed => Err(format!(
+            ClientResponse::Acknowledged(_, offset) if *offset >= committed => Err(format!(
                 "{offset} of {name} was acknowledged, and no more than {committed} is committed"
             )),
-            Word::Acknowledged(_, offset) if flushed => self.check_synced(*offset, step),
-            Word::Acknowledged(..) | Word::Read(..) => Ok(()),
+            ClientResponse::Acknowledged(_, offset) if flushed => self.check_synced(*offset, step),
+            ClientResponse::Acknowledged(..) | ClientResponse::Read(..) => Ok(()),
         }
     }
 

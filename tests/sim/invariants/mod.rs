@@ -5,19 +5,19 @@
 //! - [`metadata`]: the images of all nodes agree, and each may follow the one before
 //! - [`history`]: the committed records of each partition, and the replicas that must have them
 //! - [`writers`]: the producers of those records
-//! - [`room`]: replicas without room leave the ISRs
+//! - [`full_disk`]: replicas without room leave the ISRs
 //! - [`fencings`]: no live broker is fenced
 //! - [`successor`]: another controller takes over from one to which nobody can connect
 //! - [`slow_disks`]: no worker, election or commit waits for a slow disk
-//! - [`told`]: answers to clients, which must be true by the time they arrive
+//! - [`responses`]: answers to clients, which must be true by the time they arrive
 
 mod fencings;
+mod full_disk;
 mod history;
 mod metadata;
-mod room;
+pub mod responses;
 mod slow_disks;
 mod successor;
-pub mod told;
 mod writers;
 
 use std::collections::BTreeMap;
@@ -31,27 +31,27 @@ use ottla::types::{BrokerEpoch, NodeId, PartitionId, TopicId};
 use crate::run::Options;
 use crate::world::machine::Machine;
 use fencings::Fencings;
+use full_disk::FullDisk;
 use history::{History, Moment};
 use metadata::Metadata;
-use room::Room;
+use responses::Responses;
 use slow_disks::SlowDisks;
 use successor::Successor;
-use told::Told;
 
 /// A partition. The topic's id distinguishes it from a later one of the same name.
-type Place = (TopicId, PartitionId);
+type PartitionKey = (TopicId, PartitionId);
 
 /// The state of the checks.
 #[derive(Debug)]
 pub struct Invariants {
-    told: Arc<Told>,
+    responses: Arc<Responses>,
     /// True if records are on the disks of the ISR before they are acknowledged.
     flushed: bool,
     /// True if nothing fails, so that everything has to happen soon.
     prompt: bool,
     /// True if nothing happens except that one disk is full: the others have to go on soon.
     fills: bool,
-    room: Room,
+    full_disk: FullDisk,
     /// Only in runs where no process dies or is cut off for long.
     fencings: Option<Fencings>,
     /// Only in runs where nothing fails except that nobody can connect to the controller.
@@ -61,18 +61,18 @@ pub struct Invariants {
     /// The active controller of each term.
     controllers: BTreeMap<u64, i32>,
     metadata: Metadata,
-    histories: BTreeMap<Place, History>,
+    histories: BTreeMap<PartitionKey, History>,
 }
 
 impl Invariants {
-    pub fn new(told: &Arc<Told>, options: &Options) -> Self {
+    pub fn new(responses: &Arc<Responses>, options: &Options) -> Self {
         Invariants {
-            told: Arc::clone(told),
+            responses: Arc::clone(responses),
             flushed: options.flush,
             prompt: !options.faults && !options.fills && !options.walled && !options.slow_disks,
             // A leader that loses its vote is replaced first, which takes longer.
             fills: options.fills && !options.plan.votes,
-            room: Room::default(),
+            full_disk: FullDisk::default(),
             fencings: (options.steady || options.slow_disks).then(Fencings::default),
             successor: options.walled.then(Successor::default),
             slow_disks: options.slow_disks.then(SlowDisks::default),
@@ -115,15 +115,15 @@ impl Invariants {
         if let (Some(slow), Some(term)) = (&mut self.slow_disks, self.controllers.keys().last()) {
             slow.look(machines, *term, now)?;
         }
-        for word in self.told.take() {
-            if let Some(history) = self.histories.get(&word.place()) {
-                history.check(&word, self.flushed, self.steps)?;
+        for response in self.responses.take() {
+            if let Some(history) = self.histories.get(&response.key()) {
+                history.check(&response, self.flushed, self.steps)?;
             }
         }
         if let Some(image) = self.metadata.newest().filter(|_| self.fills) {
-            self.room.look(machines, image, now)?;
+            self.full_disk.look(machines, image, now)?;
             for ((topic, index), history) in &mut self.histories {
-                history.check_goes_on(room::commits(image, *topic, *index), now)?;
+                history.check_goes_on(full_disk::commits(image, *topic, *index), now)?;
             }
         }
         let newest = self.metadata.newest().filter(|_| self.prompt);
@@ -157,9 +157,9 @@ impl Invariants {
         }
         self.metadata.look(machine.id, &server.controller().metadata().image())?;
         for partition in server.replicas().map(|all| all.online()).unwrap_or_default() {
-            let place = (partition.topic_id(), partition.topic_partition().partition);
+            let key = (partition.topic_id(), partition.topic_partition().partition);
             let name = partition.topic_partition();
-            let history = self.histories.entry(place).or_insert_with(|| History::of(name.clone()));
+            let history = self.histories.entry(key).or_insert_with(|| History::of(name.clone()));
             let is_paused = machine.pause.is_on();
             let moment = Moment { step: self.steps, now, server, is_paused, newest };
             let changed = history.look(machine.id, &partition, &moment);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla::types::Offset;
 use parking_lot::Mutex;
 
-use super::Place;
+use super::PartitionKey;
 use crate::world::machine::Machine;
 use crate::world::offload::Latencies;
 
@@ -24,7 +24,7 @@ pub struct SlowDisks {
     term: Option<u64>,
     blocked: Arc<Mutex<Option<String>>>,
     /// The end of each leader's log that is not committed yet, and the time at which it was seen first.
-    uncommitted: BTreeMap<Place, (Offset, Duration)>,
+    uncommitted: BTreeMap<PartitionKey, (Offset, Duration)>,
 }
 
 impl SlowDisks {
@@ -64,11 +64,10 @@ impl SlowDisks {
             if partition.leading_epoch().is_err() || committed == Offset::ZERO {
                 continue;
             }
-            let place = (partition.topic_id(), partition.topic_partition().partition);
-            let (end, since) =
-                *self.uncommitted.entry(place).or_insert((log.log_end_offset(), now));
+            let key = (partition.topic_id(), partition.topic_partition().partition);
+            let (end, since) = *self.uncommitted.entry(key).or_insert((log.log_end_offset(), now));
             if committed >= end {
-                self.uncommitted.remove(&place);
+                self.uncommitted.remove(&key);
             } else if now - since >= LATENCIES.read {
                 let name = partition.topic_partition();
                 return Err(format!(

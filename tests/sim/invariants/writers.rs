@@ -120,7 +120,7 @@ fn remembers_no_more_than_it_has(log: &Log) -> Result<(), String> {
 }
 
 #[test]
-fn batches_of_one_producer_follow_each_other() {
+fn producer_batches_must_have_consecutive_sequences() {
     let by = |epoch, first, next| {
         let (producer, epoch) = (ProducerId(7), ProducerEpoch(epoch));
         Some(Written { producer, epoch, first, next })

@@ -5,7 +5,7 @@ use super::Bug;
 pub const BUGS: &[Bug] = &[
     Bug {
         name: "leads-although-nobody-can-connect",
-        breaks: "a controller to which nobody can connect stays in office",
+        breaks: "a controller to which nobody can connect remains the leader",
         edits: &[(
             "src/controller/reach.rs",
             "        if !self.is_dispensable(now, view) {",

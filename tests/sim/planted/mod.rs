@@ -60,8 +60,8 @@ fn every_bug_can_still_be_planted() {
     for bug in all() {
         assert!(names.insert(bug.name), "two bugs are called {}", bug.name);
         assert!(!bug.breaks.is_empty() && !bug.edits.is_empty(), "{}", bug.name);
-        let is_asked = |(_, _, new): &(&str, &str, &str)| new.contains(PLANTED);
-        assert!(bug.edits.iter().any(is_asked), "{} cannot be chosen", bug.name);
+        let has_condition = |(_, _, new): &(&str, &str, &str)| new.contains(PLANTED);
+        assert!(bug.edits.iter().any(has_condition), "{} cannot be chosen", bug.name);
     }
     let changed = plant::changed_files().unwrap_or_else(|error| panic!("{error}"));
     assert!(!changed.is_empty());

@@ -8,8 +8,8 @@ use futures::stream::FuturesUnordered;
 
 use super::plan::Sending;
 use super::{
-    Surroundings, admin, brief, consumer, idempotent, member, mover, producer, raiser, reassigner,
-    rules, schemas, transactional, upkeep, voters,
+    Surroundings, admin, consumer, feature_levels, idempotent, leader_moves, member, producer,
+    reassigner, rules, schemas, topic_churn, transactional, upkeep, voters,
 };
 
 /// The clients' machines.
@@ -41,7 +41,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         all.push(Box::pin(transactional::run(around.clone(), number, *generation, until)));
     }
     for number in (0..around.plan.founders).filter(|number| is_here(*number)) {
-        all.push(Box::pin(brief::run(around.clone(), number, until)));
+        all.push(Box::pin(topic_churn::run(around.clone(), number, until)));
     }
     for number in (0..around.plan.schemas).filter(|number| is_here(*number)) {
         all.push(Box::pin(schemas::run(around.clone(), number, until)));
@@ -53,7 +53,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         all.push(Box::pin(upkeep::run(around.clone(), until)));
     }
     if around.plan.moves && is_here(0) {
-        all.push(Box::pin(mover::run(around.clone(), until)));
+        all.push(Box::pin(leader_moves::run(around.clone(), until)));
     }
     if around.plan.reassigns && is_here(0) {
         all.push(Box::pin(reassigner::run(around.clone(), until)));
@@ -62,7 +62,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         all.push(Box::pin(voters::run(around.clone(), until)));
     }
     if around.plan.raises && is_here(1) {
-        all.push(Box::pin(raiser::run(around.clone(), until)));
+        all.push(Box::pin(feature_levels::run(around.clone(), until)));
     }
     while let Some(ended) = all.next().await {
         ended?;

@@ -18,7 +18,7 @@ use ottla::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Random};
 use uuid::Uuid;
 
 use super::produce::{self, Author, Batch};
-use super::recorder::Place;
+use super::recorder::OperationIndex;
 use super::{Surroundings, TOPIC};
 use crate::checker::history::{Acks, Outcome};
 use crate::client::Client;
@@ -44,7 +44,7 @@ struct Pending {
     /// The number of batches sent before it.
     number: u64,
     batch: Batch,
-    places: Vec<Place>,
+    places: Vec<OperationIndex>,
     under_way: bool,
     /// It may be in the log.
     doubtful: bool,
@@ -74,7 +74,7 @@ impl Lane {
 /// A request under way: the broker, the topic, the partition and the first sequence number.
 type Sent = (HostPort, Uuid, i32, i32);
 
-type Answer = (Sent, Result<ProduceResponse, ClientError>);
+type ProduceResult = (Sent, Result<ProduceResponse, ClientError>);
 
 struct Producer {
     name: String,
@@ -88,7 +88,7 @@ struct Producer {
     /// Pending batches are not sent again: the next epoch begins.
     tired: bool,
     lanes: BTreeMap<i32, Lane>,
-    under_way: FuturesUnordered<BoxFuture<'static, Answer>>,
+    under_way: FuturesUnordered<BoxFuture<'static, ProduceResult>>,
 }
 
 /// Sends until `until`, and then for a while repeats batches that are not acknowledged.
@@ -146,7 +146,7 @@ impl Producer {
         if (self.lost || self.tired) && self.under_way.is_empty() {
             self.give_up();
         }
-        let Some((id, epoch)) = self.identity else { return self.become_somebody().await };
+        let Some((id, epoch)) = self.identity else { return self.init_producer_id().await };
         let partition = self.around.some_partition(&*self.random);
         let (now, lane) = (self.now(), self.lanes.entry(partition).or_default());
         match lane.again_at {
@@ -167,11 +167,11 @@ impl Producer {
     }
 
     /// Asks for a producer id.
-    async fn become_somebody(&mut self) -> turmoil::Result {
+    async fn init_producer_id(&mut self) -> turmoil::Result {
         let address = self.client.any();
         let request = InitProducerIdRequest::default();
-        let asking = self.client.ask(&address, &request);
-        match tokio::time::timeout(Duration::from_millis(500), asking).await {
+        let response = self.client.ask(&address, &request);
+        match tokio::time::timeout(Duration::from_millis(500), response).await {
             Ok(Ok(answer)) if answer.error_code == ErrorCode::None.code() => {
                 let (id, epoch) = (answer.producer_id, answer.producer_epoch);
                 self.around.trace.note(&self.name, format_args!("is producer {id} from now on"));
@@ -234,7 +234,7 @@ impl Producer {
         Ok(())
     }
 
-    fn take(&mut self, ((address, topic_id, partition, first), answer): Answer) {
+    fn take(&mut self, ((address, topic_id, partition, first), answer): ProduceResult) {
         let result = match &answer {
             Ok(answer) => produce::answer(answer, partition).map_err(Some),
             Err(_) => {
@@ -279,7 +279,7 @@ impl Producer {
         }
         let count = i64::try_from(pending.places.len()).unwrap_or(1);
         if let Some(base_offset) = base_offset {
-            self.around.told.acknowledged(topic_id, partition, base_offset.plus(count - 1).0);
+            self.around.responses.acknowledged(topic_id, partition, base_offset.plus(count - 1).0);
         }
         let (first, count) = (pending.batch.values[0], pending.places.len());
         let what = format_args!("{first} and on, {count} to {TOPIC}-{partition}: {base_offset:?}");

@@ -4,27 +4,27 @@
 //! - [`clients`]: the clients, and their machines
 //! - [`plan`]: their work, drawn from the seed
 //! - [`producer`], [`idempotent`], [`transactional`], [`consumer`], [`member`]: write and read
-//! - [`admin`], [`upkeep`], [`brief`]: create, change and delete topics
+//! - [`admin`], [`upkeep`], [`topic_churn`]: create, change and delete topics
 //! - [`schemas`]: register schemas; [`rules`]: makes and removes access rules
-//! - [`mover`]: moves leaders; [`reassigner`]: moves replicas; [`raiser`]: raises features, and lowers them;
-//!   [`voters`]: changes the quorum
+//! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas
+//! - [`feature_levels`]: raises features, and lowers them; [`voters`]: changes the quorum
 //! - [`produce`]: the records of producers, their requests and the answers
 
 pub mod admin;
-pub mod brief;
 pub mod clients;
 pub mod consumer;
+pub mod feature_levels;
 pub mod idempotent;
+pub mod leader_moves;
 pub mod member;
-pub mod mover;
 pub mod plan;
 pub mod produce;
 pub mod producer;
-pub mod raiser;
 pub mod reassigner;
 pub mod recorder;
 pub mod rules;
 pub mod schemas;
+pub mod topic_churn;
 pub mod transactional;
 pub mod upkeep;
 pub mod voters;
@@ -38,7 +38,7 @@ use plan::Plan;
 use recorder::Recorder;
 
 use crate::client::Client;
-use crate::invariants::told::Told;
+use crate::invariants::responses::Responses;
 use crate::trace::Trace;
 use crate::world::clock::EPOCH_MS;
 use crate::world::network::{Links, SimNetwork};
@@ -62,7 +62,7 @@ pub struct Surroundings {
     pub trace: Arc<Trace>,
     pub recorder: Arc<Recorder>,
     /// Statements to clients, which must be true by the time they arrive.
-    pub told: Arc<Told>,
+    pub responses: Arc<Responses>,
     /// The ids of schemas.
     pub schemas: Arc<schemas::Given>,
 }

@@ -9,7 +9,7 @@ use ottla::record::{BatchBuilder, RecordError};
 use ottla::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Random, TimestampMs};
 use uuid::Uuid;
 
-use super::recorder::{Place, written};
+use super::recorder::{OperationIndex, written};
 use super::{Surroundings, TOPIC};
 use crate::checker::history::{Acks, Action, Outcome, Process, Send, TransactionId, Value};
 
@@ -42,7 +42,7 @@ impl Author {
         partition: i32,
         acks: Acks,
         producer: Option<ProducerId>,
-    ) -> (Vec<Value>, Vec<Place>) {
+    ) -> (Vec<Value>, Vec<OperationIndex>) {
         self.write_in(around, topic_id, partition, acks, producer, None)
     }
 
@@ -55,7 +55,7 @@ impl Author {
         acks: Acks,
         producer: Option<ProducerId>,
         transaction: Option<TransactionId>,
-    ) -> (Vec<Value>, Vec<Place>) {
+    ) -> (Vec<Value>, Vec<OperationIndex>) {
         let log = around.recorder.log(topic_id, partition);
         let count = 1 + u32::try_from(self.random.below(RECORDS)).unwrap_or(0);
         let numbers = self.written..self.written + count;

@@ -15,7 +15,7 @@ use ottla::types::{Offset, Random};
 use uuid::Uuid;
 
 use super::produce::{self, Author, Batch};
-use super::recorder::Place;
+use super::recorder::OperationIndex;
 use super::{Surroundings, TOPIC};
 use crate::checker::history::{Acks, Outcome};
 use crate::client::Client;
@@ -32,10 +32,10 @@ struct Sent {
     topic_id: Uuid,
     acks: Acks,
     batch: Batch,
-    places: Vec<Place>,
+    places: Vec<OperationIndex>,
 }
 
-type Answer = (Sent, Result<ProduceResponse, ClientError>);
+type ProduceResult = (Sent, Result<ProduceResponse, ClientError>);
 
 struct Producer {
     name: String,
@@ -43,7 +43,7 @@ struct Producer {
     around: Surroundings,
     random: Arc<dyn Random>,
     client: Client,
-    under_way: FuturesUnordered<BoxFuture<'static, Answer>>,
+    under_way: FuturesUnordered<BoxFuture<'static, ProduceResult>>,
     /// The number of requests under way to each broker.
     in_flight: BTreeMap<HostPort, usize>,
 }
@@ -124,7 +124,7 @@ impl Producer {
         topic_id: Uuid,
         address: &HostPort,
         batch: &Batch,
-        places: &[Place],
+        places: &[OperationIndex],
     ) -> turmoil::Result {
         let batches = std::slice::from_ref(batch);
         let request = produce::request(topic_id, Acks::Zero, batches, self.around.timestamp())?;
@@ -149,7 +149,7 @@ impl Producer {
         Ok(())
     }
 
-    fn take(&mut self, (sent, answer): Answer) {
+    fn take(&mut self, (sent, answer): ProduceResult) {
         self.in_flight.entry(sent.address.clone()).and_modify(|count| *count -= 1);
         let outcome = match answer {
             Ok(answer) => match produce::answer(&answer, sent.batch.partition) {
@@ -165,7 +165,7 @@ impl Producer {
         };
         if let Outcome::Acknowledged(base_offset) = outcome {
             self.around.recorder.answered();
-            self.tell(&sent, base_offset);
+            self.report_acknowledged(&sent, base_offset);
         } else {
             self.client.forget(TOPIC);
         }
@@ -182,11 +182,11 @@ impl Producer {
         }
     }
 
-    fn tell(&self, sent: &Sent, base_offset: Offset) {
+    fn report_acknowledged(&self, sent: &Sent, base_offset: Offset) {
         let count = i64::try_from(sent.places.len()).unwrap_or_default();
         if sent.acks == Acks::All {
             let (partition, last) = (sent.batch.partition, base_offset.plus(count - 1));
-            self.around.told.acknowledged(sent.topic_id, partition, last.0);
+            self.around.responses.acknowledged(sent.topic_id, partition, last.0);
         }
     }
 

@@ -23,7 +23,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         tokio::time::sleep(Duration::from_millis(random.below(PAUSE_MS))).await;
         let partition_index = around.some_partition(&*random);
         let replicas = (random.below(6) > 0).then(|| some_nodes(around.nodes, &*random));
-        let told = format!("{TOPIC}-{partition_index} gets {replicas:?}");
+        let description = format!("{TOPIC}-{partition_index} gets {replicas:?}");
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: 500,
             allow_replication_factor_change: true,
@@ -37,7 +37,7 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
         let results = answer.responses.iter().flat_map(|topic| &topic.partitions);
         let codes = results.map(|result| ErrorCode::from_code(result.error_code));
         let codes: Vec<_> = codes.chain([ErrorCode::from_code(answer.error_code)]).collect();
-        around.trace.note(name, format_args!("{told}: {codes:?}"));
+        around.trace.note(name, format_args!("{description}: {codes:?}"));
     }
     Ok(())
 }

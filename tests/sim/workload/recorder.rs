@@ -15,7 +15,7 @@ use crate::trace::Trace;
 
 /// The place of an operation in the history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place(usize);
+pub struct OperationIndex(usize);
 
 /// The history of one run.
 #[derive(Debug)]
@@ -64,16 +64,16 @@ impl Recorder {
     }
 
     /// Adds an operation that begins now. Its outcome is unknown until `end`.
-    pub fn begin(&self, process: Process, action: Action) -> Place {
+    pub fn begin(&self, process: Process, action: Action) -> OperationIndex {
         let mut state = self.state.lock();
         let invoked = state.now(&self.trace);
         let completed = Duration::MAX;
         state.history.operations.push(Operation { process, invoked, completed, action });
-        Place(state.history.operations.len() - 1)
+        OperationIndex(state.history.operations.len() - 1)
     }
 
     /// Ends an operation. `outcome` writes its outcome into the action.
-    pub fn end(&self, place: Place, outcome: impl FnOnce(&mut Action)) {
+    pub fn end(&self, place: OperationIndex, outcome: impl FnOnce(&mut Action)) {
         let mut state = self.state.lock();
         let now = state.now(&self.trace);
         let operation = &mut state.history.operations[place.0];
@@ -82,7 +82,7 @@ impl Recorder {
     }
 
     /// Ends the send of a record.
-    pub fn sent(&self, place: Place, outcome: Outcome<Option<Offset>>) {
+    pub fn sent(&self, place: OperationIndex, outcome: Outcome<Option<Offset>>) {
         self.end(place, |action| {
             if let Action::Send(Send { outcome: unknown, .. }) = action {
                 *unknown = outcome;

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::produce::{self, Author, Batch};
-use super::recorder::Place;
+use super::recorder::OperationIndex;
 use super::{Surroundings, TOPIC};
 use crate::checker::history::{Acks, Action, Group, Outcome, Process, TransactionId};
 use crate::client::Client;
@@ -174,7 +174,7 @@ impl Transactional {
             Ok(answer) => {
                 let producer = ProducerIdAndEpoch::new(answer.producer_id, answer.producer_epoch);
                 self.around.trace.note(&self.name, format_args!("is {producer:?}"));
-                self.become_producer(Some(producer));
+                self.init_producer_id(Some(producer));
             }
             Err(setback) => {
                 self.around.trace.note(&self.name, format_args!("is nobody: {setback:?}"));
@@ -183,7 +183,7 @@ impl Transactional {
         }
     }
 
-    fn become_producer(&mut self, producer: Option<ProducerIdAndEpoch>) {
+    fn init_producer_id(&mut self, producer: Option<ProducerIdAndEpoch>) {
         if producer != self.producer {
             self.sequences.clear();
         }
@@ -337,7 +337,7 @@ impl Transactional {
 
     /// Commits an offset of its group with the transaction. Returns the operation, whose outcome is
     /// that of the transaction.
-    async fn commit_offset(&mut self) -> Option<Place> {
+    async fn commit_offset(&mut self) -> Option<OperationIndex> {
         let producer = self.producer?;
         let (topic_id, _) = self.client.leader(TOPIC, 0).await?;
         let (id, group) = (self.name.clone(), self.group_id());
@@ -399,13 +399,16 @@ impl Transactional {
         let group_id = self.group_id();
         let topic =
             OffsetFetchRequestTopics { name: TOPIC.into(), topic_id, partition_indexes: vec![0] };
-        let asked = OffsetFetchRequestGroup {
+        let requested_group = OffsetFetchRequestGroup {
             group_id: group_id.as_str().into(),
             topics: Some(vec![topic]),
             ..Default::default()
         };
-        let request =
-            OffsetFetchRequest { groups: vec![asked], require_stable: true, ..Default::default() };
+        let request = OffsetFetchRequest {
+            groups: vec![requested_group],
+            require_stable: true,
+            ..Default::default()
+        };
         let log = self.around.recorder.log(topic_id, 0);
         let (group, outcome) = (self.group, Outcome::Unknown);
         let place =
@@ -451,7 +454,7 @@ impl Transactional {
                     self.around.recorder.answered();
                     let next = ProducerIdAndEpoch::new(answer.producer_id, answer.producer_epoch);
                     let next = if self.generation == Generation::New { next } else { producer };
-                    self.become_producer(Some(next));
+                    self.init_producer_id(Some(next));
                     result = Some(Outcome::Acknowledged(()));
                     break;
                 }
@@ -472,7 +475,7 @@ impl Transactional {
         self.last_end = Some(request);
         let outcome = result.unwrap_or(Outcome::Unknown);
         if outcome != Outcome::Acknowledged(()) {
-            self.become_producer(None);
+            self.init_producer_id(None);
         }
         let what = format_args!("{transaction:?}, commit: {commit}: {outcome:?}");
         self.around.trace.note(&self.name, what);

@@ -20,13 +20,13 @@ const PATIENCE: Duration = Duration::from_secs(4);
 /// The machines on which copies can be started.
 #[derive(Debug, Default)]
 pub struct Copies {
-    places: Vec<Arc<Place>>,
+    hosts: Vec<Arc<CopyHost>>,
     since: Option<Duration>,
 }
 
 /// A machine that is empty until it gets a copy.
 #[derive(Debug)]
-struct Place {
+struct CopyHost {
     name: String,
     copy: Mutex<Option<Arc<Machine>>>,
 }
@@ -34,11 +34,11 @@ struct Place {
 impl Copies {
     /// Makes a place for a copy of each of `machines`, in a cluster with `voters` voters.
     pub fn new(machines: &[Arc<Machine>], sim: &mut Sim<'_>, voters: i32, more: &str) -> Copies {
-        let place = |machine: &Arc<Machine>| {
+        let host = |machine: &Arc<Machine>| {
             let name = format!("{COPY}{}", machine.id);
-            let place = Arc::new(Place { name: name.clone(), copy: Mutex::default() });
+            let host = Arc::new(CopyHost { name: name.clone(), copy: Mutex::default() });
             let (here, properties) =
-                (Arc::clone(&place), node::properties(COPY, machine.id, voters, more));
+                (Arc::clone(&host), node::properties(COPY, machine.id, voters, more));
             sim.host(name, move || {
                 let (copy, properties) = (here.copy.lock().clone(), properties.clone());
                 async move {
@@ -48,9 +48,9 @@ impl Copies {
                     }
                 }
             });
-            place
+            host
         };
-        Copies { places: machines.iter().map(place).collect(), since: None }
+        Copies { hosts: machines.iter().map(host).collect(), since: None }
     }
 
     pub fn are_started(&self) -> bool {
@@ -59,9 +59,9 @@ impl Copies {
 
     /// Copies every machine as it is, and starts the copies.
     pub fn start(&mut self, machines: &[Arc<Machine>], sim: &mut Sim<'_>, now: Duration) {
-        for (place, machine) in self.places.iter().zip(machines) {
-            *place.copy.lock() = Some(Arc::new(machine.copy(&place.name)));
-            sim.bounce(place.name.as_str());
+        for (host, machine) in self.hosts.iter().zip(machines) {
+            *host.copy.lock() = Some(Arc::new(machine.copy(&host.name)));
+            sim.bounce(host.name.as_str());
         }
         self.since = Some(now);
     }
@@ -72,21 +72,21 @@ impl Copies {
     /// A copy does.
     pub fn look(&self, now: Duration) -> Result<(), String> {
         let is_late = self.since.is_some_and(|since| now > since + PATIENCE);
-        for place in &self.places {
-            let server = place.copy.lock().as_ref().and_then(|copy| copy.server());
+        for host in &self.hosts {
+            let server = host.copy.lock().as_ref().and_then(|copy| copy.server());
             let Some(server) = server else { continue };
             let state = server.broker_state().map(|state| *state.borrow());
             if let Some(BrokerState::Running(_)) = state {
-                return Err(format!("the copy {} serves beside the original", place.name));
+                return Err(format!("the copy {} serves beside the original", host.name));
             }
             if let Some(term) = server.controller().active_term() {
                 return Err(format!(
                     "the copy {} is the active controller of term {term}",
-                    place.name
+                    host.name
                 ));
             }
             if is_late {
-                return Err(format!("the copy {} goes on: {state:?}", place.name));
+                return Err(format!("the copy {} goes on: {state:?}", host.name));
             }
         }
         Ok(())

@@ -30,7 +30,7 @@ fn each_allowed(rows: &[(&str, Anomaly, Allowed, &str)]) {
 }
 
 #[test]
-fn what_was_promised_is_there() {
+fn checker_detects_lost_writes() {
     each(&[
         (
             "acknowledged, and gone at the end of the log",
@@ -97,7 +97,7 @@ fn what_was_promised_is_there() {
 }
 
 #[test]
-fn an_offset_has_one_value_and_a_value_one_offset() {
+fn checker_detects_inconsistent_offsets_and_duplicates() {
     each(&[
         (
             "two consumers see different values at one offset",
@@ -163,7 +163,7 @@ fn an_offset_has_one_value_and_a_value_one_offset() {
 }
 
 #[test]
-fn consumers_are_given_everything_once_in_order() {
+fn checker_detects_skipping_and_nonmonotonic_polls() {
     let sent = "p1 send 5 -> 0
                 p1 send 6 -> 1
                 p1 send 7 -> 2\n";
@@ -195,7 +195,7 @@ fn consumers_are_given_everything_once_in_order() {
 }
 
 #[test]
-fn offsets_without_records_are_not_skipped() {
+fn offsets_without_records_do_not_count_as_poll_skips() {
     let gaps = [
         // The end of a transaction takes an offset.
         "p1 send 5 -> 0
@@ -234,7 +234,7 @@ fn offsets_without_records_are_not_skipped() {
 }
 
 #[test]
-fn acknowledgements_come_in_order() {
+fn checker_detects_nonmonotonic_sends() {
     each(&[
         (
             "a record went before one that was acknowledged when it was sent",
@@ -315,7 +315,7 @@ fn acknowledgements_come_in_order() {
 }
 
 #[test]
-fn only_committed_records_are_read() {
+fn checker_detects_reads_of_aborted_and_uncommitted_records() {
     each(&[
         (
             "a record of an aborted transaction",
@@ -375,7 +375,7 @@ fn only_committed_records_are_read() {
 }
 
 #[test]
-fn what_is_not_promised_is_reported_and_not_failed() {
+fn allowed_anomalies_are_reported_but_do_not_fail() {
     each_allowed(&[
         (
             "acks=1 promises nothing",
@@ -475,7 +475,7 @@ fn what_is_not_promised_is_reported_and_not_failed() {
 }
 
 #[test]
-fn the_unseen_are_counted() {
+fn acknowledged_records_that_nobody_read_are_counted_as_unseen() {
     let count = |text| check(&story(text)).unseen;
     assert_eq!(count("p1 send 7 -> 0"), 1);
     assert_eq!(count("p1 send 7 acks=0 -> ok"), 1);
@@ -486,7 +486,7 @@ fn the_unseen_are_counted() {
 }
 
 #[test]
-fn topics_come_and_go_at_one_moment_each() {
+fn checker_detects_nonlinearizable_topic_creation_and_deletion() {
     let rows = [
         (
             "a1 create t -> done\n a1 create t -> done",
@@ -545,7 +545,7 @@ fn topics_come_and_go_at_one_moment_each() {
 
 /// The words name operations and values, so that a failure can be read.
 #[test]
-fn a_report_can_be_read() {
+fn report_names_anomalies_values_and_operations() {
     let report = check(&story("p1 send 7 -> 0\n p1 send 8 acks=1 -> 1\n final 0:"));
     assert_eq!(
         report.to_string(),

@@ -379,7 +379,7 @@ fn forget(operation: &mut Operation, of_log: Log, offset: Offset) {
 }
 
 #[test]
-fn a_correct_cluster_never_fails() {
+fn histories_of_a_correct_model_have_no_failures() {
     for seed in 0..300 {
         let report = check(&Model::run(seed, 300));
         assert_eq!(report.failures(), [], "seed {seed}:\n{report}");
@@ -387,7 +387,7 @@ fn a_correct_cluster_never_fails() {
 }
 
 #[test]
-fn one_change_is_found() {
+fn checker_detects_each_mutation_of_a_correct_history() {
     let mut applied: BTreeMap<&str, usize> = BTreeMap::new();
     for seed in 0..400 {
         let mut history = Model::run(seed, 300);
@@ -408,7 +408,7 @@ fn one_change_is_found() {
 /// A simulation checks thousands of histories. This one would take minutes if any check compared
 /// every two operations.
 #[test]
-fn a_long_history_is_checked_soon() {
+fn long_history_is_checked_in_less_than_quadratic_time() {
     let mut history = History::default();
     let log = Log { topic: 0, partition: 0 };
     for number in 0..100_000_u64 {

@@ -4,7 +4,7 @@ use super::anomalies::each;
 use crate::checker::report::Anomaly::{DeletedRead, FencedCommit, LostWrite, StaleOffset};
 
 #[test]
-fn a_group_is_where_it_said_last() {
+fn checker_detects_stale_committed_offsets() {
     each(&[
         (
             "a commit is forgotten",
@@ -67,7 +67,7 @@ fn a_group_is_where_it_said_last() {
 }
 
 #[test]
-fn who_lost_a_log_commits_nothing_of_it() {
+fn checker_detects_offset_commits_of_fenced_members() {
     each(&[
         (
             "another member has had the log since",
@@ -103,7 +103,7 @@ fn who_lost_a_log_commits_nothing_of_it() {
 }
 
 #[test]
-fn what_was_deleted_stays_away() {
+fn checker_detects_deleted_reads_and_deletion_beyond_the_request() {
     each(&[
         (
             "a deleted record is read",

@@ -34,7 +34,7 @@ pub fn draw(cast: &Cast, random: &dyn Random) -> (&'static str, VecDeque<Step>) 
     let mut scripts: Vec<(&str, Write)> = vec![
         ("a tail is cut", tail),
         ("two lead in turn", turns),
-        ("a fetch comes in a later reign", old_reign),
+        ("a fetch comes in a later reign", fetch_in_later_epoch),
         ("an answer is late", late_answer),
         ("who has just committed dies", just_committed),
     ];
@@ -138,7 +138,7 @@ fn late_fetch(cast: &Cast, draws: &Draws<'_>) -> Script {
 
 /// A follower's fetch arrives when the same leader leads again, and the follower has cut its log in
 /// between.
-fn old_reign(cast: &Cast, draws: &Draws<'_>) -> Script {
+fn fetch_in_later_epoch(cast: &Cast, draws: &Draws<'_>) -> Script {
     let [preferred, leader, follower] = cast.replicas;
     let apart = without_records(&[(preferred, leader), (leader, preferred)]);
     let fetch = late(follower, leader, Load::Requests(BROKER), draws.half());
@@ -147,7 +147,7 @@ fn old_reign(cast: &Cast, draws: &Draws<'_>) -> Script {
         (Cue::Leads(leader), vec![End(Kind::Killed(preferred))]),
         (Cue::InSync(preferred), vec![Begin(apart)]),
         (draws.pause(3, 25), vec![Begin(fetch.clone())]),
-        // The preferred leader gets its leadership back: see `workload::mover`.
+        // The preferred leader gets its leadership back: see `workload::leader_moves`.
         (Cue::Leads(preferred), vec![]),
         (draws.pause(15, 50), vec![Begin(Kind::Killed(preferred))]),
         (Cue::Leads(leader), vec![]),

@@ -151,8 +151,8 @@ impl Member {
         let keys = vec![self.group().1.into()];
         let request = FindCoordinatorRequest { coordinator_keys: keys, ..Default::default() };
         let address = self.client.any();
-        let asking = tokio::time::timeout(SESSION, self.client.ask(&address, &request)).await;
-        let answer = asking.ok().and_then(Result::ok).ok_or(Setback::NoCoordinator)?;
+        let response = tokio::time::timeout(SESSION, self.client.ask(&address, &request)).await;
+        let answer = response.ok().and_then(Result::ok).ok_or(Setback::NoCoordinator)?;
         let found = answer.coordinators.into_iter().next().ok_or(Setback::NoCoordinator)?;
         Setback::of(found.error_code)?;
         let port = u16::try_from(found.port).unwrap_or_default();

@@ -81,28 +81,29 @@ impl Member {
             topic_id: self.topic_id,
             partition_indexes: partitions.to_vec(),
         };
-        let asked = OffsetFetchRequestGroup {
+        let requested_group = OffsetFetchRequestGroup {
             group_id: group_id.into(),
             topics: Some(vec![topic]),
             ..Default::default()
         };
-        let request = OffsetFetchRequest { groups: vec![asked], ..Default::default() };
+        let request = OffsetFetchRequest { groups: vec![requested_group], ..Default::default() };
         let answer = self.client.ask(&coordinator, &request).await;
         let answer = answer.map_err(|_| Setback::NoCoordinator)?;
         let answered = answer.groups.into_iter().next().ok_or(Setback::NoCoordinator)?;
         Setback::of(answered.error_code)?;
         let mut found = Vec::new();
-        for told in answered.topics.into_iter().flat_map(|topic| topic.partitions) {
-            Setback::of(told.error_code)?;
-            let offset = (told.committed_offset >= 0).then_some(Offset(told.committed_offset));
-            if let Some(place) = places.get(&told.partition_index) {
+        for fetched in answered.topics.into_iter().flat_map(|topic| topic.partitions) {
+            Setback::of(fetched.error_code)?;
+            let offset =
+                (fetched.committed_offset >= 0).then_some(Offset(fetched.committed_offset));
+            if let Some(place) = places.get(&fetched.partition_index) {
                 self.around.recorder.end(*place, |action| {
                     if let Action::FetchOffset { outcome, .. } = action {
                         *outcome = Outcome::Acknowledged(offset);
                     }
                 });
             }
-            found.push((told.partition_index, offset));
+            found.push((fetched.partition_index, offset));
         }
         self.around.recorder.answered();
         Ok(found)

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ottla::metadata::{Image, Partition};
 use ottla::types::{NodeId, PartitionId, TopicId};
 
-use super::Place;
+use super::PartitionKey;
 use crate::world::machine::Machine;
 
 /// The longest time that a replica without room may stay in an ISR that has other members.
@@ -16,9 +16,9 @@ const LEAVES_WITHIN: Duration = Duration::from_secs(1);
 
 /// The time since which a full machine is in an ISR that could do without it.
 #[derive(Debug, Default)]
-pub struct Room(BTreeMap<(i32, Place), Duration>);
+pub struct FullDisk(BTreeMap<(i32, PartitionKey), Duration>);
 
-impl Room {
+impl FullDisk {
     /// Checks the newest metadata.
     ///
     /// # Errors

@@ -4,51 +4,51 @@ use ottla::types::{Offset, PartitionId, TopicId};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::Place;
+use super::PartitionKey;
 
 /// A statement to a client about a record.
 #[derive(Debug, Clone, Copy)]
-pub enum Word {
+pub enum ClientResponse {
     /// All in-sync replicas have it, at this offset.
-    Acknowledged(Place, Offset),
+    Acknowledged(PartitionKey, Offset),
     /// The record itself was read, so it is committed.
-    Read(Place, Offset),
+    Read(PartitionKey, Offset),
 }
 
-impl Word {
+impl ClientResponse {
     /// Returns the record's offset.
     pub(super) fn offset(&self) -> Offset {
         match self {
-            Word::Acknowledged(_, offset) | Word::Read(_, offset) => *offset,
+            ClientResponse::Acknowledged(_, offset) | ClientResponse::Read(_, offset) => *offset,
         }
     }
 
     /// Returns the record's partition.
-    pub(super) fn place(&self) -> Place {
+    pub(super) fn key(&self) -> PartitionKey {
         match self {
-            Word::Acknowledged(place, _) | Word::Read(place, _) => *place,
+            ClientResponse::Acknowledged(key, _) | ClientResponse::Read(key, _) => *key,
         }
     }
 }
 
 /// The statements since `take` was last called.
 #[derive(Debug, Default)]
-pub struct Told(Mutex<Vec<Word>>);
+pub struct Responses(Mutex<Vec<ClientResponse>>);
 
-impl Told {
+impl Responses {
     /// Notes that the record at that offset was acknowledged with acks=all.
     pub fn acknowledged(&self, topic: Uuid, partition: i32, offset: i64) {
-        let place = (TopicId(topic), PartitionId(partition));
-        self.0.lock().push(Word::Acknowledged(place, Offset(offset)));
+        let key = (TopicId(topic), PartitionId(partition));
+        self.0.lock().push(ClientResponse::Acknowledged(key, Offset(offset)));
     }
 
     /// Notes that a consumer was given the record at that offset.
     pub fn read(&self, topic: Uuid, partition: i32, offset: i64) {
-        let place = (TopicId(topic), PartitionId(partition));
-        self.0.lock().push(Word::Read(place, Offset(offset)));
+        let key = (TopicId(topic), PartitionId(partition));
+        self.0.lock().push(ClientResponse::Read(key, Offset(offset)));
     }
 
-    pub(super) fn take(&self) -> Vec<Word> {
+    pub(super) fn take(&self) -> Vec<ClientResponse> {
         std::mem::take(&mut *self.0.lock())
     }
 }

@@ -12,7 +12,7 @@ use super::Surroundings;
 use super::admin::configs;
 use super::consumer::Reader;
 use super::produce::{self, Author, Batch};
-use super::recorder::Place;
+use super::recorder::OperationIndex;
 use crate::checker::history::{Acks, Action, Outcome, Process, TopicAnswer};
 use crate::client::Client;
 
@@ -85,7 +85,7 @@ impl Founder {
             return;
         };
         self.around.trace.note(&self.name, format_args!("creates {name}: {code:?}"));
-        self.told(place, code, ErrorCode::TopicAlreadyExists);
+        self.record_outcome(place, code, ErrorCode::TopicAlreadyExists);
     }
 
     async fn delete(&mut self, name: &'static str) {
@@ -105,11 +105,11 @@ impl Founder {
             return;
         };
         self.around.trace.note(&self.name, format_args!("deletes {name}: {code:?}"));
-        self.told(place, code, ErrorCode::UnknownTopicOrPartition);
+        self.record_outcome(place, code, ErrorCode::UnknownTopicOrPartition);
     }
 
     /// Records the outcome of a creation or a deletion; `needless` is the error for nothing to do.
-    fn told(&self, place: Place, code: Option<ErrorCode>, needless: ErrorCode) {
+    fn record_outcome(&self, place: OperationIndex, code: Option<ErrorCode>, needless: ErrorCode) {
         self.around.recorder.answered();
         self.around.recorder.end(place, |action| {
             if let Action::CreateTopic { outcome, .. } | Action::DeleteTopic { outcome, .. } =
@@ -149,7 +149,7 @@ impl Founder {
             Ok(answer) => match produce::answer(&answer, 0) {
                 Ok(base_offset) => {
                     let last = base_offset.plus(count - 1);
-                    self.around.told.acknowledged(topic_id, 0, last.0);
+                    self.around.responses.acknowledged(topic_id, 0, last.0);
                     self.around.recorder.answered();
                     Outcome::Acknowledged(base_offset)
                 }
