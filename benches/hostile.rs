@@ -45,11 +45,11 @@ fn main() {
         measure()
     });
     compare("1,000 frames of the greatest size", rounds, &cluster, &mut client, |measure| {
-        let _left = attacks::greatest_frames(port, 1_000);
+        let _left = attacks::largest_frames(port, 1_000);
         measure()
     });
     compare("40 clients that take no answers", rounds, &cluster, &mut client, |measure| {
-        let _left = attacks::takers_of_nothing(port, 40);
+        let _left = attacks::never_reading(port, 40);
         measure()
     });
     compare("decompression bombs without a pause", rounds, &cluster, &mut client, |measure| {

@@ -74,8 +74,8 @@ async fn topic(
         CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
     let answer = connection.call(&request).await.unwrap();
     assert_eq!(answer.topics[0].error_code, 0, "{:?}", answer.topics[0].error_message);
-    let asked = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
-    let metadata = MetadataRequest { topics: Some(vec![asked]), ..Default::default() };
+    let requested = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
+    let metadata = MetadataRequest { topics: Some(vec![requested]), ..Default::default() };
     let topic_id = connection.call(&metadata).await.unwrap().topics[0].topic_id;
     let mut batch = BatchBuilder::new(Offset::ZERO);
     let value = vec![b'v'; (batch_bytes - 100).min(1024)];

@@ -155,7 +155,7 @@ async fn create(cluster: &Cluster, topics: usize, partitions: usize, replicas: u
 /// Waits until the broker leads all: the metadata names leaders at once, but only a broker that has
 /// made its replicas can say where their logs end.
 async fn until_led(cluster: &Cluster, all: usize) {
-    let asked = Instant::now();
+    let started = Instant::now();
     loop {
         let mut led = 0;
         for id in 1..=cluster.nodes.len() as i32 {
@@ -187,7 +187,7 @@ async fn until_led(cluster: &Cluster, all: usize) {
         if led >= all {
             return;
         }
-        assert!(asked.elapsed() < Duration::from_secs(600), "{led} of {all} are led");
+        assert!(started.elapsed() < Duration::from_secs(600), "{led} of {all} are led");
         // Asking costs the broker something, too.
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -202,10 +202,10 @@ async fn describe(cluster: &Cluster) {
     for version in [12, 13] {
         let mut times = Vec::new();
         for _ in 0..METADATA_ROUNDS {
-            let asked = Instant::now();
+            let started = Instant::now();
             let answer: MetadataResponse =
                 connection.call_at(version, &all_topics()).await.unwrap();
-            times.push(asked.elapsed());
+            times.push(started.elapsed());
             assert!(!answer.topics.is_empty());
         }
         times.sort();

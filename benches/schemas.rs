@@ -24,7 +24,7 @@ use rdkafka::types::RDKafkaErrorCode;
 use harness::{Cluster, eventually, free_port};
 
 const CONNECTIONS: usize = 8;
-const ASKED_FOR: Duration = Duration::from_secs(5);
+const LOOKUP_DURATION: Duration = Duration::from_secs(5);
 /// The records of one round, and the bytes of each.
 const ROUND: usize = 1_000_000;
 const RECORD: usize = 1024;
@@ -95,10 +95,13 @@ fn look_up() {
         answer(&mut BufReader::new(stream)).starts_with("HTTP/1.1 200").then_some(())
     });
     let counts = std::thread::scope(|scope| {
-        let asking: Vec<_> = (0..CONNECTIONS).map(|_| scope.spawn(|| ask(http))).collect();
-        asking.into_iter().map(|it| it.join().unwrap()).sum::<u32>()
+        let clients: Vec<_> = (0..CONNECTIONS).map(|_| scope.spawn(|| ask(http))).collect();
+        clients.into_iter().map(|it| it.join().unwrap()).sum::<u32>()
     });
-    println!("{:.0} lookups of an id per second", f64::from(counts) / ASKED_FOR.as_secs_f64());
+    println!(
+        "{:.0} lookups of an id per second",
+        f64::from(counts) / LOOKUP_DURATION.as_secs_f64()
+    );
     drop(cluster);
 }
 
@@ -156,7 +159,7 @@ fn ask(port: u16) -> u32 {
     stream.set_nodelay(true).unwrap();
     let mut answers = BufReader::new(stream.try_clone().unwrap());
     let (begun, mut count) = (Instant::now(), 0);
-    while begun.elapsed() < ASKED_FOR {
+    while begun.elapsed() < LOOKUP_DURATION {
         stream.write_all(b"GET /schemas/ids/1 HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
         assert!(answer(&mut answers).starts_with("HTTP/1.1 200"));
         count += 1;

@@ -39,7 +39,7 @@ pub fn idle(port: u16, count: usize) -> Vec<TcpStream> {
 
 /// Opens connections that each claim a frame of the greatest size, and send as much of it as the
 /// broker takes.
-pub fn greatest_frames(port: u16, count: usize) -> Vec<(TcpStream, usize)> {
+pub fn largest_frames(port: u16, count: usize) -> Vec<(TcpStream, usize)> {
     let mut bytes = vec![0; GREATEST as usize - 1];
     bytes[..4].copy_from_slice(&GREATEST.to_be_bytes());
     let mut streams: Vec<_> = (0..count).map(|_| (connect(port), 0)).collect();
@@ -49,7 +49,7 @@ pub fn greatest_frames(port: u16, count: usize) -> Vec<(TcpStream, usize)> {
 
 /// Opens connections that ask for 200 MiB each, and never read. Half of them begin behind the first
 /// record.
-pub fn takers_of_nothing(port: u16, count: usize) -> Vec<(TcpStream, usize)> {
+pub fn never_reading(port: u16, count: usize) -> Vec<(TcpStream, usize)> {
     let mut streams = Vec::new();
     for fetch_offset in [0, 1] {
         let partition = FetchPartition {

@@ -58,7 +58,7 @@ fn verify(cluster: &Cluster) -> (bool, String) {
 }
 
 #[test]
-fn a_flipped_bit_is_found_on_demand_and_mended_from_a_replica() {
+fn log_dirs_verify_finds_a_flipped_bit_and_repairs_it_from_a_replica() {
     let cluster = Cluster::start(3, "");
     cluster.create_topic(TOPIC, 1, 3, &[("segment.bytes", "1048576")]);
     fill(&cluster);

@@ -54,7 +54,7 @@ fn last_values(cluster: &Cluster, topic: &str) -> (BTreeMap<Vec<u8>, Option<Vec<
 }
 
 #[test]
-fn readers_go_on_past_what_was_compacted() {
+fn consumers_continue_past_offsets_removed_by_compaction() {
     let mut cluster = Cluster::start(3, "log.cleaner.backoff.ms=100\nlog.cleaner.threads=2\n");
     let config = [
         ("cleanup.policy", "compact"),
@@ -112,7 +112,7 @@ fn readers_go_on_past_what_was_compacted() {
 }
 
 #[test]
-fn the_offsets_topic_shrinks_and_a_restart_finds_the_same_offsets() {
+fn consumer_offsets_topic_is_compacted_and_keeps_offsets_across_a_restart() {
     let mut cluster = Cluster::start(
         1,
         "log.cleaner.backoff.ms=100\noffsets.topic.num.partitions=1\n\
@@ -154,9 +154,9 @@ fn the_offsets_topic_shrinks_and_a_restart_finds_the_same_offsets() {
         cluster.await_brokers(1);
         let mut config = cluster.client();
         config.set("group.id", "a group");
-        let asking: BaseConsumer = config.create().unwrap();
+        let offset_reader: BaseConsumer = config.create().unwrap();
         let found = eventually("the committed offsets", || {
-            asking.committed_offsets(partitions(Offset::Invalid), PATIENCE).ok()
+            offset_reader.committed_offsets(partitions(Offset::Invalid), PATIENCE).ok()
         });
         for element in found.elements() {
             assert_eq!(element.offset(), Offset::Offset(last), "clean: {clean}");

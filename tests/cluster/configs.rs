@@ -6,7 +6,7 @@ use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 use crate::harness::{Cluster, PATIENCE, eventually};
 
 /// Returns the value of one key of a resource from each node, if the node tells it.
-fn told_by_each(cluster: &Cluster, entity: &[&str], key: &str) -> Vec<Option<String>> {
+fn described_by_each(cluster: &Cluster, entity: &[&str], key: &str) -> Vec<Option<String>> {
     let ask = |port: u16| {
         let output = std::process::Command::new(env!("CARGO_BIN_EXE_ottla"))
             .args(["configs", "--bootstrap-server", &format!("127.0.0.1:{port}"), "--describe"])
@@ -21,7 +21,7 @@ fn told_by_each(cluster: &Cluster, entity: &[&str], key: &str) -> Vec<Option<Str
 }
 
 /// True if a record of so many bytes is accepted.
-fn is_taken(cluster: &Cluster, topic: &str, bytes: usize) -> bool {
+fn accepts_record_of(cluster: &Cluster, topic: &str, bytes: usize) -> bool {
     let mut config = cluster.client();
     config.set("message.max.bytes", "10000000").set("acks", "all");
     let producer: ThreadedProducer<Outcomes> =
@@ -49,10 +49,10 @@ impl rdkafka::producer::ProducerContext for Outcomes {
 }
 
 #[test]
-fn what_is_set_on_one_broker_holds_on_all_at_once_and_after_a_restart_of_everything() {
+fn dynamic_configs_apply_on_all_brokers_and_survive_a_full_restart() {
     let mut cluster = Cluster::start(3, "");
     cluster.create_topic("orders", 1, 3, &[]);
-    assert!(is_taken(&cluster, "orders", 5_000));
+    assert!(accepts_record_of(&cluster, "orders", 5_000));
 
     let alter = ["configs", "--alter", "--topic", "orders", "--add-config"];
     let policy = "cleanup.policy=[delete,compact],max.message.bytes=1000";
@@ -79,12 +79,12 @@ fn what_is_set_on_one_broker_holds_on_all_at_once_and_after_a_restart_of_everyth
             (&["--broker", "2"], "max.connections", "max.connections=500"),
         ] {
             eventually(&format!("{expected} on every broker, restarted: {restarted}"), || {
-                let told = told_by_each(&cluster, entity, key);
-                told.iter().all(|told| told.as_deref() == Some(expected)).then_some(())
+                let values = described_by_each(&cluster, entity, key);
+                values.iter().all(|value| value.as_deref() == Some(expected)).then_some(())
             });
         }
-        assert!(is_taken(&cluster, "orders", 500), "restarted: {restarted}");
-        let large = is_taken(&cluster, "orders", 5_000);
+        assert!(accepts_record_of(&cluster, "orders", 500), "restarted: {restarted}");
+        let large = accepts_record_of(&cluster, "orders", 5_000);
         assert!(!large, "larger than max.message.bytes allows, restarted: {restarted}");
     }
 
@@ -106,12 +106,12 @@ fn what_is_set_on_one_broker_holds_on_all_at_once_and_after_a_restart_of_everyth
         "cleanup.policy",
     ]);
     eventually("a large record to be taken again", || {
-        is_taken(&cluster, "orders", 5_000).then_some(())
+        accepts_record_of(&cluster, "orders", 5_000).then_some(())
     });
 }
 
 #[test]
-fn the_level_of_a_logger_changes_what_is_logged_until_the_restart() {
+fn broker_logger_level_applies_until_the_restart() {
     let mut cluster = Cluster::start(1, "");
     let loggers = ["--entity-type", "broker-loggers", "--entity-name", "1"];
     let configs = |cluster: &Cluster, arguments: &[&str]| {
@@ -122,8 +122,8 @@ fn the_level_of_a_logger_changes_what_is_logged_until_the_restart() {
     assert!(described.contains("\n  root=INFO sensitive=false synonyms={}\n"), "{described}");
 
     // The logger `ottla.broker` reports a change of the configuration.
-    let told = |cluster: &Cluster| {
-        let log = cluster.node(1).said();
+    let logged_changes = |cluster: &Cluster| {
+        let log = cluster.node(1).log_output();
         log.lines().filter(|line| line.contains("the configuration has changed")).count()
     };
     let change = |cluster: &Cluster, limit: &str| {
@@ -131,7 +131,7 @@ fn the_level_of_a_logger_changes_what_is_logged_until_the_restart() {
         cluster.ottla(&["configs", "--alter", "--broker", "1", "--add-config", &limit]);
     };
     change(&cluster, "500");
-    eventually("the change to be logged", || (told(&cluster) == 1).then_some(()));
+    eventually("the change to be logged", || (logged_changes(&cluster) == 1).then_some(()));
     let done = configs(&cluster, &["--alter", "--add-config", "ottla.broker=ERROR"]);
     assert_eq!(done, "Completed updating config for broker-logger 1.\n");
     change(&cluster, "501");
@@ -147,7 +147,7 @@ fn the_level_of_a_logger_changes_what_is_logged_until_the_restart() {
     let done = String::from_utf8_lossy(&output.stdout);
     assert_eq!(done, "Completed updating config for broker-logger 1.\n", "{output:?}");
     change(&cluster, "502");
-    eventually("the third change to be logged", || (told(&cluster) == 2).then_some(()));
+    eventually("the third change to be logged", || (logged_changes(&cluster) == 2).then_some(()));
 
     configs(&cluster, &["--alter", "--add-config", "root=WARN"]);
     cluster.kill(1);
@@ -158,7 +158,7 @@ fn the_level_of_a_logger_changes_what_is_logged_until_the_restart() {
 }
 
 #[test]
-fn refusals_are_one_line_that_says_what_to_do() {
+fn configs_tool_explains_an_invalid_config_in_one_line() {
     let cluster = Cluster::start(1, "");
     cluster.create_topic("t", 1, 1, &[]);
     for (arguments, says) in [

@@ -144,7 +144,7 @@ fn start() -> (Cluster, tempfile::TempDir) {
 }
 
 #[test]
-fn consumers_of_one_group_share_a_topic_and_another_group_sees_it_all() {
+fn console_consumers_of_one_group_share_a_topic_and_another_group_reads_all() {
     let (cluster, directory) = start();
     let start = |name, flags: &[&str]| Reader::start(&cluster, &directory, name, flags);
     let first = start("first", &flags("readers", &["--from-beginning"]));
@@ -187,7 +187,7 @@ fn a_killed_members_partitions_move_to_the_others() {
 }
 
 #[test]
-fn an_operator_resets_and_deletes() {
+fn consumer_groups_tool_resets_offsets_and_deletes_groups() {
     let (cluster, directory) = start();
     produce(&cluster, 0, 90);
     let start =
@@ -199,12 +199,12 @@ fn an_operator_resets_and_deletes() {
     let execute = [&reset[..], &["--all-topics", "--execute"]].concat();
     let refused = cluster.ottla_output(&execute);
     assert!(!refused.status.success());
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let printed = String::from_utf8_lossy(&refused.stderr).into_owned();
     let inactive = "Assignments can only be reset if the group 'readers' is inactive";
-    assert!(said.contains(inactive), "{said}");
+    assert!(printed.contains(inactive), "{printed}");
     let kept = cluster.ottla_output(&["consumer-groups", "--delete", "--group", "readers"]);
-    let said = String::from_utf8_lossy(&kept.stderr).into_owned();
-    assert!(said.contains("NON_EMPTY_GROUP"), "{said}");
+    let printed = String::from_utf8_lossy(&kept.stderr).into_owned();
+    assert!(printed.contains("NON_EMPTY_GROUP"), "{printed}");
     reader.stop();
 
     let planned = cluster.ottla(&[&reset[..], &["--topic", "orders:0,2", "--dry-run"]].concat());
@@ -237,10 +237,10 @@ fn an_operator_resets_and_deletes() {
     assert_eq!(deleted, "Deletion of requested consumer groups ('readers') was successful.\n");
     let gone = cluster.ottla_output(&["consumer-groups", "--describe", "--group", "readers"]);
     assert!(!gone.status.success());
-    let said = String::from_utf8_lossy(&gone.stderr).into_owned();
-    assert_eq!(said, "Error: Consumer group 'readers' does not exist.\n");
+    let printed = String::from_utf8_lossy(&gone.stderr).into_owned();
+    assert_eq!(printed, "Error: Consumer group 'readers' does not exist.\n");
     // Scripts that call it by Kafka's name delete groups that may be gone.
     let gone = cluster.ottla_output(&["kafka-consumer-groups", "--delete", "--group", "readers"]);
-    let said = String::from_utf8_lossy(&gone.stdout).into_owned();
-    assert!(gone.status.success() && said.contains("GroupIdNotFoundException"), "{said}");
+    let printed = String::from_utf8_lossy(&gone.stdout).into_owned();
+    assert!(gone.status.success() && printed.contains("GroupIdNotFoundException"), "{printed}");
 }

@@ -6,14 +6,14 @@ use std::process::{Command, Stdio};
 use crate::harness::Cluster;
 
 /// The result of a command.
-struct Said {
+struct ToolOutput {
     is_success: bool,
     out: Vec<u8>,
     err: String,
 }
 
 /// Runs a tool on `input`; the flags are separated by spaces.
-fn run(cluster: &Cluster, line: &str, input: &[u8]) -> Said {
+fn run(cluster: &Cluster, line: &str, input: &[u8]) -> ToolOutput {
     let mut tool = Command::new(env!("CARGO_BIN_EXE_ottla"))
         .args(line.split(' '))
         .args(["--bootstrap-server", &cluster.bootstrap()])
@@ -26,7 +26,7 @@ fn run(cluster: &Cluster, line: &str, input: &[u8]) -> Said {
     let _ = tool.stdin.take().unwrap().write_all(input);
     let output = tool.wait_with_output().unwrap();
     let err = String::from_utf8(output.stderr).unwrap();
-    Said { is_success: output.status.success(), out: output.stdout, err }
+    ToolOutput { is_success: output.status.success(), out: output.stdout, err }
 }
 
 /// A command line, its input, the beginning of its stdout, a part of its stderr, and true if it
@@ -35,17 +35,17 @@ type Case<'a> = (&'a str, &'a [u8], &'a str, &'a str, bool);
 
 fn check(cluster: &Cluster, cases: &[Case<'_>]) {
     for (line, input, out, err, is_success) in cases {
-        let said = run(cluster, line, input);
-        let found = String::from_utf8_lossy(&said.out);
-        assert!(found.starts_with(out), "{line}: {found}{}", said.err);
+        let output = run(cluster, line, input);
+        let found = String::from_utf8_lossy(&output.out);
+        assert!(found.starts_with(out), "{line}: {found}{}", output.err);
         assert_eq!(found.is_empty(), out.is_empty(), "{line}: {found}");
-        assert!(said.err.contains(err), "{line}: {}", said.err);
-        assert_eq!(said.is_success, *is_success, "{line}: {}", said.err);
+        assert!(output.err.contains(err), "{line}: {}", output.err);
+        assert_eq!(output.is_success, *is_success, "{line}: {}", output.err);
     }
 }
 
 #[test]
-fn scripts_read_stdout_and_people_stderr() {
+fn console_tools_print_data_to_stdout_and_messages_to_stderr() {
     let cluster = Cluster::start(1, "offsets.topic.replication.factor=1");
     check(
         &cluster,
@@ -160,7 +160,7 @@ fn scripts_read_stdout_and_people_stderr() {
 }
 
 #[test]
-fn a_topic_that_nobody_creates_is_named() {
+fn console_tools_name_a_missing_topic_when_auto_create_is_off() {
     let cluster = Cluster::start(1, "auto.create.topics.enable=false");
     let waiting = "WARN topic 'ordrs' does not exist, and the brokers do not create it";
     let in_vain =

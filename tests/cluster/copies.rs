@@ -26,7 +26,7 @@ fn offsets(cluster: &Cluster) -> String {
 }
 
 #[test]
-fn a_copy_beside_the_cluster_is_refused_until_it_is_one_of_its_own() {
+fn copied_data_directories_are_refused_until_storage_new_cluster() {
     let mut cluster = Cluster::start(3, "");
     cluster.create_topic(TOPIC, PARTITIONS, 3, &[("min.insync.replicas", "2")]);
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 500);
@@ -37,9 +37,9 @@ fn a_copy_beside_the_cluster_is_refused_until_it_is_one_of_its_own() {
     }
     for id in 1..=3 {
         let reason = copy.await_refusal(id);
-        let said = copy.node(id).said();
-        assert!(said.contains("another process holds this node's place"), "{reason}");
-        assert!(said.contains("ottla storage new-cluster"), "{reason}");
+        let logged = copy.node(id).log_output();
+        assert!(logged.contains("another process holds this node's place"), "{reason}");
+        assert!(logged.contains("ottla storage new-cluster"), "{reason}");
     }
     load.await_progress(500);
     cluster.create_topic("meanwhile", 1, 3, &[]);

@@ -121,7 +121,7 @@ fn overwrite(path: PathBuf) -> (PathBuf, Vec<u8>) {
 }
 
 #[test]
-fn a_damaged_directory_comes_back_whole_or_says_why_not() {
+fn damaged_log_directory_recovers_fully_or_fails_the_start_with_a_reason() {
     let wanted = std::env::var("OTTLA_DAMAGE_SEED").ok().and_then(|seed| seed.parse().ok());
     let seed: u64 = wanted.unwrap_or_else(rand::random);
     println!("OTTLA_DAMAGE_SEED={seed}");
@@ -146,8 +146,8 @@ fn a_damaged_directory_comes_back_whole_or_says_why_not() {
         let undo = inflict(damage, &directory, &mut random);
         cluster.spawn(id);
         if let Some(text) = damage.refusal() {
-            let said = cluster.await_refusal(id);
-            assert!(said.contains(text), "{damage:?}, seed {seed}: {said}");
+            let logged = cluster.await_refusal(id);
+            assert!(logged.contains(text), "{damage:?}, seed {seed}: {logged}");
             let (path, content) = undo.expect("something to put back");
             fs::write(path, content).unwrap();
             cluster.spawn(id);

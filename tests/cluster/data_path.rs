@@ -50,7 +50,7 @@ fn codecs(cluster: &Cluster, topic: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_codec_key_header_and_timestamp_comes_back() {
+fn keys_headers_and_timestamps_round_trip_with_every_compression_codec() {
     let cluster = Cluster::start(1, "");
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
         let topic = format!("codec-{codec}");
@@ -90,7 +90,7 @@ fn every_codec_key_header_and_timestamp_comes_back() {
 }
 
 #[test]
-fn acks_zero_one_and_all_arrive_and_so_do_idempotent_ones() {
+fn produce_appends_with_acks_0_1_all_and_with_idempotence() {
     let cluster = Cluster::start(3, "");
     cluster.create_topic("acks", 1, 3, &[("min.insync.replicas", "2")]);
     let mut sent = 0;
@@ -109,7 +109,7 @@ fn acks_zero_one_and_all_arrive_and_so_do_idempotent_ones() {
 }
 
 #[test]
-fn offsets_are_found_by_time() {
+fn list_offsets_finds_offsets_by_timestamp() {
     let cluster = Cluster::start(1, "");
     cluster.create_topic("times", 1, 1, &[]);
     let producer: ThreadedProducer<_> = cluster.client().create().unwrap();

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::harness::{Cluster, eventually};
 use crate::history::{Load, settle_and_check};
 use crate::namespaces::{is_inside, run_inside};
-use crate::networks::{LONG_WAYS, NARROW_LINKS, Networks};
+use crate::networks::{HIGH_LATENCY, NARROW_LINKS, Networks};
 
 const TOPIC: &str = "far";
 const PARTITIONS: i32 = 3;
@@ -14,17 +14,17 @@ const PARTITIONS: i32 = 3;
 const FAR_MS: u32 = 100;
 
 #[test]
-fn a_cluster_works_over_long_ways() {
-    run_inside("distance::long_ways", &LONG_WAYS, &[]);
+fn cluster_works_over_high_latency_links() {
+    run_inside("distance::high_latency_inside", &HIGH_LATENCY, &[]);
 }
 
 #[test]
-fn a_cluster_works_over_narrow_links() {
-    run_inside("distance::narrow_links", &NARROW_LINKS, &[]);
+fn cluster_works_over_low_bandwidth_links() {
+    run_inside("distance::low_bandwidth_inside", &NARROW_LINKS, &[]);
 }
 
 /// Returns the leader of the quorum and its term, as the cluster's own tool tells them.
-fn reign(cluster: &Cluster) -> Option<(String, String)> {
+fn quorum_leader_and_epoch(cluster: &Cluster) -> Option<(String, String)> {
     let described = cluster.ottla(&["metadata-quorum", "describe", "--status"]);
     let value = |name: &str| {
         let line = described.lines().find(|line| line.starts_with(name))?;
@@ -33,10 +33,10 @@ fn reign(cluster: &Cluster) -> Option<(String, String)> {
     Some((value("LeaderId:")?, value("LeaderEpoch:")?))
 }
 
-/// Not a test by itself: `a_cluster_works_over_long_ways` runs it in namespaces of its own.
+/// Not a test by itself: `cluster_works_over_high_latency_links` runs it in namespaces of its own.
 #[test]
 #[ignore = "the test of long ways runs it in namespaces of its own"]
-fn long_ways() {
+fn high_latency_inside() {
     if !is_inside() {
         return;
     }
@@ -46,10 +46,10 @@ fn long_ways() {
     let mut cluster = Cluster::start_on(&networks.hosts(), 1, "");
     eprintln!("{FAR_MS} ms between nodes: three brokers in service after {:?}", begun.elapsed());
     cluster.create_topic(TOPIC, PARTITIONS, 3, &[("min.insync.replicas", "2")]);
-    let before = reign(&cluster);
+    let before = quorum_leader_and_epoch(&cluster);
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 200);
     load.await_progress(1_000);
-    assert_eq!(reign(&cluster), before, "the controller was not doubted");
+    assert_eq!(quorum_leader_and_epoch(&cluster), before, "the controller was not doubted");
     let old = cluster.controller();
     cluster.kill(old);
     let killed = Instant::now();
@@ -61,10 +61,10 @@ fn long_ways() {
     settle_and_check(&mut cluster, load, TOPIC, PARTITIONS);
 }
 
-/// Not a test by itself: `a_cluster_works_over_narrow_links` runs it in namespaces of its own.
+/// Not a test by itself: `cluster_works_over_low_bandwidth_links` runs it in namespaces of its own.
 #[test]
 #[ignore = "the test of narrow links runs it in namespaces of its own"]
-fn narrow_links() {
+fn low_bandwidth_inside() {
     if !is_inside() {
         return;
     }
@@ -97,8 +97,8 @@ fn narrow_links() {
         let topic = metadata.topics().iter().find(|topic| topic.name() == "b")?;
         topic.partitions().iter().all(|partition| partition.isr().len() == 3).then_some(())
     });
-    let before = reign(&cluster);
+    let before = quorum_leader_and_epoch(&cluster);
     std::thread::sleep(Duration::from_secs(3));
-    assert_eq!(reign(&cluster), before, "the controller was not doubted");
+    assert_eq!(quorum_leader_and_epoch(&cluster), before, "the controller was not doubted");
     settle_and_check(&mut cluster, load, TOPIC, PARTITIONS);
 }

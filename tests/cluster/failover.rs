@@ -33,7 +33,7 @@ enum Victim {
 }
 
 #[test]
-fn twenty_kills_under_load_lose_nothing() {
+fn twenty_broker_kills_under_load_lose_no_acknowledged_record() {
     use Victim::{All, CatchingUp, Controller, Follower, Leader, Restarting};
     let mut cluster = cluster_with_topic();
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 2_000);
@@ -83,7 +83,7 @@ fn twenty_kills_under_load_lose_nothing() {
 }
 
 #[test]
-fn the_next_acknowledgement_comes_soon_after_the_leader_is_killed() {
+fn produce_is_acknowledged_soon_after_the_leader_is_killed() {
     let mut cluster = cluster_with_topic();
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 2_000);
     load.await_progress(1_000);
@@ -101,31 +101,31 @@ fn the_next_acknowledgement_comes_soon_after_the_leader_is_killed() {
         cluster.spawn(leader);
         cluster.await_brokers(3);
         cluster.await_in_sync(TOPIC, 3);
-        let told = every_node_tells(&cluster);
+        let timeline = agreed_timeline(&cluster);
         let moved = format!("{TOPIC}-{partition}: leader {leader} → ");
         let cause = format!(", because broker {leader}'s connection broke at ");
-        let is_told = told.lines().any(|line| line.contains(&moved) && line.contains(&cause));
-        assert!(is_told, "no '{moved}...{cause}' in\n{told}");
+        let is_listed = timeline.lines().any(|line| line.contains(&moved) && line.contains(&cause));
+        assert!(is_listed, "no '{moved}...{cause}' in\n{timeline}");
     }
     settle_and_check(&mut cluster, load, TOPIC, PARTITIONS);
 }
 
 /// Returns the timeline, once all nodes tell the same.
-fn every_node_tells(cluster: &Cluster) -> String {
-    let told_by = |id: i32| {
+fn agreed_timeline(cluster: &Cluster) -> String {
+    let timeline_of = |id: i32| {
         let server = cluster.node(id).server();
         let arguments = ["timeline", "--limit", "1000", "--bootstrap-server", &server];
         let output = Command::new(env!("CARGO_BIN_EXE_ottla")).args(arguments).output();
         String::from_utf8(output.expect("running the tool").stdout).expect("text")
     };
     eventually("the same timeline on all nodes", || {
-        let told = told_by(1);
-        (2..=3).all(|id| told_by(id) == told).then_some(told)
+        let timeline = timeline_of(1);
+        (2..=3).all(|id| timeline_of(id) == timeline).then_some(timeline)
     })
 }
 
 #[test]
-fn a_leader_that_was_paused_beyond_its_session_finds_another_in_its_place() {
+fn leader_paused_beyond_its_session_timeout_is_replaced() {
     let mut cluster = cluster_with_topic();
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 1_000);
     load.await_progress(500);
@@ -162,7 +162,7 @@ fn a_controlled_shutdown_moves_leaders_first() {
 }
 
 #[test]
-fn a_stopped_cluster_comes_back_with_everything() {
+fn full_cluster_restart_keeps_all_acknowledged_records() {
     let mut cluster = cluster_with_topic();
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 1_000);
     load.await_progress(2_000);
@@ -193,7 +193,7 @@ fn a_node_with_an_emptied_disk_joins_again() {
 /// A client that is told that there is no leader asks again only after a while. So the answer waits
 /// for the next leader, which takes milliseconds.
 #[test]
-fn who_asks_for_a_dead_leader_is_told_the_next_one() {
+fn metadata_request_for_a_dead_leader_waits_for_the_next_leader() {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let mut cluster = cluster_with_topic();
     let topic = MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() };
@@ -211,14 +211,14 @@ fn who_asks_for_a_dead_leader_is_told_the_next_one() {
         let connection = runtime.block_on(connecting).expect("a connection");
         cluster.kill(leader);
         eventually("the next leader", || {
-            let asked = Instant::now();
+            let sent_at = Instant::now();
             let answer = runtime.block_on(connection.call(&request)).expect("metadata");
             let partitions = &answer.topics[0].partitions;
             let found = partitions.iter().find(|it| it.partition_index == partition)?.leader_id;
             assert!(
-                found != -1 || asked.elapsed() > Duration::from_millis(400),
+                found != -1 || sent_at.elapsed() > Duration::from_millis(400),
                 "told after {:?} that there is no leader",
-                asked.elapsed()
+                sent_at.elapsed()
             );
             (found != leader && found != -1).then_some(())
         });

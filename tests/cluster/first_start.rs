@@ -43,8 +43,8 @@ fn ottla(server: &str, line: &str, input: &str) -> String {
         .unwrap();
     process.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
     let output = process.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{line}: {said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{line}: {printed}");
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -66,7 +66,7 @@ fn serves(server: &str) {
 }
 
 #[test]
-fn kafkas_own_file_starts_a_cluster_of_one() {
+fn kafkas_server_properties_starts_a_single_node_cluster() {
     let root = tempfile::tempdir().unwrap();
     let data = root.path().join("Müller/kraft-combined-logs");
     let (port, controller_port) = (free_port(), free_port());
@@ -90,7 +90,7 @@ fn kafkas_own_file_starts_a_cluster_of_one() {
 }
 
 #[test]
-fn dev_keeps_its_data_in_the_folder_where_it_is_started() {
+fn ottla_dev_keeps_its_data_in_the_working_directory() {
     let root = tempfile::tempdir().unwrap();
     let folder = root.path().join("Müller, Söhne & Co/Straße #1");
     fs::create_dir_all(&folder).unwrap();

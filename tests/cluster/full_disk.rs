@@ -22,7 +22,7 @@ const NEEDS: Needs =
     Needs { about: "a full disk", spaces: &[], probe: "mount -t tmpfs -o size=1m probe /tmp" };
 
 #[test]
-fn others_go_on_where_one_disk_is_full() {
+fn other_brokers_lead_and_acknowledge_while_one_disk_is_full() {
     run_inside("full_disk::inside", &NEEDS, &[]);
 }
 
@@ -60,8 +60,8 @@ fn inside() {
     let reading = Instant::now();
     reader.read_on();
     eprintln!("read on within {:?}", reading.elapsed());
-    let told = cluster.ottla(&["timeline", "--limit", "100"]);
-    assert!(told.contains("because the disk of broker 2 is full"), "{told}");
+    let timeline = cluster.ottla(&["timeline", "--limit", "100"]);
+    assert!(timeline.contains("because the disk of broker 2 is full"), "{timeline}");
     let create = ["topics", "--create", "--topic", LATER, "--partitions", "3"];
     cluster.ottla(&[&create[..], &["--replication-factor", "3"]].concat());
     await_without(&cluster, LATER, 2);
@@ -112,8 +112,8 @@ fn fill(junk: &Path) {
 }
 
 fn health(url: &str) -> String {
-    let asked = Command::new(env!("CARGO_BIN_EXE_ottla")).args(["health", "--url", url]).output();
-    String::from_utf8_lossy(&asked.expect("running the tool").stdout).into_owned()
+    let output = Command::new(env!("CARGO_BIN_EXE_ottla")).args(["health", "--url", url]).output();
+    String::from_utf8_lossy(&output.expect("running the tool").stdout).into_owned()
 }
 
 /// Waits until the node leads no partition of the topic and is in none of its ISRs.

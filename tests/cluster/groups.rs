@@ -67,7 +67,7 @@ fn numbers<'a>(events: impl IntoIterator<Item = &'a Vec<Event>>) -> Vec<u64> {
 }
 
 /// Four consumers share three partitions. One is idle until one of the others dies.
-fn the_idle_one_takes_over(config: &[(&str, &str)]) {
+fn idle_consumer_takes_over(config: &[(&str, &str)]) {
     let cluster = cluster_with_topic(3);
     let load = Load::start(&cluster, TOPIC, 3, 200);
     let mut members: Vec<Member> = ["a", "b", "c", "d"]
@@ -150,14 +150,14 @@ fn committed(events: &[Event]) -> BTreeSet<u64> {
 }
 
 #[test]
-fn the_idle_consumer_takes_over_from_a_killed_one_classic() {
+fn idle_member_takes_over_from_a_killed_one_with_classic_protocol() {
     let sticky = [CLASSIC, &[("partition.assignment.strategy", "cooperative-sticky")]].concat();
-    the_idle_one_takes_over(&sticky);
+    idle_consumer_takes_over(&sticky);
 }
 
 #[test]
-fn the_idle_consumer_takes_over_from_a_killed_one_consumer() {
-    the_idle_one_takes_over(CONSUMER);
+fn idle_member_takes_over_from_a_killed_one_with_consumer_protocol() {
+    idle_consumer_takes_over(CONSUMER);
 }
 
 /// A consumer without a membership, which commits ever greater offsets of partition 0.
@@ -207,7 +207,7 @@ fn fetch(consumer: &BaseConsumer, partition: i32) -> i64 {
 }
 
 #[test]
-fn commits_go_on_soon_after_the_coordinator_is_killed_and_none_is_lost() {
+fn offset_commits_resume_soon_and_none_is_lost_after_a_coordinator_kill() {
     let mut cluster = cluster_with_topic(1);
     let mut committer = Committer::new(&cluster, GROUP);
     committer.commit();
@@ -288,7 +288,7 @@ fn concurrent(histories: &BTreeMap<String, Vec<Event>>) -> Vec<String> {
         let mut generation = 0;
         for event in events {
             match event {
-                Event::Generation(told) => generation = *told,
+                Event::Generation(reported) => generation = *reported,
                 Event::Got { partition, .. } => {
                     holders.entry((generation, *partition)).or_default().insert(name);
                 }
@@ -301,7 +301,7 @@ fn concurrent(histories: &BTreeMap<String, Vec<Event>>) -> Vec<String> {
 }
 
 #[test]
-fn two_members_with_one_partition_in_one_generation_are_found() {
+fn check_detects_two_owners_of_a_partition_in_one_generation() {
     let got = |offset| Event::Got { partition: 0, offset, number: 0 };
     let history = |generation| vec![Event::Generation(generation), got(1)];
     let of = |a: i32, b: i32| {
@@ -503,11 +503,11 @@ fn judge(mut chaos: Chaos, sent: usize, seed: u64) {
 }
 
 #[test]
-fn every_record_is_processed_whatever_happens_to_the_members_classic() {
+fn every_record_is_processed_despite_member_faults_with_classic_protocol() {
     chaos(CLASSIC, Duration::from_secs(10));
 }
 
 #[test]
-fn every_record_is_processed_whatever_happens_to_the_members_consumer() {
+fn every_record_is_processed_despite_member_faults_with_consumer_protocol() {
     chaos(CONSUMER, Duration::from_secs(10));
 }

@@ -105,7 +105,7 @@ impl Node {
 
     /// Returns everything that it has logged.
     #[allow(dead_code)] // not for benches
-    pub fn said(&self) -> String {
+    pub fn log_output(&self) -> String {
         fs::read_to_string(&self.log).unwrap_or_default()
     }
 
@@ -289,8 +289,8 @@ impl Cluster {
         let status =
             eventually(&format!("node {id} to refuse"), || process.try_wait().expect("wait"));
         assert!(!status.success(), "node {id} ended as if all were well");
-        let said = fs::read_to_string(&node.log).unwrap_or_default();
-        said.lines().last().unwrap_or_default().to_owned()
+        let logged = fs::read_to_string(&node.log).unwrap_or_default();
+        logged.lines().last().unwrap_or_default().to_owned()
     }
 
     /// Stops the process in its tracks: silence, but no closed connection.
@@ -417,14 +417,14 @@ impl Cluster {
     /// Returns true if `count` brokers themselves give such an answer. One that was killed and
     /// started again gives none before it is back in service, while the others may not know yet
     /// that it was gone.
-    fn is_said_by(&self, count: usize, such: impl Fn(&Metadata) -> bool) -> bool {
+    fn is_reported_by(&self, count: usize, such: impl Fn(&Metadata) -> bool) -> bool {
         self.answers().filter(such).take(count).count() == count
     }
 
     /// Waits until `count` brokers are registered and unfenced.
     pub fn await_brokers(&self, count: usize) {
         eventually(&format!("{count} registered brokers"), || {
-            self.is_said_by(count, |metadata| metadata.brokers().len() == count).then_some(())
+            self.is_reported_by(count, |metadata| metadata.brokers().len() == count).then_some(())
         });
     }
 
@@ -437,7 +437,7 @@ impl Cluster {
                 && partitions.iter().all(|p| p.isr().len() == in_sync && p.leader() > 0)
         };
         eventually(&format!("{in_sync} in-sync replicas of {topic}"), || {
-            self.is_said_by(in_sync, is_in_sync).then_some(())
+            self.is_reported_by(in_sync, is_in_sync).then_some(())
         });
     }
 

@@ -62,7 +62,7 @@ impl Target {
 }
 
 #[test]
-fn memory_is_bounded_and_others_are_served() {
+fn hostile_peers_cost_bounded_memory_and_other_clients_are_served() {
     let target = Target::start();
     let port = target.port();
 
@@ -73,13 +73,12 @@ fn memory_is_bounded_and_others_are_served() {
 
     // 800 MiB claimed, and as much of it sent as is taken.
     target.withstands("frames of the greatest size", 256 * MIB, || {
-        attacks::greatest_frames(port, 100)
+        attacks::largest_frames(port, 100)
     });
 
     // Each asks for 200 MiB, 8 GiB together.
-    target.withstands("clients that take no answers", 512 * MIB, || {
-        attacks::takers_of_nothing(port, 40)
-    });
+    target
+        .withstands("clients that take no answers", 512 * MIB, || attacks::never_reading(port, 40));
 
     // Eight times 200 MiB in a few KiB. The allocator may still hold one while the next is
     // unpacked.

@@ -33,7 +33,7 @@ fn await_isr(cluster: &Cluster, partition: i32, with_node_1: bool) {
 }
 
 #[test]
-fn a_directory_that_disappears_is_done_without_until_it_comes_back() {
+fn broker_runs_without_a_missing_log_dir_until_it_returns() {
     let (mut cluster, load) = cluster_with_load();
     let lost = in_second(&cluster);
     assert_eq!(lost.len(), 2, "two of the four are in the second directory");
@@ -69,7 +69,7 @@ fn a_directory_that_disappears_is_done_without_until_it_comes_back() {
 }
 
 #[test]
-fn replicas_move_between_directories_under_load() {
+fn replicas_move_between_log_dirs_under_load() {
     let (mut cluster, load) = cluster_with_load();
     for round in 0..2 {
         let away = in_second(&cluster);

@@ -9,7 +9,7 @@ use crate::harness::{Cluster, Node, eventually};
 const CONTROLLERS: &str = "1 of 3 controllers answers, and 2 are needed. Silent: node ";
 
 #[test]
-fn without_a_majority_everything_says_how_old_it_is() {
+fn node_without_a_quorum_majority_reports_the_age_of_its_metadata() {
     let mut cluster = Cluster::start(3, "ottla.http.listeners=http://127.0.0.1:0");
     cluster.create_topic("orders", 1, 3, &[]);
     let left = cluster.controller();
@@ -38,7 +38,7 @@ fn without_a_majority_everything_says_how_old_it_is() {
     let metrics = get(node, "/metrics");
     let age = metrics.lines().find_map(|line| line.strip_prefix("ottla_metadata_age_seconds "));
     assert!(age.is_some_and(|age| age.parse::<f64>().is_ok_and(|age| age > 2.0)), "{age:?}");
-    assert!(node.said().contains(CONTROLLERS), "{}", node.said());
+    assert!(node.log_output().contains(CONTROLLERS), "{}", node.log_output());
 
     (1..=3).filter(|id| *id != left).for_each(|id| cluster.spawn(id));
     cluster.await_brokers(3);
@@ -57,8 +57,8 @@ fn text(bytes: &[u8]) -> String {
 
 /// Returns the whole response of the node's console.
 fn get(node: &Node, path: &str) -> String {
-    let said = node.said();
-    let address = said.lines().rev().find_map(|line| line.split("console at http://").nth(1));
+    let logged = node.log_output();
+    let address = logged.lines().rev().find_map(|line| line.split("console at http://").nth(1));
     let address = address.expect("the console's address");
     let mut stream = TcpStream::connect(address).expect("the console");
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");

@@ -1,5 +1,5 @@
 //! Members of groups as processes of their own, which can be killed and paused. Each is this test
-//! program, started again for nothing but [`a_member`]. A member commits every record before it
+//! program, started again for nothing but [`member_process`]. A member commits every record before it
 //! takes the next one, and reports everything on its standard output. It leaves when its standard
 //! input is closed.
 
@@ -144,7 +144,7 @@ impl ConsumerContext for Narrator {
 /// Not a test by itself: runs a member, if the environment says which.
 #[test]
 #[ignore = "the tests of groups run it as a process of its own"]
-fn a_member() {
+fn member_process() {
     let (Ok(config), Ok(topic)) = (std::env::var(CONFIG), std::env::var(TOPIC)) else { return };
     let mut client = ClientConfig::new();
     for (key, value) in config.lines().filter_map(|line| line.split_once('=')) {
@@ -154,10 +154,10 @@ fn a_member() {
     let consumer: BaseConsumer<Narrator> = client.create_with_context(Narrator).unwrap();
     consumer.subscribe(&[&topic]).unwrap();
     let leaving = Arc::new(AtomicBool::new(false));
-    let told = Arc::clone(&leaving);
+    let stdin_closed = Arc::clone(&leaving);
     std::thread::spawn(move || {
         let _ = std::io::stdin().read_to_end(&mut Vec::new());
-        told.store(true, Ordering::Relaxed);
+        stdin_closed.store(true, Ordering::Relaxed);
     });
     while !leaving.load(Ordering::Relaxed) {
         match consumer.poll(Duration::from_millis(50)) {
@@ -204,7 +204,7 @@ impl Member {
         let lines: Vec<String> =
             client.config_map().iter().map(|(key, value)| format!("{key}={value}")).collect();
         let mut process = Command::new(std::env::current_exe().unwrap())
-            .args(["members::a_member", "--exact", "--ignored", "--nocapture"])
+            .args(["members::member_process", "--exact", "--ignored", "--nocapture"])
             .env(CONFIG, lines.join("\n"))
             .env(TOPIC, topic)
             .stdin(Stdio::piped())
@@ -218,7 +218,7 @@ impl Member {
         let noted = Arc::clone(&events);
         let reader = std::thread::spawn(move || {
             for line in output.lines().map_while(Result::ok) {
-                let event = line.split_once(MARK).and_then(|(_, told)| Event::parse(told));
+                let event = line.split_once(MARK).and_then(|(_, text)| Event::parse(text));
                 if let Some(event) = event {
                     noted.lock().push((Instant::now(), event));
                 }
@@ -315,7 +315,7 @@ impl Drop for Member {
 }
 
 #[test]
-fn what_a_member_says_is_understood() {
+fn member_events_round_trip_through_their_output_lines() {
     let events = [
         Event::Generation(3),
         Event::Assigned(vec![0, 2]),

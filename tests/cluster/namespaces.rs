@@ -22,8 +22,8 @@ pub fn run_inside(test: &str, needs: &Needs, environment: &[(&str, String)]) {
         Ok(line) => line,
         Err(why) => {
             // Past the test's captured output, so that whoever runs it learns of this.
-            let said = format!("skipped: {}: no namespaces here: {why}\n", needs.about);
-            return std::io::stderr().write_all(said.as_bytes()).expect("saying so");
+            let message = format!("skipped: {}: no namespaces here: {why}\n", needs.about);
+            return std::io::stderr().write_all(message.as_bytes()).expect("saying so");
         }
     };
     let mut child = Command::new(line[0])
@@ -38,9 +38,9 @@ pub fn run_inside(test: &str, needs: &Needs, environment: &[(&str, String)]) {
         .spawn()
         .expect("starting the test within its namespaces");
     let _open_until_the_end = child.stdin.take();
-    let mut said = String::new();
-    child.stderr.take().expect("its output").read_to_string(&mut said).expect("text");
-    eprintln!("{said}");
+    let mut message = String::new();
+    child.stderr.take().expect("its output").read_to_string(&mut message).expect("text");
+    eprintln!("{message}");
     let status = child.wait().expect("its end");
     assert!(status.success(), "{environment:?}: {status}");
 }

@@ -21,7 +21,7 @@ pub const NEEDS: Needs = Needs {
 };
 
 /// The same, for long ways between nodes.
-pub const LONG_WAYS: Needs = Needs {
+pub const HIGH_LATENCY: Needs = Needs {
     about: "long ways between nodes",
     spaces: &["--net"],
     probe: "ip link add probe type veth peer name other && ip tuntap add probed mode tun \
@@ -188,10 +188,10 @@ impl Networks {
         line.arg(include_str!("long_way.py")).arg(one_way_ms.to_string());
         let mut carrier =
             line.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("python3");
-        let mut said = String::new();
+        let mut printed = String::new();
         let output = carrier.stdout.take().expect("its output");
-        BufReader::new(output).read_line(&mut said).expect("text");
-        assert_eq!(said.trim(), "ready", "the long way is there");
+        BufReader::new(output).read_line(&mut printed).expect("text");
+        assert_eq!(printed.trim(), "ready", "the long way is there");
         self.long_way = Some(carrier);
         self.router.ip("link set long up");
         self.router.ip("route add default dev long table 100");

@@ -67,7 +67,7 @@ fn goes_on(cluster: &mut Cluster) {
 }
 
 #[test]
-fn data_of_format_1_opens_whole() {
+fn data_of_format_1_opens_completely() {
     let mut cluster = open("format-1.tar.gz", "", |config| config);
     assert_eq!(
         cluster.ottla(&["topics", "--list"]),
@@ -78,7 +78,7 @@ fn data_of_format_1_opens_whole() {
 }
 
 #[test]
-fn data_of_release_0_2_0_opens_whole() {
+fn data_of_release_0_2_0_opens_completely() {
     let port = free_port();
     let extra = "transaction.state.log.num.partitions=1\nsasl.enabled.mechanisms=SCRAM-SHA-512\n\
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
@@ -104,8 +104,8 @@ fn data_of_release_0_2_0_opens_whole() {
         (&["consumer-groups", "--describe", "--group", "billing", "--history"], "joined"),
         (&["features", "describe"], "FinalizedVersionLevel: 4.4-IV2"),
     ] {
-        let said = cluster.ottla(tool);
-        assert!(said.contains(expected), "{tool:?}: {said}");
+        let printed = cluster.ottla(tool);
+        assert!(printed.contains(expected), "{tool:?}: {printed}");
     }
     // Ada signs in with her password, and has a token.
     let login = cluster.node(1).config.with_file_name("ada.properties");

@@ -50,7 +50,7 @@ fn read_all(cluster: &Cluster, rounds: usize) -> BTreeMap<i32, usize> {
 }
 
 #[test]
-fn a_broker_has_more_partitions_than_it_may_open_files() {
+fn broker_serves_more_partitions_than_its_open_file_limit() {
     let limited = format!("ulimit -n {FILES} && exec \"$0\" \"$@\"");
     let enter = ["sh", "-c", &limited].map(str::to_owned).to_vec();
     let host = Host { address: "127.0.0.1".to_owned(), enter };
@@ -67,6 +67,9 @@ fn a_broker_has_more_partitions_than_it_may_open_files() {
     let read = read_all(&cluster, 2);
     assert_eq!(read.len(), PARTITIONS as usize);
     assert!(read.values().all(|count| *count == 2));
-    let said = cluster.node(1).said();
-    assert!(!said.contains("offline") && !said.contains("os error 24"), "it was short of files");
+    let logged = cluster.node(1).log_output();
+    assert!(
+        !logged.contains("offline") && !logged.contains("os error 24"),
+        "it was short of files"
+    );
 }

@@ -19,7 +19,7 @@ const TOPIC: &str = "_schemas";
 const SCHEMAS: usize = 5;
 
 #[test]
-fn each_schema_keeps_the_id_that_it_was_given() {
+fn schema_ids_are_stable_while_registry_leaders_are_killed() {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let mut cluster = Cluster::start(3, "");
     let options =

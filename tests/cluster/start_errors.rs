@@ -45,7 +45,7 @@ fn refused_saying(text: &str) -> String {
 }
 
 #[test]
-fn unknown_keys_name_the_nearest_known_one() {
+fn unknown_config_key_fails_the_start_and_suggests_the_nearest_key() {
     let root = tempfile::tempdir().unwrap();
     let text = properties(root.path(), free_port(), free_port()) + "num.partition=3\n";
     let message = refused(&text);
@@ -55,7 +55,7 @@ fn unknown_keys_name_the_nearest_known_one() {
 }
 
 #[test]
-fn bad_values_say_what_is_allowed() {
+fn invalid_config_value_fails_the_start_and_names_key_and_value() {
     let root = tempfile::tempdir().unwrap();
     let text = properties(root.path(), free_port(), free_port()) + "num.partitions=none\n";
     let message = refused(&text);
@@ -63,7 +63,7 @@ fn bad_values_say_what_is_allowed() {
 }
 
 #[test]
-fn each_fault_has_a_line() {
+fn each_config_error_is_reported_on_its_own_line() {
     let root = tempfile::tempdir().unwrap();
     let text = properties(root.path(), 1, 2) + "num.partition=3\nnum.partitions=none\n";
     let message = refused_saying(&text);
@@ -75,7 +75,7 @@ fn each_fault_has_a_line() {
 }
 
 #[test]
-fn a_busy_port_is_named() {
+fn port_in_use_fails_the_start_and_is_named() {
     let root = tempfile::tempdir().unwrap();
     let port = free_port();
     let _held = TcpListener::bind(("127.0.0.1", port)).unwrap();
@@ -84,7 +84,7 @@ fn a_busy_port_is_named() {
 }
 
 #[test]
-fn a_locked_directory_is_named() {
+fn locked_log_dir_fails_the_start_and_is_named() {
     let cluster = Cluster::start(1, "");
     let directory = &cluster.node(1).directory;
     let message = refused(&properties(directory, free_port(), free_port()));
@@ -93,7 +93,7 @@ fn a_locked_directory_is_named() {
 }
 
 #[test]
-fn a_directory_that_is_a_file_is_named() {
+fn log_dir_that_is_a_file_fails_the_start_and_is_named() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("file");
     std::fs::write(&path, "not a directory").unwrap();
@@ -102,7 +102,7 @@ fn a_directory_that_is_a_file_is_named() {
 }
 
 #[test]
-fn a_directory_of_kafkas_is_left_as_it_is() {
+fn log_dir_written_by_kafka_fails_the_start_and_is_left_unchanged() {
     let root = tempfile::tempdir().unwrap();
     let metadata = root.path().join("__cluster_metadata-0");
     std::fs::create_dir(&metadata).unwrap();

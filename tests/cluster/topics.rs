@@ -5,7 +5,7 @@ use rdkafka::admin::{AdminOptions, NewPartitions};
 use crate::harness::{Cluster, eventually};
 
 #[test]
-fn the_tool_creates_describes_alters_and_deletes() {
+fn topics_tool_creates_describes_alters_and_deletes() {
     let cluster = Cluster::start(3, "");
     let create = ["topics", "--create", "--topic", "orders", "--partitions", "3"];
     let created = cluster.ottla(&[&create[..], &["--replication-factor", "3"]].concat());
@@ -27,8 +27,8 @@ fn the_tool_creates_describes_alters_and_deletes() {
     // Scripts that call it by Kafka's name look for this.
     let again = cluster.ottla_output(&[&["kafka-topics"], &create[1..]].concat());
     assert!(!again.status.success());
-    let said = "Error while executing topic command : Topic 'orders' already exists.\n";
-    assert_eq!(String::from_utf8_lossy(&again.stdout), said);
+    let expected = "Error while executing topic command : Topic 'orders' already exists.\n";
+    assert_eq!(String::from_utf8_lossy(&again.stdout), expected);
     let message = String::from_utf8_lossy(&again.stderr).into_owned();
     assert!(message.contains("TopicExistsException"), "{message}");
 
@@ -63,7 +63,7 @@ fn leaders_are_spread_over_the_brokers() {
 }
 
 #[test]
-fn librdkafka_adds_partitions_and_deletes() {
+fn librdkafka_creates_partitions_and_deletes_topics() {
     let cluster = Cluster::start(1, "");
     cluster.create_topic("grown", 1, 1, &[]);
     let admin = cluster.admin();

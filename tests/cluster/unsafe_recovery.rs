@@ -53,7 +53,7 @@ fn voters(cluster: &Cluster) -> usize {
 }
 
 #[test]
-fn a_survivor_is_recovered_and_the_lost_ones_join_it_with_empty_disks() {
+fn unsafe_recover_makes_the_survivor_sole_voter_and_empty_nodes_rejoin() {
     let mut cluster = Cluster::start(3, "");
     cluster.create_topic(TOPIC, PARTITIONS, 3, &[("min.insync.replicas", "1")]);
     let load = Load::start(&cluster, TOPIC, PARTITIONS, 1_000);

@@ -50,7 +50,7 @@ fn longest_gap(history: &History, span: Range<Instant>) -> Duration {
 }
 
 #[test]
-fn a_cluster_is_upgraded_under_load_and_can_go_back() {
+fn rolling_upgrade_and_downgrade_work_under_load() {
     let released = released();
     let mut cluster = Cluster::start_program(&released, "group.initial.rebalance.delay.ms=0");
     cluster.create_topic(TOPIC, PARTITIONS, 3, &[("min.insync.replicas", "2")]);

@@ -29,7 +29,7 @@ const QUIET: Duration = Duration::from_secs(3);
 const TIMES: u64 = 2;
 
 #[test]
-fn others_lead_soon_after_a_machine_has_vanished() {
+fn leaders_fail_over_soon_after_a_machine_has_vanished() {
     run_inside("vanished::inside", &NEEDS, &[]);
 }
 
@@ -58,7 +58,8 @@ fn inside() {
         let was_controller = cluster.controller() == victim;
         let others: Vec<i32> = (1..=3).filter(|id| *id != victim).collect();
         let sides = others.iter().map(|id| Side::Node(*id)).chain([Side::Clients]);
-        let before: Vec<usize> = others.iter().map(|id| cluster.node(*id).said().len()).collect();
+        let before: Vec<usize> =
+            others.iter().map(|id| cluster.node(*id).log_output().len()).collect();
         let victims = Side::Node(victim);
         let cuts: Vec<_> = sides.flat_map(|side| [(victims, side), (side, victims)]).collect();
         let vanished = Instant::now();
@@ -78,7 +79,10 @@ fn inside() {
         );
         if gap > SLOW {
             for (id, from) in others.iter().zip(before) {
-                eprintln!("--- meanwhile node {id} said\n{}", &cluster.node(*id).said()[from..]);
+                eprintln!(
+                    "--- meanwhile node {id} said\n{}",
+                    &cluster.node(*id).log_output()[from..]
+                );
             }
         }
         load.await_progress(100);

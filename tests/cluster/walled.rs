@@ -43,8 +43,8 @@ fn inside() {
     let why = String::from_utf8_lossy(&status.stderr).into_owned();
     let connects = format!("controller {walled} connects to node");
     assert!(why.contains(&connects) && why.contains("cannot connect to it at 10.0."), "{why}");
-    let said = cluster.node(walled).said();
-    assert!(said.contains("this controller resigns: nodes"), "{said}");
+    let logged = cluster.node(walled).log_output();
+    assert!(logged.contains("this controller resigns: nodes"), "{logged}");
     networks.heal();
     cluster.await_brokers(3);
 }

@@ -48,7 +48,7 @@ fn written<M: Message>(message: &M, version: i16) -> Bytes {
 }
 
 #[test]
-fn list_offsets_11() {
+fn list_offsets_v11_matches_bytes_written_by_hand() {
     let request = ListOffsetsRequest {
         replica_id: -1,
         isolation_level: 1,
@@ -158,7 +158,7 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0() {
 }
 
 #[test]
-fn headers_of_what_is_not_known_can_be_read() {
+fn request_headers_of_unknown_apis_and_versions_are_decoded() {
     // key, version, client id there?, tags there?
     let table = [
         (999, 5, true, false),
@@ -198,7 +198,7 @@ fn headers_of_what_is_not_known_can_be_read() {
 }
 
 #[test]
-fn no_fetch_response_says_null_for_records_unless_told_to() {
+fn fetch_response_records_default_to_empty_not_null() {
     let partition = ottla::protocol::messages::fetch::PartitionData::default();
     assert_eq!(partition.records, Some(Records::default()));
 }
@@ -215,7 +215,7 @@ fn same<M: Message + PartialEq + std::fmt::Debug>(message: M, version: i16, byte
 }
 
 #[test]
-fn api_versions_5() {
+fn api_versions_v5_matches_bytes_written_by_hand() {
     let request = ApiVersionsRequest {
         client_software_name: "a".into(),
         client_software_version: "1".into(),
@@ -233,7 +233,7 @@ fn api_versions_5() {
 }
 
 #[test]
-fn delete_groups_3() {
+fn delete_groups_v3_matches_bytes_written_by_hand() {
     let result = DeletableGroupResult {
         group_id: "g".into(),
         error_code: 68,
@@ -251,7 +251,7 @@ fn delete_groups_3() {
 }
 
 #[test]
-fn describe_log_dirs_5() {
+fn describe_log_dirs_v5_matches_bytes_written_by_hand() {
     let result = DescribeLogDirsResult {
         log_dir: "/d".into(),
         total_bytes: 2,
@@ -276,7 +276,7 @@ fn describe_log_dirs_5() {
 }
 
 #[test]
-fn offset_commit_10() {
+fn offset_commit_v10_matches_bytes_written_by_hand() {
     let request = OffsetCommitRequest {
         group_id: "g".into(),
         generation_id_or_member_epoch: 5,
@@ -330,7 +330,7 @@ fn offset_commit_10() {
 }
 
 #[test]
-fn offset_fetch_10() {
+fn offset_fetch_v10_matches_bytes_written_by_hand() {
     let request = OffsetFetchRequest {
         groups: vec![OffsetFetchRequestGroup {
             group_id: "g".into(),
@@ -397,7 +397,7 @@ fn offset_fetch_10() {
 }
 
 #[test]
-fn verify_logs_0() {
+fn verify_logs_v0_matches_bytes_written_by_hand() {
     use ottla::protocol::own::verify_logs::{
         VerifyLogsFinding, VerifyLogsRequest, VerifyLogsResponse, VerifyLogsTopic,
     };
@@ -468,7 +468,7 @@ fn verify_logs_0() {
 }
 
 #[test]
-fn describe_timeline_0() {
+fn describe_timeline_v0_matches_bytes_written_by_hand() {
     use ottla::protocol::own::describe_timeline::{
         DescribeTimelineRequest, DescribeTimelineResponse, DescribedEvent, TimelineEvent,
     };
@@ -537,7 +537,7 @@ fn is_written_as<M: Message + PartialEq + std::fmt::Debug>(
 }
 
 #[test]
-fn txn_offset_commit_6() {
+fn txn_offset_commit_v6_matches_bytes_written_by_hand() {
     let topic_id = Uuid::from_u128(5);
     let request = TxnOffsetCommitRequest {
         transactional_id: "x".into(),
@@ -589,7 +589,7 @@ fn txn_offset_commit_6() {
 }
 
 #[test]
-fn write_txn_markers_2() {
+fn write_txn_markers_v2_matches_bytes_written_by_hand() {
     let request = WriteTxnMarkersRequest {
         markers: vec![WritableTxnMarker {
             producer_id: 7,
@@ -629,7 +629,7 @@ fn write_txn_markers_2() {
 }
 
 #[test]
-fn add_raft_voter_1() {
+fn add_raft_voter_v1_matches_bytes_written_by_hand() {
     let request = AddRaftVoterRequest {
         cluster_id: Some("c".into()),
         timeout_ms: 1000,
@@ -651,7 +651,7 @@ fn add_raft_voter_1() {
 }
 
 #[test]
-fn unregister_controller_0() {
+fn unregister_controller_v0_matches_bytes_written_by_hand() {
     is_written_as(UnregisterControllerRequest { controller_id: 3 }, 0, &[0, 0, 0, 3, 0]);
     let response = UnregisterControllerResponse {
         throttle_time_ms: 0,

@@ -25,7 +25,7 @@ fn inputs(target: &str) -> Vec<Vec<u8>> {
 /// Writes the inputs that the fuzzer begins with, for `scripts/fuzz.sh`.
 #[test]
 #[ignore = "writes files to the folder that SEEDS names"]
-fn seeds_are_written() {
+fn write_fuzz_seeds() {
     let folder = std::path::PathBuf::from(std::env::var_os("SEEDS").expect("SEEDS"));
     for target in bodies::names() {
         std::fs::create_dir_all(folder.join(target)).unwrap();
@@ -36,7 +36,7 @@ fn seeds_are_written() {
 }
 
 #[test]
-fn every_input_of_the_corpus_is_survived() {
+fn fuzz_targets_survive_every_input_of_the_corpus() {
     for target in bodies::names() {
         inputs(target).iter().for_each(|input| bodies::run(target, input));
     }
@@ -44,7 +44,7 @@ fn every_input_of_the_corpus_is_survived() {
 
 /// Replaces, removes or doubles bytes, or takes some from another input.
 #[test]
-fn changes_of_the_corpus_are_survived() {
+fn fuzz_targets_survive_mutations_of_the_corpus() {
     for target in bodies::names() {
         let inputs = inputs(target);
         for seed in 0..CHANGES {

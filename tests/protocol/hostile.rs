@@ -70,7 +70,7 @@ impl Trial for Trailing {
 }
 
 #[test]
-fn bytes_behind_a_message_are_an_error() {
+fn trailing_bytes_after_a_message_are_an_error() {
     (0..5).for_each(|seed| each_message(&Trailing(seed)));
 }
 
@@ -104,7 +104,7 @@ impl Trial for Exaggerated {
 /// Puts the greatest possible count in every place. If memory were taken for it, the allocator
 /// would abort the test.
 #[test]
-fn exaggerations_anywhere_take_no_memory() {
+fn huge_count_at_any_position_allocates_no_memory() {
     each_message(&Exaggerated(1));
 }
 
@@ -138,19 +138,19 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn random_bytes_do_no_harm(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
+    fn decoding_random_bytes_does_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
         each_message(&Garbage(&bytes.into()));
     }
 
     #[test]
-    fn a_changed_byte_does_no_harm(seed: u64, place: prop::sample::Index, byte: u8) {
+    fn decoding_a_message_with_a_changed_byte_does_not_panic(seed: u64, place: prop::sample::Index, byte: u8) {
         each_message(&Changed { seed, place, byte });
     }
 
     /// A count is accepted only if the bytes can hold it. The capacity taken for it has the same
     /// bound.
     #[test]
-    fn capacity_is_bounded_by_the_bytes_that_are_there(count in 0_i32..5000, length in 0_usize..5000) {
+    fn array_capacity_is_bounded_by_the_remaining_bytes(count in 0_i32..5000, length in 0_usize..5000) {
         let mut frame = count.to_be_bytes().to_vec();
         frame.resize(4 + length, 0);
         // Metadata version 1: topics are names, each two bytes at least.

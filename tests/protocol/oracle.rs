@@ -128,7 +128,7 @@ macro_rules! against_the_oracle {
 
         /// Every message file has its line in `every_api`.
         #[test]
-        fn no_api_is_forgotten() {
+        fn every_message_file_is_listed_in_every_api() {
             // `by_hand` has the one that the oracle does not know.
             let covered = [$(stringify!($api),)* "unregister_controller"];
             let listing = std::fs::read_dir("src/protocol/messages").unwrap();
@@ -178,7 +178,7 @@ fn every_api_key_knows_its_first_flexible_version() {
 }
 
 #[test]
-fn null_is_refused_in_versions_that_want_a_value() {
+fn null_is_refused_in_versions_where_a_field_is_not_nullable() {
     let request = ours::metadata::MetadataRequest { topics: None, ..Default::default() };
     let mut writer = Writer::new();
     let refused = request.encode(&mut writer, 0);
@@ -194,7 +194,7 @@ fn null_is_refused_in_versions_that_want_a_value() {
 
 /// The oracle allows null everywhere, so it cannot check this.
 #[test]
-fn names_may_be_null_only_since_topics_have_ids() {
+fn topic_names_are_nullable_only_in_versions_with_topic_ids() {
     use ours::{delete_topics as delete, metadata};
     fn read<M: Message>(message: &M, version: i16) -> M {
         let mut writer = Writer::new();
@@ -219,7 +219,7 @@ fn names_may_be_null_only_since_topics_have_ids() {
 }
 
 #[test]
-fn a_value_that_a_version_cannot_carry_is_refused_unless_it_may_be_dropped() {
+fn field_missing_from_a_version_fails_encoding_unless_ignorable() {
     let request =
         ours::init_producer_id::InitProducerIdRequest { producer_id: 7, ..Default::default() };
     let refused = request.encode(&mut Writer::new(), 2);

@@ -40,21 +40,21 @@ macro_rules! table {
             let Ok(header) = decode_request_header(&mut reader) else { return };
             let (key, version) = (header.api_key, header.api_version);
             $({
-                type Asked = messages::$api::$request;
-                if key == Asked::API.code() && Asked::VERSIONS.contains(&version) {
-                    again::<Asked>(reader.rest().clone(), version);
+                type ApiRequest = messages::$api::$request;
+                if key == ApiRequest::API.code() && ApiRequest::VERSIONS.contains(&version) {
+                    again::<ApiRequest>(reader.rest().clone(), version);
                 }
             })*
         }
 
         const RESPONSES: &[fn(Bytes, i16)] = &[$(|bytes, version| {
-            type Asked = messages::$api::$request;
-            let version = version.rem_euclid(Asked::VERSIONS.end() + 1);
-            if !Asked::VERSIONS.contains(&version) {
+            type ApiRequest = messages::$api::$request;
+            let version = version.rem_euclid(ApiRequest::VERSIONS.end() + 1);
+            if !ApiRequest::VERSIONS.contains(&version) {
                 return;
             }
             let mut reader = Reader::new(bytes);
-            if decode_response_header(Asked::API, version, &mut reader).is_ok() {
+            if decode_response_header(ApiRequest::API, version, &mut reader).is_ok() {
                 again::<messages::$api::$response>(reader.rest().clone(), version);
             }
         }),*];
@@ -62,10 +62,10 @@ macro_rules! table {
         pub fn frame_seeds() -> Vec<Vec<u8>> {
             let mut seeds = Vec::new();
             $({
-                type Asked = messages::$api::$request;
-                let (first, last) = (*Asked::VERSIONS.start(), *Asked::VERSIONS.end());
+                type ApiRequest = messages::$api::$request;
+                let (first, last) = (*ApiRequest::VERSIONS.start(), *ApiRequest::VERSIONS.end());
                 for version in [first, last] {
-                    let message = Asked::sample(&mut draw(7), version);
+                    let message = ApiRequest::sample(&mut draw(7), version);
                     let parts = encode_request(version, 1, Some("seed"), &message);
                     seeds.extend(parts.map(|parts| Part::join(&parts).into()));
                 }
@@ -77,13 +77,13 @@ macro_rules! table {
             let mut seeds = Vec::new();
             let mut number = 0_u8;
             $({
-                type Asked = messages::$api::$request;
-                let (first, last) = (*Asked::VERSIONS.start(), *Asked::VERSIONS.end());
+                type ApiRequest = messages::$api::$request;
+                let (first, last) = (*ApiRequest::VERSIONS.start(), *ApiRequest::VERSIONS.end());
                 for version in [first, last] {
                     let message = messages::$api::$response::sample(&mut draw(7), version);
                     let mut writer = Writer::new();
                     ottla::protocol::header::encode_response_header(
-                        Asked::API, version, 1, &mut writer,
+                        ApiRequest::API, version, 1, &mut writer,
                     );
                     if message.encode(&mut writer, version).is_ok() {
                         let mut bytes = vec![number, version as u8];

@@ -14,7 +14,7 @@ use crate::recorded::{BROKERS, Clients, SEED, settings};
 use Side::Node;
 
 #[test]
-fn histories_hold_while_networks_are_cut() {
+fn client_histories_have_no_anomalies_under_network_partitions() {
     let (_, seed) = settings();
     run_inside("recorded::cuts::inside", &NEEDS, &[(SEED, seed.to_string())]);
 }

@@ -9,7 +9,7 @@ use crate::harness::Cluster;
 use crate::recorded::{BROKERS, Clients, SEED, settings};
 
 #[test]
-fn histories_hold_while_brokers_are_killed_and_paused() {
+fn client_histories_have_no_anomalies_under_broker_kills_and_pauses() {
     let (seconds, seed) = settings();
     eprintln!("{SEED}={seed}, {seconds} s");
     let mut cluster = Cluster::start(3, BROKERS);

@@ -56,7 +56,7 @@ impl ProducerContext for Deliveries {
     type DeliveryOpaque = Box<usize>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, operation: Box<usize>) {
-        let told = match result {
+        let outcome = match result {
             Ok(message) => Outcome::Acknowledged(offset(message.offset())),
             // The record itself is too large, so no earlier attempt was accepted either. Records
             // that were sent again with it may have been.
@@ -69,18 +69,18 @@ impl ProducerContext for Deliveries {
             // Whichever error came last, an earlier attempt may have been accepted.
             Err(_) => Outcome::Unknown,
         };
-        self.0.end(*operation, |action| set(action, told));
+        self.0.end(*operation, |action| set(action, outcome));
     }
 }
 
 /// librdkafka tells none if it takes a batch as acknowledged because a later one was.
-fn offset(told: i64) -> Option<Offset> {
-    (told >= 0).then_some(Offset(told))
+fn offset(reported: i64) -> Option<Offset> {
+    (reported >= 0).then_some(Offset(reported))
 }
 
-fn set(action: &mut Action, told: Outcome<Option<Offset>>) {
+fn set(action: &mut Action, outcome: Outcome<Option<Offset>>) {
     if let Action::Send(send) = action {
-        send.outcome = told;
+        send.outcome = outcome;
     }
 }
 
