@@ -35,7 +35,7 @@ class Member(ConsumerRebalanceListener):
                     "heartbeat_interval_ms": 300, **config}
         self.consumer = AIOKafkaConsumer(bootstrap_servers=BOOTSTRAP, group_id=group, **settings)
         self.subscribed = {"topics": [topic]} if topic else {"pattern": pattern}
-        self.values, self.told = [], []
+        self.values, self.rebalances = [], []
 
     async def start(self):
         self.consumer.subscribe(**self.subscribed, listener=self)
@@ -43,10 +43,10 @@ class Member(ConsumerRebalanceListener):
         return self
 
     def on_partitions_assigned(self, assigned):
-        self.told.append(("assigned", sorted(assigned)))
+        self.rebalances.append(("assigned", sorted(assigned)))
 
     def on_partitions_revoked(self, revoked):
-        self.told.append(("revoked", sorted(revoked)))
+        self.rebalances.append(("revoked", sorted(revoked)))
 
     async def poll(self) -> None:
         for records in (await self.consumer.getmany(timeout_ms=50)).values():
@@ -75,7 +75,7 @@ def shares(members: list, count: int) -> bool:
     return len(flat) == len(set(flat)) == count and len({len(one) for one in owned}) == 1
 
 
-async def sharing_and_taking_over() -> None:
+async def members_share_partitions_and_take_over() -> None:
     topic, group = await create(new_name("aio-share"), 4), new_name("aio-share")
     members = await asyncio.gather(*(Member(group, topic).start() for _ in range(2)))
     await poll_until("two members with two partitions each", members, lambda: shares(members, 4))
@@ -86,14 +86,14 @@ async def sharing_and_taking_over() -> None:
         await member.consumer.commit()
     await members[0].consumer.stop()
     await poll_until("the other to have all", members[1:], lambda: len(members[1].owns()) == 4)
-    assert "revoked" in [kind for kind, _ in members[1].told], members[1].told
+    assert "revoked" in [kind for kind, _ in members[1].rebalances], members[1].rebalances
     await send(topic, 4, range(40, 80))
     await poll_until("the next 40 records", members[1:], lambda: len(values()) >= 80)
     assert values() == list(range(80)), "something committed came twice"
     await members[1].consumer.stop()
 
 
-async def committing_seeking_pausing() -> None:
+async def consumer_commits_seeks_and_pauses() -> None:
     topic, group = await create(new_name("aio-commit"), 1), new_name("aio-commit")
     partition = TopicPartition(topic, 0)
     await send(topic, 1, range(50))
@@ -120,23 +120,23 @@ async def committing_seeking_pausing() -> None:
     await consumer.stop()
 
 
-async def static_members() -> None:
+async def static_member_restarts_without_a_rebalance() -> None:
     topic, group = await create(new_name("aio-static"), 4), new_name("aio-static")
     start = lambda name: Member(group, topic, group_instance_id=name).start()
     one, two = await asyncio.gather(start("one"), start("two"))
     await poll_until("two static members with two partitions each", [one, two], lambda: shares([one, two], 4))
-    had, told = one.owns(), list(two.told)
+    had, rebalances = one.owns(), list(two.rebalances)
     await one.consumer.stop()
     one = await start("one")
     await poll_until("the restarted member to have its partitions again", [one, two], lambda: one.owns() == had)
     await send(topic, 4, range(20))
     await poll_until("all records", [one, two], lambda: len(one.values + two.values) >= 20)
-    assert two.told == told, f"a restart of the other was a rebalance: {two.told[len(told):]}"
+    assert two.rebalances == rebalances, f"a restart of the other was a rebalance: {two.rebalances[len(rebalances):]}"
     for member in (one, two):
         await member.consumer.stop()
 
 
-async def patterns() -> None:
+async def pattern_subscription_finds_new_topics() -> None:
     prefix = new_name("aio-pattern")
     first = await create(f"{prefix}-a", 1)
     member = await Member(new_name("aio-pattern"), pattern=f"^{prefix}-.*", metadata_max_age_ms=500).start()
@@ -165,7 +165,8 @@ async def administration() -> None:
 
 
 async def main() -> None:
-    await asyncio.gather(sharing_and_taking_over(), committing_seeking_pausing(), static_members(), patterns(),
+    await asyncio.gather(members_share_partitions_and_take_over(), consumer_commits_seeks_and_pauses(),
+                         static_member_restarts_without_a_rebalance(), pattern_subscription_finds_new_topics(),
                          administration())
 
 

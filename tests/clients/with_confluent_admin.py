@@ -32,7 +32,7 @@ def create(topic: NewTopic, **options):
     return only(admin.create_topics([topic], operation_timeout=30, **options))
 
 
-def the_cluster() -> None:
+def describe_cluster_lists_all_brokers() -> None:
     cluster = admin.describe_cluster(include_authorized_operations=True).result(30)
     assert sorted(node.id for node in cluster.nodes) == [1, 2, 3], cluster.nodes
     assert cluster.controller.id in (1, 2, 3) and len(cluster.cluster_id) == 22, cluster.cluster_id
@@ -49,12 +49,12 @@ def topics(name: str) -> None:
     only(admin.create_partitions([NewPartitions(name, 5)], operation_timeout=30))
     assert len(only(admin.describe_topics(TopicCollection([name]))).partitions) == 5
 
-    only_asked = new_name("only-asked")
-    create(NewTopic(only_asked, 1, 1), validate_only=True)
-    refused(KafkaError.UNKNOWN_TOPIC_OR_PART, lambda: only(admin.describe_topics(TopicCollection([only_asked]))))
+    only_validated = new_name("only-asked")
+    create(NewTopic(only_validated, 1, 1), validate_only=True)
+    refused(KafkaError.UNKNOWN_TOPIC_OR_PART, lambda: only(admin.describe_topics(TopicCollection([only_validated]))))
 
 
-def refusals(name: str) -> None:
+def invalid_admin_requests_get_kafkas_errors(name: str) -> None:
     message = refused(KafkaError.TOPIC_ALREADY_EXISTS, lambda: create(NewTopic(name, 3, 3)))
     assert f"'{name}' already exists" in message, message
     message = refused(KafkaError.INVALID_REPLICATION_FACTOR, lambda: create(NewTopic(new_name("x"), 1, 4)))
@@ -104,10 +104,10 @@ def offsets(name: str) -> None:
     assert offset(OffsetSpec.for_timestamp(now + 31)) == (-1, -1)
 
 
-the_cluster()
+describe_cluster_lists_all_brokers()
 topic = new_name("admin")
 topics(topic)
-refusals(topic)
+invalid_admin_requests_get_kafkas_errors(topic)
 configurations(topic)
 offsets(topic)
 only(admin.delete_topics([topic], operation_timeout=30))

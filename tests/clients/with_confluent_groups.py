@@ -35,7 +35,7 @@ class Member:
     """A consumer that notes what it gets, and what its listener is told."""
 
     def __init__(self, protocol: str, group: str, topics, **config):
-        self.values, self.told, self.commits = [], [], []
+        self.values, self.rebalances, self.commits = [], [], []
         settings = {"bootstrap.servers": BOOTSTRAP, "group.id": group, "auto.offset.reset": "earliest",
                     "enable.auto.commit": False, **PROTOCOLS[protocol],
                     "on_commit": lambda error, done: self.commits.append((error, done))}
@@ -46,7 +46,7 @@ class Member:
 
     def note(self, what: str):
         def listener(_, partitions):
-            self.told.append((what, sorted((one.topic, one.partition) for one in partitions)))
+            self.rebalances.append((what, sorted((one.topic, one.partition) for one in partitions)))
         return listener
 
     def poll(self):
@@ -63,8 +63,8 @@ class Member:
     def owns(self) -> list:
         return sorted((one.topic, one.partition) for one in self.consumer.assignment())
 
-    def told_of(self, what: str) -> list:
-        return [partition for kind, partitions in self.told if kind == what for partition in partitions]
+    def partitions_of(self, what: str) -> list:
+        return [partition for kind, partitions in self.rebalances if kind == what for partition in partitions]
 
     def next_message(self):
         taken = []
@@ -90,7 +90,7 @@ def shares(members: list, count: int) -> bool:
     return len(flat) == len(set(flat)) == count and len({len(one) for one in owned}) == 1
 
 
-def sharing_and_taking_over(protocol: str) -> None:
+def members_share_partitions_and_take_over(protocol: str) -> None:
     topic, group = create(new_name("share"), 6), new_name(f"share-{protocol}")
     members = [Member(protocol, group, [topic]) for _ in range(3)]
     poll_until("three members with two partitions each", members, lambda: shares(members, 6))
@@ -103,7 +103,7 @@ def sharing_and_taking_over(protocol: str) -> None:
     leaver = members[0]
     had = leaver.owns()
     leaver.close()
-    assert leaver.told[0][0] == "assigned" and set(had) <= set(leaver.told_of("revoked")), leaver.told
+    assert leaver.rebalances[0][0] == "assigned" and set(had) <= set(leaver.partitions_of("revoked")), leaver.rebalances
     poll_until("the two others to have three each", members[1:], lambda: shares(members[1:], 6))
     send(topic, 6, range(60, 120))
     poll_until("the next 60 records", members[1:], lambda: len(values()) >= 120)
@@ -112,7 +112,7 @@ def sharing_and_taking_over(protocol: str) -> None:
         member.close()
 
 
-def committing(protocol: str) -> None:
+def consumer_commits_offsets(protocol: str) -> None:
     topic, group = create(new_name("commit"), 1), new_name(f"commit-{protocol}")
     send(topic, 1, range(100))
     member = Member(protocol, group, [topic], enable_auto_commit=True, auto_commit_interval_ms=100)
@@ -153,7 +153,7 @@ def committing(protocol: str) -> None:
     member.close()
 
 
-def seeking_and_pausing(protocol: str) -> None:
+def consumer_seeks_and_pauses(protocol: str) -> None:
     topic, group = create(new_name("seek"), 1), new_name(f"seek-{protocol}")
     send(topic, 1, range(100))
     member = Member(protocol, group, [topic])
@@ -170,12 +170,12 @@ def seeking_and_pausing(protocol: str) -> None:
     member.close()
 
 
-def static_members(protocol: str) -> None:
+def static_member_restarts_without_a_rebalance(protocol: str) -> None:
     topic, group = create(new_name("static"), 4), new_name(f"static-{protocol}")
     one = Member(protocol, group, [topic], group_instance_id="one")
     two = Member(protocol, group, [topic], group_instance_id="two")
     poll_until("two static members with two partitions each", [one, two], lambda: shares([one, two], 4))
-    had, told = one.owns(), list(two.told)
+    had, rebalances = one.owns(), list(two.rebalances)
     one.close()
     one = Member(protocol, group, [topic], group_instance_id="one")
     poll_until("the restarted member to have its partitions again", [one, two], lambda: one.owns() == had)
@@ -183,29 +183,30 @@ def static_members(protocol: str) -> None:
     values = lambda: sorted(one.values + two.values)
     poll_until("all records", [one, two], lambda: len(values()) >= 40)
     assert values() == list(range(40)), values()
-    assert two.told == told, f"a restart of the other was a rebalance: {two.told[len(told):]}"
+    assert two.rebalances == rebalances, f"a restart of the other was a rebalance: {two.rebalances[len(rebalances):]}"
     for member in [one, two]:
         member.close()
 
 
-def cooperative(protocol: str) -> None:
+def cooperative_rebalance_moves_only_needed_partitions(protocol: str) -> None:
     """A third member gets two of six partitions from two others: two move, four stay where they are."""
     topic, group = create(new_name("cooperative"), 6), new_name(f"cooperative-{protocol}")
     config = {"partition.assignment.strategy": "cooperative-sticky"} if protocol == "classic" else {}
     members = [Member(protocol, group, [topic], **config) for _ in range(2)]
     poll_until("two members with three partitions each", members, lambda: shares(members, 6))
     for member in members:
-        member.told.clear()
+        member.rebalances.clear()
     members.append(Member(protocol, group, [topic], **config))
     poll_until("three members with two partitions each", members, lambda: shares(members, 6))
-    revoked = [partition for member in members for partition in member.told_of("revoked")]
+    revoked = [partition for member in members for partition in member.partitions_of("revoked")]
     assert len(revoked) == 2 and sorted(revoked) == members[2].owns(), revoked
-    assert not any(member.told_of("assigned") for member in members[:2]), [member.told for member in members]
+    assert not any(member.partitions_of("assigned") for member in members[:2]), \
+        [member.rebalances for member in members]
     for member in members:
         member.close()
 
 
-def patterns(protocol: str) -> None:
+def pattern_subscription_finds_new_topics(protocol: str) -> None:
     prefix = new_name("pattern")
     first = create(f"{prefix}-a", 1)
     create(f"other-{prefix}", 1)
@@ -219,7 +220,7 @@ def patterns(protocol: str) -> None:
     member.close()
 
 
-def from_one_protocol_to_the_other() -> None:
+def group_migrates_from_classic_to_consumer_protocol() -> None:
     """A classic group in which a member of the new protocol appears, and the old one leaves."""
     topic, group = create(new_name("online"), 4), new_name("online")
     old = Member("classic", group, [topic], **{"partition.assignment.strategy": "cooperative-sticky"})
@@ -241,7 +242,9 @@ def from_one_protocol_to_the_other() -> None:
     new.close()
 
 
-SCENARIOS = [sharing_and_taking_over, committing, seeking_and_pausing, static_members, cooperative, patterns]
+SCENARIOS = [members_share_partitions_and_take_over, consumer_commits_offsets, consumer_seeks_and_pauses,
+             static_member_restarts_without_a_rebalance, cooperative_rebalance_moves_only_needed_partitions,
+             pattern_subscription_finds_new_topics]
 all_at_once([(f"{scenario.__name__} ({protocol})", scenario, protocol)
              for scenario in SCENARIOS for protocol in PROTOCOLS]
-            + [("from_one_protocol_to_the_other", from_one_protocol_to_the_other)])
+            + [("group_migrates_from_classic_to_consumer_protocol", group_migrates_from_classic_to_consumer_protocol)])

@@ -56,7 +56,7 @@ def is_known(call) -> bool:
     return True
 
 
-def a_group_of(protocol: str, kind: ConsumerGroupType) -> None:
+def admin_manages_a_group_with_members(protocol: str, kind: ConsumerGroupType) -> None:
     topic, group = new_name("administered"), new_name(f"administered-{protocol}")
     only(admin.create_topics([NewTopic(topic, 2, 3)], operation_timeout=30))
     consumer = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": group, "group.protocol": protocol,
@@ -90,7 +90,7 @@ def a_group_of(protocol: str, kind: ConsumerGroupType) -> None:
     refused(KafkaError.GROUP_ID_NOT_FOUND, lambda: only(admin.delete_consumer_groups([group])))
 
 
-def a_group_without_members() -> None:
+def admin_manages_a_group_without_members() -> None:
     topic, group = new_name("memberless"), new_name("memberless")
     only(admin.create_topics([NewTopic(topic, 1, 3)], operation_timeout=30))
     until("the group's coordinator to know of the topic", lambda: is_known(lambda: alter(group, topic, 0, 3)))
@@ -104,6 +104,6 @@ def a_group_without_members() -> None:
     until("the deleted topic's offsets to go", lambda: offsets(group) == {})
 
 
-all_at_once([("a classic group", a_group_of, "classic", ConsumerGroupType.CLASSIC),
-             ("a consumer group", a_group_of, "consumer", ConsumerGroupType.CONSUMER),
-             ("a group without members", a_group_without_members)])
+all_at_once([("a classic group", admin_manages_a_group_with_members, "classic", ConsumerGroupType.CLASSIC),
+             ("a consumer group", admin_manages_a_group_with_members, "consumer", ConsumerGroupType.CONSUMER),
+             ("a group without members", admin_manages_a_group_without_members)])

@@ -202,7 +202,7 @@ def compaction() -> None:
           lambda: writer.wrote([(b"filler", b"%d " % next(fillers) * 30)] * 20))
 
 
-def compacting_a_topic_that_was_not() -> None:
+def compaction_can_be_enabled_on_an_existing_topic() -> None:
     topic = create("compaction-later", min_cleanable_dirty_ratio="0.01")
     writer = Writer(topic)
     for generation in range(10):
@@ -247,7 +247,7 @@ def changed_rules() -> None:
     assert read(topic) == writer.model.from_offset(0)
 
 
-def a_topic_made_again() -> None:
+def topic_is_deleted_and_recreated() -> None:
     topic = create("made-again")
     writer = Writer(topic)
     writer.wrote(sized(range(100)))
@@ -269,5 +269,5 @@ def a_topic_made_again() -> None:
 
 
 all_at_once([(scenario.__name__, scenario) for scenario in [
-    a_topic_made_again, changed_rules, compacting_a_topic_that_was_not, compaction, deleting_records,
-    retention_by_size, retention_by_time]])
+    topic_is_deleted_and_recreated, changed_rules, compaction_can_be_enabled_on_an_existing_topic, compaction,
+    deleting_records, retention_by_size, retention_by_time]])

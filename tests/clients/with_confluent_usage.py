@@ -58,7 +58,7 @@ def acks_and_idempotence() -> None:
     assert send(topic, [b"once"] * 50, enable_idempotence=True) == list(range(151, 201))
 
 
-def sizes() -> None:
+def max_message_bytes_is_enforced() -> None:
     topic = create("sizes", max_message_bytes=100_000)
     too_large = [(KafkaError.MSG_SIZE_TOO_LARGE,)]
     assert send(topic, [b"x" * 99_900]) == [0]
@@ -102,7 +102,7 @@ def many_partitions() -> None:
     consumer.close()
 
 
-def seeking_pausing_times() -> None:
+def consumer_seeks_pauses_and_finds_offsets_by_time() -> None:
     topic = create("seek")
     assert send(topic, [b"%d" % number for number in range(100)]) == list(range(100))
     partition = TopicPartition(topic, 0)
@@ -132,7 +132,7 @@ def seeking_pausing_times() -> None:
     consumer.close()
 
 
-def a_group_id_beside_an_assignment() -> None:
+def manual_assignment_works_with_a_group_id() -> None:
     topic = create("grouped")
     assert send(topic, [b"x"] * 10) == list(range(10))
     group = new_name("group")
@@ -146,8 +146,8 @@ def a_group_id_beside_an_assignment() -> None:
 
 
 acks_and_idempotence()
-sizes()
+max_message_bytes_is_enforced()
 missing_topics()
 many_partitions()
-seeking_pausing_times()
-a_group_id_beside_an_assignment()
+consumer_seeks_pauses_and_finds_offsets_by_time()
+manual_assignment_works_with_a_group_id()

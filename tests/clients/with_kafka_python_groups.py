@@ -36,14 +36,14 @@ class Member(ConsumerRebalanceListener):
         settings = {"enable_auto_commit": False, "auto_offset_reset": "earliest", "session_timeout_ms": 6000,
                     "heartbeat_interval_ms": 300, **config}
         self.consumer = KafkaConsumer(bootstrap_servers=servers, group_id=group, **settings)
-        self.values, self.told = [], []
+        self.values, self.rebalances = [], []
         self.consumer.subscribe([topic] if topic else (), pattern, self)
 
     def on_partitions_assigned(self, assigned):
-        self.told.append(("assigned", sorted(assigned)))
+        self.rebalances.append(("assigned", sorted(assigned)))
 
     def on_partitions_revoked(self, revoked):
-        self.told.append(("revoked", sorted(revoked)))
+        self.rebalances.append(("revoked", sorted(revoked)))
 
     def poll(self, most=None, timeout_ms=500) -> list:
         found = [one for records in self.consumer.poll(timeout_ms, max_records=most).values() for one in records]
@@ -111,7 +111,7 @@ def shares(members: list, count: int) -> bool:
     return len(flat) == len(set(flat)) == count and len({len(one) for one in owned}) == 1
 
 
-def sharing_and_taking_over(**config) -> None:
+def members_share_partitions_and_take_over(**config) -> None:
     topic, group = create(new_name("py-share"), 4), new_name("py-share")
     stream = Stream(topic, 4)
     members = [Polled(group, topic, **config) for _ in range(2)]
@@ -132,14 +132,14 @@ def sharing_and_taking_over(**config) -> None:
     # Of what was sent while it left, it may have a later record of one leader and not yet an earlier of another.
     assert values()[:stopped] == list(range(stopped)), f"lost, or something committed came twice: {values()}"
     assert len(set(values())) == len(values()), "something committed came twice"
-    assert [kind for kind, _ in members[0].told][-1] == "revoked", members[0].told
+    assert [kind for kind, _ in members[0].rebalances][-1] == "revoked", members[0].rebalances
 
 
-def cooperative() -> None:
-    sharing_and_taking_over(partition_assignment_strategy=[CooperativeStickyAssignor])
+def members_share_partitions_with_cooperative_sticky_assignor() -> None:
+    members_share_partitions_and_take_over(partition_assignment_strategy=[CooperativeStickyAssignor])
 
 
-def committing_seeking_pausing() -> None:
+def consumer_commits_seeks_and_pauses() -> None:
     topic, group = create(new_name("py-commit"), 1), new_name("py-commit")
     partition = TopicPartition(topic, 0)
     send(topic, 1, range(50))
@@ -177,26 +177,26 @@ def committing_seeking_pausing() -> None:
     member.consumer.close()
 
 
-def static_members() -> None:
+def static_member_restarts_without_a_rebalance() -> None:
     topic, group = create(new_name("py-static"), 4), new_name("py-static")
     stream = Stream(topic, 4)
     one, two = (Polled(group, topic, group_instance_id=name) for name in ("one", "two"))
     until("two static members with two partitions each", lambda: shares([one, two], 4))
-    had, told = one.owns(), list(two.told)
+    had, rebalances = one.owns(), list(two.rebalances)
     one.leave()
     again = Polled(group, topic, group_instance_id="one")
     until("the restarted member to have its partitions again", lambda: again.owns() == had)
     values = lambda: sorted(one.values + two.values + again.values)
     stopped = stream.sent
     until("all up to now", lambda: values()[:stopped] == list(range(stopped)))
-    assert two.told == told, f"a restart of the other was a rebalance: {two.told[len(told):]}"
+    assert two.rebalances == rebalances, f"a restart of the other was a rebalance: {two.rebalances[len(rebalances):]}"
     for member in (again, two):
         member.leave()
     stream.ending.set()
     stream.thread.join()
 
 
-def patterns() -> None:
+def pattern_subscription_finds_new_topics() -> None:
     prefix = new_name("py-pattern")
     first = create(f"{prefix}-a", 1)
     stream = Stream(first, 1)
@@ -241,5 +241,6 @@ def administration() -> None:
 
 
 all_at_once([(scenario.__name__, scenario) for scenario in
-             [sharing_and_taking_over, cooperative, committing_seeking_pausing, static_members, patterns,
-              administration]])
+             [members_share_partitions_and_take_over, members_share_partitions_with_cooperative_sticky_assignor,
+              consumer_commits_seeks_and_pauses, static_member_restarts_without_a_rebalance,
+              pattern_subscription_finds_new_topics, administration]])

@@ -101,7 +101,7 @@ def as_model(found: list) -> dict:
     return {one.offset: (one.key, one.value) for one, _ in found}
 
 
-def segments_are_kafkas() -> None:
+def segments_have_kafkas_format() -> None:
     for number, codec in enumerate(CODECS):
         topic, model = create(f"segments-{codec}"), Model()
         written = [record(number) for number in range(200)]
@@ -122,7 +122,7 @@ def segments_are_kafkas() -> None:
                 assert [(key, bytes(value)) for key, value in found.headers] == wanted["headers"], found.headers
 
 
-def recompressed_segments_are_kafkas() -> None:
+def recompressed_segments_have_kafkas_format() -> None:
     for kept, sent in [("gzip", "none"), ("zstd", "lz4"), ("uncompressed", "snappy"), ("lz4", "gzip"),
                        ("snappy", "zstd")]:
         topic, model = create(f"recompressed-{kept}", compression_type=kept), Model()
@@ -134,7 +134,7 @@ def recompressed_segments_are_kafkas() -> None:
             assert {compression for _, compression in parsed(files)} == {codec}, f"{topic}: {sent}"
 
 
-def offsets_topic_is_kafkas() -> None:
+def offsets_topic_has_kafkas_format() -> None:
     files = sorted(glob.glob(f"{DATA}/*/__consumer_offsets-*/*.log"))
     for file in files:
         try:
@@ -209,5 +209,5 @@ def compaction() -> None:
 
 
 all_at_once([(scenario.__name__, scenario) for scenario in [
-    compaction, deleting_records, offsets_topic_is_kafkas, recompressed_segments_are_kafkas, retention,
-    segments_are_kafkas]])
+    compaction, deleting_records, offsets_topic_has_kafkas_format, recompressed_segments_have_kafkas_format, retention,
+    segments_have_kafkas_format]])

@@ -31,8 +31,8 @@ in_group() {
 [ "$(in_group 6)" = '4 5 6 7 8 9 ' ] || fail 'a group does not go on where it stopped'
 
 # A client that takes the broker for 0.9, from before ApiVersions and record batches, is told so at once.
-told=$(echo x | timeout 20 kcat -b "$BOOTSTRAP" -P -t "$topic" -p 0 -X api.version.request=false \
+output=$(echo x | timeout 20 kcat -b "$BOOTSTRAP" -P -t "$topic" -p 0 -X api.version.request=false \
   -X broker.version.fallback=0.9.0 2>&1) && fail 'a record of an old format was taken'
-case $told in *Delivery\ failed*) ;; *) fail "an old client was told: $told" ;; esac
+case $output in *Delivery\ failed*) ;; *) fail "an old client was told: $output" ;; esac
 
 kcat -b "$BOOTSTRAP" -L | grep -q '3 brokers' || { echo 'kcat -L does not list three brokers'; exit 1; }

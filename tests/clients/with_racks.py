@@ -36,7 +36,7 @@ def consumed_bytes(node: Node, topic: str) -> int:
     return int(found[1]) if found else 0
 
 
-def reads_beside_it(nodes: list, admin: AdminClient) -> None:
+def consumer_fetches_from_the_replica_in_its_rack(nodes: list, admin: AdminClient) -> None:
     """A consumer in rack c reads all partitions there, and elsewhere once that node is gone."""
     admin.create_topics([NewTopic("everywhere", COUNT, COUNT)], operation_timeout=PATIENCE_S)["everywhere"].result()
     producer = Producer({"bootstrap.servers": SERVERS, "acks": "all", "log_level": 0})
@@ -59,7 +59,7 @@ def reads_beside_it(nodes: list, admin: AdminClient) -> None:
     until("the node to be back", nodes[2].is_ready)
 
 
-def gets_what_is_beside_it(admin: AdminClient) -> None:
+def members_are_assigned_partitions_in_their_rack(admin: AdminClient) -> None:
     """Of three partitions, each in one rack only, each member of a group gets the one in its own."""
     topic = NewTopic("apart", COUNT, replica_assignment=[[index + 1] for index in range(COUNT)])
     admin.create_topics([topic], operation_timeout=PATIENCE_S)["apart"].result()
@@ -79,5 +79,5 @@ with tempfile.TemporaryDirectory() as work:
     nodes = [node(pathlib.Path(work), index) for index in range(COUNT)]
     with running(nodes):
         admin = AdminClient({"bootstrap.servers": SERVERS, "log_level": 0})
-        reads_beside_it(nodes, admin)
-        gets_what_is_beside_it(admin)
+        consumer_fetches_from_the_replica_in_its_rack(nodes, admin)
+        members_are_assigned_partitions_in_their_rack(admin)

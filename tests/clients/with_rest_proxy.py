@@ -65,7 +65,7 @@ def read(instance: str, count: int) -> list:
     return found
 
 
-def json_comes_back_in_order():
+def json_records_round_trip_in_order():
     topic = new_name("rest")
     records = [
         {"key": {"b": number % 5, "a": [None, 1.50]}, "value": {"n": number, "text": "é \" \n"}}
@@ -86,7 +86,7 @@ def json_comes_back_in_order():
     ok("DELETE", instance)
 
 
-def binary_is_any_bytes():
+def binary_records_round_trip_any_bytes():
     topic = new_name("rest")
     data = base64.b64encode(bytes(range(256))).decode()
     produce(topic, [{"value": data, "key": None}, {"value": None, "key": data}], BINARY)
@@ -97,7 +97,7 @@ def binary_is_any_bytes():
     ok("DELETE", instance)
 
 
-def records_with_schemas_come_back():
+def records_with_schemas_round_trip():
     order = {"type": "record", "name": "Order", "fields": [{"name": "items", "type": "int"}]}
     for language, schema in [
         ("avro", json.dumps(order)),
@@ -117,7 +117,7 @@ def records_with_schemas_come_back():
         ok("DELETE", instance)
 
 
-def a_group_goes_on_where_it_has_committed():
+def group_resumes_at_its_committed_offsets():
     topic, group = new_name("rest"), new_name("group")
     place = {"topic": topic, "partition": 0}
     url = f"{NODES[0]}/topics/{topic}/partitions/0"
@@ -169,7 +169,7 @@ def members_on_several_nodes_share_the_partitions():
         ok("DELETE", member)
 
 
-def a_stream_is_answered_while_it_goes_on():
+def streaming_produce_responds_before_the_request_ends():
     topic = new_name("rest")
     produce(topic, [{"value": 0}])
     cluster = ok("GET", f"{NODES[0]}/v3/clusters")["data"][0]["cluster_id"]
@@ -192,7 +192,7 @@ def a_stream_is_answered_while_it_goes_on():
         stream.sendall(b"0\r\n\r\n")
 
 
-def errors_have_their_numbers():
+def errors_have_the_rest_proxys_error_codes():
     topic, group = new_name("rest"), new_name("group")
     produce(topic, [{"value": 0}])
     instance = create(group, name="i")
@@ -218,12 +218,12 @@ def errors_have_their_numbers():
 
 all_at_once(
     [
-        ("json", json_comes_back_in_order),
-        ("binary", binary_is_any_bytes),
-        ("schemas", records_with_schemas_come_back),
-        ("commits", a_group_goes_on_where_it_has_committed),
+        ("json", json_records_round_trip_in_order),
+        ("binary", binary_records_round_trip_any_bytes),
+        ("schemas", records_with_schemas_round_trip),
+        ("commits", group_resumes_at_its_committed_offsets),
         ("members", members_on_several_nodes_share_the_partitions),
-        ("stream", a_stream_is_answered_while_it_goes_on),
-        ("errors", errors_have_their_numbers),
+        ("stream", streaming_produce_responds_before_the_request_ends),
+        ("errors", errors_have_the_rest_proxys_error_codes),
     ]
 )

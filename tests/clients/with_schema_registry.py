@@ -38,7 +38,7 @@ def send(topic: str, value: bytes) -> KafkaError | None:
     return errors[0]
 
 
-def through_a_topic(topic: str, value, serializer, deserializer):
+def round_trip(topic: str, value, serializer, deserializer):
     """What a consumer makes of a value."""
     context = SerializationContext(topic, MessageField.VALUE)
     error = send(topic, serializer(value, context))
@@ -72,7 +72,7 @@ def avro() -> None:
     topic = create("avro")
     subject = f"{topic}-value"
     old, new = record("id"), record("id", "note=")
-    assert through_a_topic(topic, {"id": "a"}, AvroSerializer(first, old), AvroDeserializer(second, new)) == {
+    assert round_trip(topic, {"id": "a"}, AvroSerializer(first, old), AvroDeserializer(second, new)) == {
         "id": "a", "note": ""}
     number = first.register_schema(subject, new)
     assert second.get_version(subject, 2).schema_id == number
@@ -85,7 +85,7 @@ def json_schema() -> None:
     subject = f"{topic}-value"
     schema = {"type": "object", "title": "Order", "properties": {"id": {"type": "integer"}}}
     text = json.dumps(schema)
-    assert through_a_topic(topic, {"id": 7}, JSONSerializer(text, first), JSONDeserializer(text)) == {"id": 7}
+    assert round_trip(topic, {"id": 7}, JSONSerializer(text, first), JSONDeserializer(text)) == {"id": 7}
     schema["properties"]["id"]["type"] = "number"
     second.register_schema(subject, Schema(json.dumps(schema), "JSON"))
     schema["properties"]["id"]["type"] = "string"
@@ -109,7 +109,7 @@ def protobuf() -> None:
     tea = kind(item={"name": "tea"})
     serializer = ProtobufSerializer(kind, first, {"use.deprecated.format": False})
     deserializer = ProtobufDeserializer(kind, {"use.deprecated.format": False}, second)
-    assert through_a_topic(topic, tea, serializer, deserializer) == tea
+    assert round_trip(topic, tea, serializer, deserializer) == tea
 
     registered = third.get_latest_version(f"{topic}-value")
     assert [it.name for it in registered.schema.references] == ["shop/item.proto"], registered
@@ -132,7 +132,7 @@ def references() -> None:
     assert AvroDeserializer(third)(value, context) == {"item": {"name": "tea"}}
 
 
-def levels() -> None:
+def compatibility_levels_decide_which_changes_pass() -> None:
     """Which changes pass at which level, after two versions."""
     subject = new_name("levels")
     first.register_schema(subject, record("id", "kind"))
@@ -158,7 +158,7 @@ def levels() -> None:
         assert found == passing, f"{level}: {found} pass instead of {passing}"
 
 
-def a_topic_with_a_contract() -> None:
+def schema_validation_refuses_invalid_records() -> None:
     topic = create("contract", **{"confluent.value.schema.validation": "true"})
     assert send(topic, b"plain").code() == KafkaError.INVALID_RECORD
     other = first.register_schema(new_name("other"), record("of_another_topic"))
@@ -177,12 +177,12 @@ def a_topic_with_a_contract() -> None:
             raise AssertionError(f"{value} was not refused, but is at {sent.offset}")
     telling.close()
     serializer, deserializer = AvroSerializer(first, record("id")), AvroDeserializer(second)
-    assert through_a_topic(topic, {"id": "a"}, serializer, deserializer) == {"id": "a"}
+    assert round_trip(topic, {"id": "a"}, serializer, deserializer) == {"id": "a"}
 
 
 avro()
 json_schema()
 protobuf()
 references()
-levels()
-a_topic_with_a_contract()
+compatibility_levels_decide_which_changes_pass()
+schema_validation_refuses_invalid_records()

@@ -124,7 +124,7 @@ def make_users() -> None:
     ]))
 
 
-def everybody_gets_in() -> None:
+def every_client_authenticates_with_every_mechanism() -> None:
     clients = {"confluent": with_confluent, "kafka-python": with_kafka_python, "aiokafka": with_aiokafka}
     ways = {
         "ada-plain": by_password("ada"),
@@ -174,26 +174,26 @@ REFUSED = [
 ]
 
 
-# For clients that do not knock again at once: the node logs no more than 20 refusals in 10 s.
+# For clients that do not connect again at once: the node logs no more than 20 refusals in 10 s.
 PATIENT = {"reconnect.backoff.ms": 3000}
 
 
-def confluent_knocks(settings: dict, is_told) -> None:
+def confluent_connects(settings: dict, has_logged_reason) -> None:
     producer = Producer({**settings, **PATIENT, "log_level": 6}, logger=logging.getLogger("confluent"))
-    until("librdkafka to say what is wrong", is_told, lambda: producer.poll(0.05))
+    until("librdkafka to say what is wrong", has_logged_reason, lambda: producer.poll(0.05))
 
 
-def kafka_python_knocks(settings: dict, is_told) -> None:
-    def knock() -> None:
+def kafka_python_connects(settings: dict, has_logged_reason) -> None:
+    def connect() -> None:
         with contextlib.suppress(KafkaTimeoutError):
             KafkaProducer(**for_python(settings), bootstrap_timeout_ms=500)
             raise AssertionError("it got in")
 
-    until("kafka-python to say what is wrong", is_told, knock)
+    until("kafka-python to say what is wrong", has_logged_reason, connect)
 
 
-def aiokafka_knocks(settings: dict, _) -> None:
-    async def knock() -> None:
+def aiokafka_connects(settings: dict, _) -> None:
+    async def connect() -> None:
         producer = AIOKafkaProducer(**for_python(settings))
         try:
             await producer.start()
@@ -203,11 +203,11 @@ def aiokafka_knocks(settings: dict, _) -> None:
         finally:
             await producer.stop()
 
-    asyncio.run(asyncio.wait_for(knock(), PATIENCE_S))
+    asyncio.run(asyncio.wait_for(connect(), PATIENCE_S))
 
 
-def is_told_why(logger: str, knock, column: int) -> None:
-    """Lets a client knock for each reason, and reads what it logs."""
+def client_logs_why_it_is_refused(logger: str, connect, column: int) -> None:
+    """Lets a client fail to authenticate for each reason, and reads what it logs."""
     said = io.StringIO()
     log = logging.getLogger(logger)
     log.addHandler(logging.StreamHandler(said))
@@ -216,7 +216,7 @@ def is_told_why(logger: str, knock, column: int) -> None:
     for case in REFUSED:
         said.seek(0)
         said.truncate()
-        knock(case[0], lambda: case[column] in said.getvalue())
+        connect(case[0], lambda: case[column] in said.getvalue())
         assert case[column] in said.getvalue(), f"not '{case[column]}', but {said.getvalue()}"
 
 
@@ -227,7 +227,7 @@ def a_wrong_token_is_refused(make_token) -> None:
     assert said[0].code() == KafkaError._AUTHENTICATION, said
 
 
-def others_are_told_why(own: Node) -> None:
+def failed_authentication_reports_its_reason(own: Node) -> None:
     forger = Issuer(WORK / "other.json", ISSUER.name, ISSUER.audience)
     tokens = {
         "than `sasl.oauthbearer.expected.audience`": lambda: ISSUER.token("dan", aud="others"),
@@ -235,14 +235,14 @@ def others_are_told_why(own: Node) -> None:
         "the token's signature is wrong": lambda: forger.token("dan"),
     }
     all_at_once([
-        ("confluent", is_told_why, "confluent", confluent_knocks, 1),
+        ("confluent", client_logs_why_it_is_refused, "confluent", confluent_connects, 1),
         *((reason, a_wrong_token_is_refused, make_token) for reason, make_token in tokens.items()),
     ])
     for reason in [case[-1] for case in REFUSED] + list(tokens):
         until(f"the node to log: {reason}", lambda: reason in own.log())
     all_at_once([
-        ("kafka-python", is_told_why, "kafka", kafka_python_knocks, 2),
-        ("aiokafka", is_told_why, "aiokafka", aiokafka_knocks, 3),
+        ("kafka-python", client_logs_why_it_is_refused, "kafka", kafka_python_connects, 2),
+        ("aiokafka", client_logs_why_it_is_refused, "aiokafka", aiokafka_connects, 3),
     ])
 
 
@@ -272,7 +272,7 @@ def send(settings: dict, topic: str) -> int:
     return codes[0]
 
 
-def rights_end_where_the_rules_do() -> None:
+def acls_limit_what_a_user_may_do() -> None:
     root, finn, settings = admin("root"), admin("finn"), by_password("finn")
     create_topics("shown", "hidden")
     assert send(ROOT, "shown") == send(ROOT, "hidden") == 0
@@ -312,13 +312,13 @@ def rights_end_where_the_rules_do() -> None:
     assert first_error(settings, "shown", "finn-readers") == KafkaError.GROUP_AUTHORIZATION_FAILED
 
 
-def a_token_lets_in() -> None:
+def oauthbearer_token_authenticates() -> None:
     create_topics("dan-tokens")
     found = with_confluent(by_token(lambda: ISSUER.token("dan")), "dan-tokens")
     assert found == VALUES, found
 
 
-def a_client_goes_on_with_the_next_token() -> None:
+def client_reconnects_with_a_new_token_after_expiry() -> None:
     """The node ends a connection with its token, and librdkafka connects again."""
     create_topics("dan-for-long")
     made, failures = [], []
@@ -337,11 +337,11 @@ try:
     with running([started]):
         make_users()
         all_at_once([
-            ("who gets in", everybody_gets_in),
-            ("who does not", others_are_told_why, started),
-            ("rights", rights_end_where_the_rules_do),
-            ("a token", a_token_lets_in),
-            ("the next token", a_client_goes_on_with_the_next_token),
+            ("who gets in", every_client_authenticates_with_every_mechanism),
+            ("who does not", failed_authentication_reports_its_reason, started),
+            ("rights", acls_limit_what_a_user_may_do),
+            ("a token", oauthbearer_token_authenticates),
+            ("the next token", client_reconnects_with_a_new_token_after_expiry),
         ])
 finally:
     shutil.rmtree(WORK)

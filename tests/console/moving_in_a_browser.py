@@ -53,7 +53,7 @@ def row(one, broker: int):
     return one.page.get_by_role("table", name="Brokers").locator("tbody tr").filter(has_text=f"Broker {broker}")
 
 
-def tells_how_a_broker_joins(one) -> Node:
+def add_broker_dialog_shows_a_working_config(one) -> Node:
     """What the page shows is all that the new one needs, but for the ports, as all run on one machine."""
     one.open("cluster")
     one.page.get_by_role("button", name="Add a broker").click()
@@ -67,7 +67,7 @@ def tells_how_a_broker_joins(one) -> Node:
     return Node(FOLDER / "4", HTTP[3], settings | here)
 
 
-def balances_with_a_limit(one) -> None:
+def balance_starts_throttled_reassignments(one) -> None:
     one.sees(".notice", "Broker 4 has no partitions", "that the new broker has joined")
     picture(one, "joined")
     one.page.get_by_role("button", name="Balance", exact=True).click()
@@ -83,7 +83,7 @@ def balances_with_a_limit(one) -> None:
     picture(one, "moving")
 
 
-def loses_nothing_with_its_page(one) -> None:
+def reassignment_progress_shows_in_a_new_page(one) -> None:
     one.open("cluster")
     one.sees(".notice", "getting other replicas", "the progress, in a new page")
     expect(one.page.get_by_role("button", name="Balance", exact=True), "nothing else can begin").to_be_disabled()
@@ -94,7 +94,7 @@ def loses_nothing_with_its_page(one) -> None:
         assert refused.code == 409, refused
 
 
-def is_done_sooner_without_the_limit(one) -> None:
+def reassignment_finishes_once_the_throttle_is_removed(one) -> None:
     one.page.get_by_role("button", name="Change the limit").click()
     one.page.get_by_label("Limit for each broker, in MB/s").fill("")
     one.page.get_by_role("button", name="Save", exact=True).click()
@@ -104,7 +104,7 @@ def is_done_sooner_without_the_limit(one) -> None:
     until("the limits to be gone", lambda: ask("reassignments")["throttle"] is None)
 
 
-def sends_a_broker_away(one, node: Node) -> None:
+def decommissions_a_broker(one, node: Node) -> None:
     one.page.get_by_role("button", name="Decommission broker 3").click()
     one.sees("dialog [role=status]", "Nothing has moved yet", "the cost of the departure")
     picture(one, "decommission")
@@ -121,7 +121,7 @@ def sends_a_broker_away(one, node: Node) -> None:
     expect(row(one, 3), "broker 3 is forgotten").to_have_count(0)
 
 
-def gives_a_topic_fewer_replicas(one) -> None:
+def lowers_the_replication_factor_of_a_topic(one) -> None:
     one.open("topics/orders/partitions")
     one.page.get_by_role("button", name="Replicas", exact=True).click()
     number = one.page.get_by_label("Replicas of each partition")
@@ -144,13 +144,13 @@ def main() -> None:
         # With the limit this takes most of a minute: on a busy machine, too, the page shows how far it is.
         fill("orders", 24)
         one = window()
-        with running([tells_how_a_broker_joins(one)]):
+        with running([add_broker_dialog_shows_a_working_config(one)]):
             for step, *more in [
-                (balances_with_a_limit,),
-                (loses_nothing_with_its_page,),
-                (is_done_sooner_without_the_limit,),
-                (sends_a_broker_away, first[2]),
-                (gives_a_topic_fewer_replicas,),
+                (balance_starts_throttled_reassignments,),
+                (reassignment_progress_shows_in_a_new_page,),
+                (reassignment_finishes_once_the_throttle_is_removed,),
+                (decommissions_a_broker, first[2]),
+                (lowers_the_replication_factor_of_a_topic,),
             ]:
                 step(one, *more)
                 one.expect_no_trouble(step.__name__)

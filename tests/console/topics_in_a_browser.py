@@ -32,7 +32,7 @@ def download(one) -> str:
     return Path(coming.value.path()).read_bytes().decode()
 
 
-def opens_the_only_match(one) -> None:
+def topic_filter_opens_the_only_match(one) -> None:
     one.open("topics")
     one.sees(".list td", TOPIC)
     one.page.keyboard.press("/")
@@ -41,7 +41,7 @@ def opens_the_only_match(one) -> None:
     one.sees("h1", TOPIC, "the page of the only topic that matches")
 
 
-def shows_what_was_found(one) -> None:
+def message_search_highlights_matches(one) -> None:
     one.open(f"topics/{TOPIC}?q=NEEDLE")
     one.sees(".list mark", "needle", "the find in the list")
     one.sees(".list td", "…", "the part around a find that is far behind the beginning")
@@ -50,7 +50,7 @@ def shows_what_was_found(one) -> None:
     assert one.page.locator("main b[onclick]").count() == 0, "a value became markup"
 
 
-def exports_what_is_shown(one) -> None:
+def exports_the_listed_messages(one) -> None:
     one.open(f"topics/{TOPIC}?from=start&partition=0")
     one.sees("[role=status]", "3 messages")
     one.page.get_by_role("button", name="Export").click()
@@ -65,7 +65,7 @@ def exports_what_is_shown(one) -> None:
     assert "needle" in rows[2]["value"] and len(rows[2]["value"]) > 100_000, len(rows[2]["value"])
 
 
-def copies_it(one) -> None:
+def copies_a_topic(one) -> None:
     one.open(f"topics/{TOPIC}")
     one.page.get_by_role("button", name="Copy", exact=True).first.click()
     one.page.get_by_label("Copy the messages too").check()
@@ -76,7 +76,7 @@ def copies_it(one) -> None:
     assert counts[0] == counts[1], counts
 
 
-def empties_it(one) -> None:
+def purges_a_topic(one) -> None:
     one.open(f"topics/{COPY}")
     one.page.get_by_role("button", name="Purge").click()
     one.page.get_by_label("Partitions").fill("0")
@@ -144,7 +144,7 @@ def configures_brokers(one) -> None:
     forgets(one, "400")
 
 
-def says_what_is_not_there(one) -> None:
+def missing_topics_groups_and_nodes_are_named(one) -> None:
     for place, selector, text in [
         ("topics/nosuch", "h2", "There is no topic “nosuch”"),
         ("groups/nosuch", "h2", "There is no group “nosuch”"),
@@ -170,14 +170,14 @@ write(None, 1)
 with browser() as window:
     one = window()
     for step in (
-        opens_the_only_match,
-        shows_what_was_found,
-        exports_what_is_shown,
-        copies_it,
-        empties_it,
+        topic_filter_opens_the_only_match,
+        message_search_highlights_matches,
+        exports_the_listed_messages,
+        copies_a_topic,
+        purges_a_topic,
         opens_a_long_message_at_once,
         configures_brokers,
-        says_what_is_not_there,
+        missing_topics_groups_and_nodes_are_named,
     ):
         step(one)
         one.expect_no_trouble(step.__name__)

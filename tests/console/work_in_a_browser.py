@@ -27,7 +27,7 @@ def consume(messages: int) -> None:
     subprocess.run(command, check=True, timeout=60, stdout=subprocess.DEVNULL)
 
 
-def makes_a_topic(one) -> None:
+def creates_a_topic(one) -> None:
     one.open("topics")
     one.page.get_by_role("button", name="Create a topic").click()
     one.page.get_by_label("Name", exact=True).fill(TOPIC)
@@ -36,7 +36,7 @@ def makes_a_topic(one) -> None:
     one.sees("h1", TOPIC, "the new topic's page")
 
 
-def finds_it_again_by_keyboard(one) -> None:
+def finds_the_topic_by_keyboard(one) -> None:
     one.open("")
     one.sees("h1", "All is well")
     for key in ["g", "t"]:
@@ -52,7 +52,7 @@ def finds_it_again_by_keyboard(one) -> None:
     expect(one.page.get_by_role("searchbox"), "what was searched for").to_have_value(TOPIC[:3])
 
 
-def is_told_what_is_wrong(one) -> None:
+def create_topic_dialog_shows_errors(one) -> None:
     one.open("topics")
     one.sees(".list td", TOPIC)
     one.page.keyboard.press("n")
@@ -87,7 +87,7 @@ def writes_and_finds_messages(one) -> None:
     one.sees(".detail pre", str(LONG_ID), "all digits of a number that JavaScript cannot hold")
 
 
-def reads_what_is_no_text(one) -> None:
+def shows_binary_messages(one) -> None:
     """A long, as Kafka Streams writes counts: its bytes are text too, but nobody means that."""
     count = {"base64": b64encode((65).to_bytes(8, "big")).decode()}
     message = {"partition": 1, "key": None, "value": count, "headers": [["count", count]]}
@@ -97,7 +97,7 @@ def reads_what_is_no_text(one) -> None:
     one.sees(".detail dd", "65 (8 B, binary)", "the number in the header")
 
 
-def sends_one_again_as_it_was(one) -> None:
+def resends_a_message_unchanged(one) -> None:
     """Line ends as well, of which a browser's fields make others."""
     sent = {"partition": 0, "key": {"text": "two\nlines"}, "value": {"text": "a\r\nb"}, "headers": [["h", None]]}
     offset = ask(f"topics/{TOPIC}/messages", sent)["offset"]
@@ -122,7 +122,7 @@ def register(subject: str, fields: list[dict]) -> int:
         return json.loads(answer.read())["id"]
 
 
-def understands_records_with_schemas(one) -> None:
+def decodes_records_with_schemas(one) -> None:
     what, count = {"name": "what", "type": "string"}, {"name": "count", "type": "int", "default": 1}
     register(f"{TOPIC}-value", [what])
     schema = register(f"{TOPIC}-value", [what, count])
@@ -136,12 +136,12 @@ def understands_records_with_schemas(one) -> None:
     one.sees("pre ins", '"count"', "what is new in the latest version")
 
 
-def sees_who_writes(one) -> None:
+def lists_the_producers_of_a_topic(one) -> None:
     one.open(f"topics/{TOPIC}/producers")
     one.sees("tbody td", "ago", "when a producer wrote last")
 
 
-def resets_a_group(one) -> None:
+def resets_the_offsets_of_a_group(one) -> None:
     consume(6)
     one.open(f"groups/{GROUP}")
     one.page.get_by_role("button", name="Reset offsets").click()
@@ -175,15 +175,15 @@ def sees_a_broker_die(one) -> None:
 with browser() as window:
     one = window()
     for step in (
-        makes_a_topic,
-        finds_it_again_by_keyboard,
-        is_told_what_is_wrong,
+        creates_a_topic,
+        finds_the_topic_by_keyboard,
+        create_topic_dialog_shows_errors,
         writes_and_finds_messages,
-        reads_what_is_no_text,
-        sends_one_again_as_it_was,
-        resets_a_group,
-        understands_records_with_schemas,
-        sees_who_writes,
+        shows_binary_messages,
+        resends_a_message_unchanged,
+        resets_the_offsets_of_a_group,
+        decodes_records_with_schemas,
+        lists_the_producers_of_a_topic,
         sees_a_broker_die,
     ):
         step(one)
