@@ -2,6 +2,8 @@
 #
 # Both base images can be replaced, for machines that reach no image registry:
 # ./scripts/docker-base-images.sh makes them from Debian's packages and the installed Rust toolchain.
+# The build image has the version that rust-toolchain.toml pins. That file stays outside (.dockerignore): with it, rustup
+# would download clippy and rustfmt, which a build does not need.
 ARG BUILD_IMAGE=rust:1.95-slim-bookworm
 ARG RUN_IMAGE=debian:bookworm-slim
 # `dist` is for images that are published: it optimises the whole program at once, on one core. `release` is built much

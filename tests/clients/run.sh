@@ -3,17 +3,17 @@
 # start nodes of their own.
 # `releases` names those in the folder of that name, which run with the oldest and the newest release of each client.
 #
-# Sets up a Python environment under target/, and kcat from the system's packages if it is missing
-# and we may install it; a client that cannot be had is named and skipped. OTTLA names a binary to
-# test instead of building one; arguments name the programs to run, without their endings.
+# Sets up a Python environment under target/. kcat is a system package (tests/system_packages.sh). A client that cannot
+# be had is named and skipped. OTTLA names a binary to test instead of building one; arguments name the programs to
+# run, without their endings.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/system_packages.sh
 . tests/three_brokers.sh
 
 use_python tests/clients/requirements.txt aiokafka confluent_kafka cryptography fastavro kafka
-if ! command -v kcat >/dev/null && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-  (apt-get install -y -q kcat || (apt-get update -q && apt-get install -y -q kcat)) >/dev/null 2>&1 || true
-fi
+has_kcat=yes
+need_package kcat "clients: the tests with kcat" || has_kcat=
 
 # The life of a log in seconds: whoever makes rounds over logs makes them often.
 export OTTLA_LOG_RETENTION_CHECK_INTERVAL_MS=500 OTTLA_LOG_CLEANER_BACKOFF_MS=500
@@ -25,11 +25,7 @@ run_programs 120 'tests/clients/with_*.py' "$@"
 # shellcheck source=tests/clients/releases/run.sh
 . tests/clients/releases/run.sh
 run_releases "$@"
-if [ $# -gt 0 ] && [[ " $* " != *" with_kcat "* ]]; then
-  exit "$failed"
-elif command -v kcat >/dev/null; then
+if [[ " ${*:-with_kcat} " == *" with_kcat "* && -n $has_kcat ]]; then
   attempt with_kcat timeout 120 tests/clients/with_kcat.sh || failed=98
-else
-  echo "skipped: kcat is not on this machine"
 fi
 exit "$failed"

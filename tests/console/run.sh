@@ -1,20 +1,14 @@
 #!/usr/bin/env bash
 # The web console in headless Chromium, the API and the metrics behind it, and `ottla watch` in tmux, against
-# three brokers of `ottla dev`. Sets up a Python environment under target/, and chromium and tmux from the
-# system's packages if they are missing and we may install them; without chromium this is skipped, with a
-# line. OTTLA names a binary to test instead of building one; arguments name the programs to run, without
-# their endings.
+# three brokers of `ottla dev`. Sets up a Python environment under target/. chromium and tmux are system packages
+# (tests/system_packages.sh): without chromium all this is skipped, without tmux `ottla watch`. OTTLA names a binary
+# to test instead of building one; arguments name the programs to run, without their endings.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-if ! { command -v chromium && command -v tmux; } >/dev/null && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-  install() { apt-get install -y -q chromium tmux; }
-  (install || (apt-get update -q && install)) >/dev/null 2>&1 || true
-fi
-if ! command -v chromium >/dev/null; then
-  echo "skipped: console: chromium is not on this machine"
-  exit 99
-fi
+. tests/system_packages.sh
+need_package chromium console || exit 99
+need_package tmux 'console: ottla watch' || true
 . tests/three_brokers.sh
 
 use_python tests/console/requirements.txt cryptography playwright schemathesis prometheus_client
