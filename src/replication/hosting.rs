@@ -109,7 +109,8 @@ impl Replicas {
             }
             None => self.create(image, replica, config.clone()).await?,
         };
-        Ok((directory, Partition::new(log, Arc::clone(&self.context), &config, &throttled)))
+        let (context, proposals) = (Arc::clone(&self.context), self.proposals.clone());
+        Ok((directory, Partition::new(log, context, proposals, &config, &throttled)))
     }
 
     /// Finds the replica's log. A log of that name with another topic id belongs to a topic that is
@@ -152,11 +153,6 @@ impl Replicas {
             chosen.1.set_owner(owner)?;
         }
         Ok(Some(chosen))
-    }
-
-    /// The data directories that are online.
-    pub(super) fn online_directories(&self) -> impl Iterator<Item = &Arc<LogDirectory>> {
-        self.directories.iter().filter(|directory| !directory.is_offline())
     }
 
     /// True if a replica in `directory` has to wait for that directory to come back. If all

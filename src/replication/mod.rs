@@ -3,29 +3,41 @@
 //! - [`epochs`]: checks of leader epochs and divergence, shared by both sides (pure)
 //! - [`leader`]: a partition's leader: follower progress, ISR, high watermark, acks (pure)
 //! - [`follower`]: a partition's follower: fetches and truncation (pure)
+//! - `model`: a model check of these three (tests)
 //! - `partition`: one replica: its log, its role and its waiters
-//! - `replicas`: all replicas of the node, as the metadata assigns them
+//! - `replicas`: all replicas of the node, by name
+//!
+//! What `Replicas` does:
+//! - `tasks`: starts, supervises and stops the background tasks
+//! - `metadata_changes`: applies new metadata; `hosting`: finds, creates and deletes the logs for it
 //! - `fetch`: reads many partitions with a long poll, and waits for acknowledgements
-//! - `gathered`: the response to one fetch, within its limits
-//! - `idle`: the partitions of a session at which a fetch need not look
 //! - `taking_over`: lets clients wait a moment for a leader that has not taken over yet
 //! - `deletions`: deletes the oldest records of many partitions, on all their replicas
-//! - `fetcher`: the tasks that fetch from other nodes
 //! - `without_room`: lets replicas with a full disk still follow their leaders' log starts
-//! - `repair`: mends damaged segments from other replicas
-//! - `isr_changes`: sends proposals to the controller
-//! - `waiters`: wakes the requests that wait for a partition
-//! - `hosting`, `places`, `chosen`: the data directory of each replica
+//! - `damage`: has damaged segments mended
 //! - `moves`: moves replicas to another data directory
 //! - `directories`: describes the data directories for tools
+//!
+//! Parts, which do not know `Replicas`:
+//! - `fetcher`: the tasks that fetch from other nodes
+//! - `repair`: mends damaged segments from other replicas
+//! - `isr_changes`: sends proposals to the controller
+//! - `gathered`: the response to one fetch, within its limits
+//! - `idle`: the partitions of a session at which a fetch need not look
+//! - `waiters`: wakes the requests that wait for a partition
+//! - `misplaced`, `chosen`, `move_targets`: replicas whose data directory the controller does not
+//!   know yet, was chosen before they came, or is changing
 //! - `settings` TEMPORARY
 //! - `suspects`: leaders that are probably dead, until the controller has decided
 //! - `throttle`: keeps the copying of certain replicas within a rate
+//! - `context`: what all partitions of the node share
 //! - `options`: the node's settings, and the traits that the replicas need from outside
 //!
 //! The pure parts are the only places that move the high watermark or the ISR.
 
 mod chosen;
+mod context;
+mod damage;
 mod deletions;
 mod directories;
 pub mod epochs;
@@ -37,15 +49,18 @@ mod hosting;
 mod idle;
 mod isr_changes;
 pub mod leader;
+mod metadata_changes;
+mod misplaced;
+mod move_targets;
 mod moves;
 mod options;
 mod partition;
-mod places;
 mod repair;
 mod replicas;
 mod settings;
 mod suspects;
 mod taking_over;
+mod tasks;
 mod throttle;
 mod waiters;
 mod without_room;

@@ -1,13 +1,9 @@
 //! Moves replicas to another data directory of this node (KIP-113). Each gets a future log there,
 //! which is filled slowly from its present log until it can replace that.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-
-use parking_lot::Mutex;
-use tokio::sync::Notify;
 
 use super::directories::is_cordoned;
 use super::options::PlacedReplica;
@@ -30,35 +26,6 @@ const NEARLY_ALL_BYTES: usize = COPY_BYTES / 4;
 const COMING: Duration = Duration::from_secs(1);
 /// The pause after a failure.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
-
-/// The moves under way.
-#[derive(Debug, Default)]
-pub(super) struct Moves {
-    /// The target directory of each replica that moves.
-    under_way: Mutex<BTreeMap<TopicPartition, DirectoryId>>,
-    changed: Notify,
-    /// Held to begin, end or give up a move: one at a time.
-    turn: tokio::sync::Mutex<()>,
-}
-
-impl Moves {
-    pub(super) fn begin(&self, name: TopicPartition, to: DirectoryId) {
-        self.under_way.lock().insert(name, to);
-        self.changed.notify_one();
-    }
-
-    pub(super) fn forget(&self, name: &TopicPartition) {
-        self.under_way.lock().remove(name);
-    }
-
-    fn all(&self) -> Vec<(TopicPartition, DirectoryId)> {
-        self.under_way.lock().iter().map(|(name, to)| (name.clone(), *to)).collect()
-    }
-
-    fn is_under_way(&self, name: &TopicPartition, to: DirectoryId) -> bool {
-        self.under_way.lock().get(name) == Some(&to)
-    }
-}
 
 /// The result of one step of a move.
 enum Step {

@@ -1,24 +1,16 @@
 //! The replicas' settings, and narrow traits for what they need from the controller, the topics'
 //! configuration and the node.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
-use tokio::sync::mpsc::UnboundedSender;
 
-use super::leader::{BrokerStanding, IsrConfirmed, IsrMember, IsrProposal, Standings};
-use super::partition::Partition;
-use super::suspects::Suspects;
-use super::throttle::{Side, Throttle};
+use super::leader::{IsrConfirmed, IsrMember};
+use super::throttle::Side;
 use crate::log::TopicConfig;
 use crate::metadata::{BrokerRegistration, Image, Topic};
-use crate::meters::Traffic;
 use crate::types::{
-    Clock, DirectoryId, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, PartitionId, TopicId,
-    TopicName,
+    DirectoryId, ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
 };
 
 /// A change of a partition's ISR, sent to the controller by the leader (KIP-497).
@@ -124,57 +116,5 @@ impl Default for ReplicaOptions {
             inter_broker_listener: "PLAINTEXT".to_owned(),
             rack_aware_reads: false,
         }
-    }
-}
-
-/// The brokers, as the partitions need them.
-#[derive(Debug, Default)]
-pub(super) struct World {
-    pub(super) standings: Standings,
-    pub(super) racks: BTreeMap<NodeId, String>,
-}
-
-impl World {
-    pub(super) fn of(image: &Image) -> Self {
-        let standing = |broker: &BrokerRegistration| BrokerStanding {
-            broker_epoch: broker.broker_epoch,
-            is_active: broker.is_active(),
-        };
-        Self {
-            standings: image.brokers.iter().map(|(node, it)| (*node, standing(it))).collect(),
-            racks: image
-                .brokers
-                .iter()
-                .filter_map(|(node, broker)| Some((*node, broker.rack.clone()?)))
-                .collect(),
-        }
-    }
-}
-
-/// The state that all partitions of a node share.
-pub(super) struct NodeContext {
-    pub(super) node: NodeId,
-    pub(super) options: ReplicaOptions,
-    pub(super) host: Arc<dyn ReplicaHost>,
-    pub(super) clock: Arc<dyn Clock>,
-    pub(super) world: ArcSwap<World>,
-    pub(super) suspects: Suspects,
-    pub(super) traffic: Traffic,
-    pub(super) throttle: Throttle,
-    /// Proposals for the controller. Each partition has at most one under way, which bounds the
-    /// queue.
-    pub(super) proposals: UnboundedSender<(Arc<Partition>, IsrProposal)>,
-}
-
-impl NodeContext {
-    /// The time until more throttled bytes may go that way.
-    pub(super) fn rest(&self, side: Side) -> Option<Duration> {
-        self.throttle.of(side).wait(self.host.replication_rate(side), self.clock.monotonic())
-    }
-
-    /// Counts throttled bytes that have gone that way.
-    pub(super) fn pace(&self, side: Side, bytes: usize) {
-        let (rate, now) = (self.host.replication_rate(side), self.clock.monotonic());
-        self.throttle.of(side).pass(bytes, rate, now);
     }
 }

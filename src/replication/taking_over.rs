@@ -1,13 +1,11 @@
 //! Bridges the time between new metadata and its effect on this node. Clients hear of a new
 //! partition or a new leader from whichever broker tells them first, and may ask the leader before
 //! it has taken over. If they were refused, they would wait for their backoff, 100 ms by default,
-//! and many would log a warning. So they are kept waiting for the moment that taking over takes. A
-//! replica whose topic is gone from the metadata serves nobody any more, even before it is given
-//! up: records that it took would be lost.
+//! and many would log a warning. So they are kept waiting for the moment that taking over takes.
 
 use std::time::Duration;
 
-use crate::replication::{Partition, Replicas};
+use super::replicas::Replicas;
 use crate::types::{ErrorCode, TopicPartition};
 
 /// The longest wait of clients for one change of the metadata, however many requests they send.
@@ -64,21 +62,6 @@ impl Replicas {
         };
         // A replica that still does not serve refuses the request itself.
         let _ = tokio::time::timeout(patience, taken_over).await;
-    }
-
-    /// True if the replica's topic is gone from the newest metadata. Another topic may have its
-    /// name now.
-    pub(super) fn is_of_a_topic_that_is_gone(&self, partition: &Partition) -> bool {
-        let is_gone = || {
-            let image = self.image();
-            let topic = image.topic(&partition.topic_partition().topic);
-            topic.is_none_or(|topic| topic.id != partition.topic_id())
-        };
-        !self.has_applied_all() && is_gone()
-    }
-
-    fn has_applied_all(&self) -> bool {
-        *self.applied.borrow() >= self.image().version()
     }
 
     fn is_taking_over(&self, place: &TopicPartition, service: Service) -> bool {

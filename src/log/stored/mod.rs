@@ -1,4 +1,5 @@
 //! The catalog's keys, and the values that a log stores under them. Values stay under 4 KiB.
+//! `format` has the values as bytes.
 //!
 //! ```text
 //! L <topic id, 16 bytes> <partition, 4 bytes> i                          identity

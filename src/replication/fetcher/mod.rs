@@ -2,6 +2,7 @@
 //! fetches all partitions led by it.
 //!
 //! - `target`: one leader node: the partitions to fetch from it, and the task that does so
+//! - `member`: one of these partitions
 //! - `lane`: one fetch under way on a connection of its own
 //! - `quiet`: the lane of the partitions without new records
 //! - `disk_work`: what waits for the disk, beside the fetches of other partitions
@@ -14,6 +15,7 @@
 
 mod disk_work;
 mod lane;
+mod member;
 mod quiet;
 mod request;
 mod session;
@@ -27,7 +29,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 
 use self::target::Target;
-use super::options::NodeContext;
+use super::context::NodeContext;
 use super::partition::Partition;
 use crate::log::LogDirectory;
 use crate::metadata::{Image, MetadataSource};

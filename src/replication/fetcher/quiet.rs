@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use super::Way;
 use super::lane::{Lane, Returned};
+use super::member::Member;
 use super::request::PartitionFetch;
 use super::session::Session;
-use super::target::Member;
 use crate::protocol::messages::fetch::FetchResponse;
 use crate::replication::partition::Partition;
 use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName};

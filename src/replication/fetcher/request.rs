@@ -13,9 +13,10 @@ use crate::protocol::messages::fetch::{
 use crate::protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
+use crate::replication::context::NodeContext;
 use crate::replication::epochs::{EpochEnd, is_defined};
 use crate::replication::follower::{FetchAnswer, FetchAsk};
-use crate::replication::options::{NodeContext, ReplicaOptions};
+use crate::replication::options::ReplicaOptions;
 use crate::replication::partition::{FollowedRecords, ListOffset, Partition};
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId, TopicPartition};
 

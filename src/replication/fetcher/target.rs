@@ -11,6 +11,7 @@ use tokio::sync::Notify;
 use super::Way;
 use super::disk_work::{DiskWork, Ended};
 use super::lane::{FetchError, Lane, Returned};
+use super::member::Member;
 use super::quiet::QuietLane;
 use super::request::{Matched, PartitionFetch, match_answers};
 use crate::replication::partition::{Followed, Partition};
@@ -56,14 +57,6 @@ pub(super) struct Target {
     members: Mutex<BTreeMap<TopicPartition, Member>>,
     changed: Notify,
     try_again: AtomicBool,
-}
-
-pub(super) struct Member {
-    partition: Arc<Partition>,
-    /// The time when it last had new records, or was added.
-    active_at: Monotonic,
-    /// True if there is still much to fetch.
-    catches_up: bool,
 }
 
 impl Target {

@@ -3,6 +3,9 @@
 //! and changes of `min.insync.replicas`. After every step nothing committed may be lost, the high
 //! watermark may not go back within a reign, and all logs must be equal up to their high
 //! watermarks. At the end all faults stop and the replicas must converge.
+//!
+//! - `controller`: elections and ISR changes
+//! - `log`: a log in memory
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 

@@ -31,10 +31,11 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::mpsc::UnboundedSender;
 
+use super::context::NodeContext;
 use super::follower::FollowerState;
 use super::leader::{Circumstances, IsrProposal, LeaderState};
-use super::options::NodeContext;
 use super::throttle::{Side, ThrottledReplicas};
 use super::waiters::{Interest, Waiters};
 use crate::log::{Log, TopicConfig};
@@ -54,6 +55,9 @@ pub use reign::Movements;
 pub(super) use roles::Registration;
 pub(super) use switch::SwitchError;
 
+/// A change of the ISR that a leader proposes, on its way to the controller.
+pub(super) type Proposed = (Arc<Partition>, IsrProposal);
+
 /// One replica on this node.
 pub struct Partition {
     topic_partition: TopicPartition,
@@ -61,6 +65,8 @@ pub struct Partition {
     /// Changes only when the replica moves to another directory, and only under the role's lock.
     log: ArcSwap<Log>,
     node: Arc<NodeContext>,
+    /// The node's queue of proposals. Each partition has at most one under way, which bounds it.
+    proposals: UnboundedSender<Proposed>,
     traffic: PartitionTraffic,
     min_isr: AtomicUsize,
     flush_before_ack: AtomicBool,
@@ -134,6 +140,7 @@ impl Partition {
     pub(super) fn new(
         log: Arc<Log>,
         node: Arc<NodeContext>,
+        proposals: UnboundedSender<Proposed>,
         config: &TopicConfig,
         throttled: &ThrottledReplicas,
     ) -> Arc<Self> {
@@ -144,6 +151,7 @@ impl Partition {
             traffic: node.traffic.of(log.topic_partition()),
             log: ArcSwap::new(log),
             node,
+            proposals,
             min_isr: AtomicUsize::new(config.min_isr),
             flush_before_ack: AtomicBool::new(config.flush_before_ack),
             validates_schemas: AtomicBool::new(config.validates_schemas),
@@ -288,7 +296,7 @@ impl Partition {
     fn propose(self: &Arc<Self>, proposal: Option<IsrProposal>) {
         if let Some(proposal) = proposal {
             // Nobody listens once the node is stopping.
-            let sent = self.node.proposals.send((Arc::clone(self), proposal));
+            let sent = self.proposals.send((Arc::clone(self), proposal));
             sent.unwrap_or_default();
         }
     }

@@ -1,0 +1,64 @@
+//! What all partitions of a node share: its options, its clock, the brokers and the throttles.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+
+use super::leader::{BrokerStanding, Standings};
+use super::options::{ReplicaHost, ReplicaOptions};
+use super::suspects::Suspects;
+use super::throttle::{Side, Throttle};
+use crate::metadata::{BrokerRegistration, Image};
+use crate::meters::Traffic;
+use crate::types::{Clock, NodeId};
+
+/// The brokers, as the partitions need them.
+#[derive(Debug, Default)]
+pub(super) struct World {
+    pub(super) standings: Standings,
+    pub(super) racks: BTreeMap<NodeId, String>,
+}
+
+impl World {
+    pub(super) fn of(image: &Image) -> Self {
+        let standing = |broker: &BrokerRegistration| BrokerStanding {
+            broker_epoch: broker.broker_epoch,
+            is_active: broker.is_active(),
+        };
+        Self {
+            standings: image.brokers.iter().map(|(node, it)| (*node, standing(it))).collect(),
+            racks: image
+                .brokers
+                .iter()
+                .filter_map(|(node, broker)| Some((*node, broker.rack.clone()?)))
+                .collect(),
+        }
+    }
+}
+
+/// The state that all partitions of a node share.
+pub(super) struct NodeContext {
+    pub(super) node: NodeId,
+    pub(super) options: ReplicaOptions,
+    pub(super) host: Arc<dyn ReplicaHost>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) world: ArcSwap<World>,
+    pub(super) suspects: Suspects,
+    pub(super) traffic: Traffic,
+    pub(super) throttle: Throttle,
+}
+
+impl NodeContext {
+    /// The time until more throttled bytes may go that way.
+    pub(super) fn rest(&self, side: Side) -> Option<Duration> {
+        self.throttle.of(side).wait(self.host.replication_rate(side), self.clock.monotonic())
+    }
+
+    /// Counts throttled bytes that have gone that way.
+    pub(super) fn pace(&self, side: Side, bytes: usize) {
+        let (rate, now) = (self.host.replication_rate(side), self.clock.monotonic());
+        self.throttle.of(side).pass(bytes, rate, now);
+    }
+}
