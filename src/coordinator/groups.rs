@@ -1,6 +1,6 @@
-//! The groups that this broker coordinates, with a typed method for each request.
+//! The handlers' interface to the groups that this broker coordinates: a typed method for each request.
 //!
-//! A request is decided at once when its method is called. The returned future waits for the answer
+//! A request is decided at once when its method is called. The returned future waits for the response
 //! and may be dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,12 +10,12 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::group::command::{
-    Answer, Client, Command, Effect, GroupRequest, ListFilter, RequireStable,
+    Client, Command, Effect, GroupRequest, GroupResponse, ListFilter, RequireStable,
 };
 use super::group::ids::GroupId;
 use super::group::{GroupConfig, GroupMachine, lag};
 use super::shard::{Perform, RequestId, ShardOptions, ShardSeams, Submission};
-use super::shards::{Coordinator, all_answers};
+use super::shards::{Coordinator, all_responses};
 use crate::metadata::topic_name;
 use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribedGroup;
 use crate::protocol::messages::consumer_group_heartbeat::{
@@ -73,7 +73,7 @@ pub struct Groups {
     coordinator: Arc<Coordinator<GroupMachine>>,
     random: Arc<dyn Random>,
     /// The ends of partitions without a replica on this broker, as last reported by their leaders.
-    far_ends: Mutex<BTreeMap<TopicPartition, Offset>>,
+    remote_ends: Mutex<BTreeMap<TopicPartition, Offset>>,
 }
 
 impl std::fmt::Debug for Groups {
@@ -82,22 +82,22 @@ impl std::fmt::Debug for Groups {
     }
 }
 
-/// Defines a method for each request. Its future returns the answer, or the coordinator's refusal.
-macro_rules! asked {
-    ($($(#[$doc:meta])* $name:ident: $request:ty => $response:ty, $command:ident, $answer:ident;)*) => {
+/// Defines a method for each request. Its future returns the response, or the coordinator's refusal.
+macro_rules! request_methods {
+    ($($(#[$doc:meta])* $name:ident: $request:ty => $response:ty, $command:ident, $variant:ident;)*) => {
         $($(#[$doc])*
         pub fn $name(
             &self,
-            asker: Asker,
+            caller: Asker,
             request: $request,
         ) -> impl Future<Output = Result<$response, ErrorCode>> + Send + use<> {
             let group = request.group_id.clone();
-            let make = self.asked(asker, request);
+            let make = self.request_maker(caller, request);
             let submitted = self.submit(&group, |id| Command::$command(make(id)));
             async move {
                 match submitted.await? {
-                    Answer::$answer(response) => Ok(response),
-                    other => Err(not_an_answer(&other)),
+                    GroupResponse::$variant(response) => Ok(response),
+                    other => Err(unexpected_response(&other)),
                 }
             }
         })*
@@ -120,7 +120,7 @@ impl Groups {
         let perform: Perform<GroupMachine> = Arc::new(perform);
         let topic = TopicName::new(topic_name::CONSUMER_OFFSETS);
         let coordinator = Coordinator::new(topic, replicas, seams, options, new_machine, perform);
-        Arc::new(Self { coordinator, random, far_ends: Mutex::default() })
+        Arc::new(Self { coordinator, random, remote_ends: Mutex::default() })
     }
 
     /// Starts to follow the replicas' roles.
@@ -152,10 +152,10 @@ impl Groups {
             });
             overview.committed.extend(committed);
         });
-        let far_ends = self.far_ends.lock();
+        let remote_ends = self.remote_ends.lock();
         for committed in &mut overview.committed {
-            let near = self.near_end(&committed.partition);
-            let end = near.or_else(|| far_ends.get(&committed.partition).copied());
+            let local = self.local_end(&committed.partition);
+            let end = local.or_else(|| remote_ends.get(&committed.partition).copied());
             committed.lag = end.map(|end| lag(committed.offset, end));
         }
         overview
@@ -169,7 +169,8 @@ impl Groups {
             loop {
                 let portion = shard.look(|machine| {
                     let rest = machine.committed_offsets(last.as_ref()).take(PORTION);
-                    let rest = rest.map(|(group, place, at)| ((group.clone(), place.clone()), at));
+                    let rest =
+                        rest.map(|(group, partition, at)| ((group.clone(), partition.clone()), at));
                     Vec::from_iter(rest)
                 });
                 let portion = portion.unwrap_or_default();
@@ -180,7 +181,7 @@ impl Groups {
         }
     }
 
-    fn near_end(&self, partition: &TopicPartition) -> Option<Offset> {
+    fn local_end(&self, partition: &TopicPartition) -> Option<Offset> {
         let replica = self.coordinator.replicas().partition(partition).ok()?;
         Some(replica.log().high_watermark())
     }
@@ -191,23 +192,23 @@ impl Groups {
         self.each_portion(|portion| {
             partitions.extend(portion.into_iter().map(|((_, partition), _)| partition));
         });
-        partitions.retain(|partition| self.near_end(partition).is_none());
+        partitions.retain(|partition| self.local_end(partition).is_none());
         partitions
     }
 
-    /// Stores the ends of partitions that their leaders reported. Partitions in `asked` without a
+    /// Stores the ends of partitions that their leaders reported. Partitions in `requested` without a
     /// new report keep their last end; others are dropped.
     pub fn note_far_ends(
         &self,
-        asked: &BTreeSet<TopicPartition>,
-        told: BTreeMap<TopicPartition, Offset>,
+        requested: &BTreeSet<TopicPartition>,
+        reported: BTreeMap<TopicPartition, Offset>,
     ) {
-        let mut far_ends = self.far_ends.lock();
-        far_ends.retain(|partition, _| asked.contains(partition));
-        far_ends.extend(told);
+        let mut remote_ends = self.remote_ends.lock();
+        remote_ends.retain(|partition, _| requested.contains(partition));
+        remote_ends.extend(reported);
     }
 
-    asked! {
+    request_methods! {
         /// Answered when the group's new generation begins.
         join: JoinGroupRequest => JoinGroupResponse, Join, Join;
         /// Answered when the leader has sent the assignment.
@@ -226,18 +227,18 @@ impl Groups {
 
     pub fn fetch_offsets(
         &self,
-        asker: Asker,
+        caller: Asker,
         request: OffsetFetchRequestGroup,
         stable: RequireStable,
     ) -> impl Future<Output = Result<OffsetFetchResponseGroup, ErrorCode>> + Send + use<> {
         let group = request.group_id.clone();
-        let make = self.asked(asker, request);
+        let make = self.request_maker(caller, request);
         let make = |id| Command::FetchOffsets(make(id), stable);
         let submitted = self.submit(&group, make);
         async move {
             match submitted.await? {
-                Answer::OffsetsFetched(response) => Ok(response),
-                other => Err(not_an_answer(&other)),
+                GroupResponse::OffsetsFetched(response) => Ok(response),
+                other => Err(unexpected_response(&other)),
             }
         }
     }
@@ -246,22 +247,22 @@ impl Groups {
     /// decision: the transaction may have ended since it was verified.
     pub fn commit_in_transaction<C: FnOnce() -> bool>(
         &self,
-        asker: Asker,
+        caller: Asker,
         body: OffsetCommitRequest,
         producer: ProducerIdAndEpoch,
         may_commit: C,
     ) -> impl Future<Output = Result<OffsetCommitResponse, ErrorCode>> + Send + use<C> {
         let group = body.group_id.clone();
-        let make = self.asked(asker, body);
+        let make = self.request_maker(caller, body);
         let submitted = self.submit(&group, |id| match may_commit() {
             true => Command::CommitInTransaction(make(id), producer),
             false => Command::Refuse(id, ErrorCode::CoordinatorLoadInProgress),
         });
         async move {
             match submitted.await? {
-                Answer::OffsetsCommitted(response) => Ok(response),
-                Answer::Refused(error) => Err(error),
-                other => Err(not_an_answer(&other)),
+                GroupResponse::OffsetsCommitted(response) => Ok(response),
+                GroupResponse::Refused(error) => Err(error),
+                other => Err(unexpected_response(&other)),
             }
         }
     }
@@ -281,17 +282,17 @@ impl Groups {
     /// Lists all groups that this broker coordinates.
     pub fn list(
         &self,
-        asker: &Asker,
+        caller: &Asker,
         filter: &ListFilter,
     ) -> impl Future<Output = Result<Vec<ListedGroup>, ErrorCode>> + Send + use<> {
-        let make = |id| Command::List(self.asked(asker.clone(), filter.clone())(id));
+        let make = |id| Command::List(self.request_maker(caller.clone(), filter.clone())(id));
         let submitted = self.coordinator.submit_to_all(make);
         async move {
             let mut groups = Vec::new();
-            for answer in all_answers(submitted).await? {
-                match answer {
-                    Answer::Listed(listed) => groups.extend(listed),
-                    other => return Err(not_an_answer(&other)),
+            for response in all_responses(submitted).await? {
+                match response {
+                    GroupResponse::Listed(listed) => groups.extend(listed),
+                    other => return Err(unexpected_response(&other)),
                 }
             }
             Ok(groups)
@@ -301,40 +302,40 @@ impl Groups {
     /// Describes groups. A group that cannot be described has an error of its own.
     pub fn describe(
         &self,
-        asker: &Asker,
+        caller: &Asker,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<DescribedGroup>> + Send + use<> {
-        let submitted = self.by_partition(asker, groups, Command::Describe);
-        let version = asker.version;
-        let take = move |answer| match answer {
-            Answer::Described(snapshot) => Ok(snapshot.describe_classic(version)),
-            other => Err(not_an_answer(&other)),
+        let submitted = self.by_partition(caller, groups, Command::Describe);
+        let version = caller.version;
+        let take = move |response| match response {
+            GroupResponse::Described(snapshot) => Ok(snapshot.describe_classic(version)),
+            other => Err(unexpected_response(&other)),
         };
         let refused = |group_id, error: ErrorCode| DescribedGroup {
             error_code: error.code(),
             group_id,
             ..Default::default()
         };
-        gathered(submitted, take, refused)
+        collect_results(submitted, take, refused)
     }
 
     /// Describes groups of the consumer protocol.
     pub fn consumer_describe(
         &self,
-        asker: &Asker,
+        caller: &Asker,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<ConsumerGroupDescribedGroup>> + Send + use<> {
-        let submitted = self.by_partition(asker, groups, Command::Describe);
-        let take = |answer| match answer {
-            Answer::Described(snapshot) => Ok(snapshot.describe_consumers()),
-            other => Err(not_an_answer(&other)),
+        let submitted = self.by_partition(caller, groups, Command::Describe);
+        let take = |response| match response {
+            GroupResponse::Described(snapshot) => Ok(snapshot.describe_consumers()),
+            other => Err(unexpected_response(&other)),
         };
         let refused = |group_id, error: ErrorCode| ConsumerGroupDescribedGroup {
             error_code: error.code(),
             group_id,
             ..Default::default()
         };
-        gathered(submitted, take, refused)
+        collect_results(submitted, take, refused)
     }
 
     /// Adds the approximate size of [`Groups::list`].
@@ -360,20 +361,20 @@ impl Groups {
 
     pub fn delete(
         &self,
-        asker: &Asker,
+        caller: &Asker,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<DeletableGroupResult>> + Send + use<> {
-        let submitted = self.by_partition(asker, groups, Command::Delete);
-        let take = |answer| match answer {
-            Answer::Deleted(results) => Ok(results),
-            other => Err(not_an_answer(&other)),
+        let submitted = self.by_partition(caller, groups, Command::Delete);
+        let take = |response| match response {
+            GroupResponse::Deleted(results) => Ok(results),
+            other => Err(unexpected_response(&other)),
         };
         let refused = |group_id, error: ErrorCode| DeletableGroupResult {
             group_id,
             error_code: error.code(),
             ..DeletableGroupResult::default()
         };
-        gathered(submitted, take, refused)
+        collect_results(submitted, take, refused)
     }
 
     fn submit(
@@ -381,26 +382,26 @@ impl Groups {
         group: &str,
         make: impl FnOnce(RequestId) -> Command,
     ) -> Submission<GroupMachine> {
-        match check_name(group) {
+        match check_group_id(group) {
             Ok(()) => self.coordinator.submit(group, make),
             Err(error) => Submission::refused(error),
         }
     }
 
-    fn asked<R>(
+    fn request_maker<R>(
         &self,
-        asker: Asker,
+        caller: Asker,
         body: R,
     ) -> impl FnOnce(RequestId) -> GroupRequest<R> + use<R> {
         let fresh = self.random.uuid();
-        let Asker { client, version } = asker;
-        move |request| GroupRequest { request, client, version, fresh, body }
+        let Asker { client, version } = caller;
+        move |request_id| GroupRequest { request_id, client, version, fresh, body }
     }
 
     /// Asks the coordinator of each group, with one command per partition.
     fn by_partition(
         &self,
-        asker: &Asker,
+        caller: &Asker,
         groups: Vec<Str>,
         command: fn(GroupRequest<Vec<Str>>) -> Command,
     ) -> Vec<(Vec<Str>, Submission<GroupMachine>)> {
@@ -409,7 +410,7 @@ impl Groups {
             sorted.entry(self.partition_for(&group)).or_default().push(group);
         }
         let submit = |(partition, groups): (Option<PartitionId>, Vec<Str>)| {
-            let make = self.asked(asker.clone(), groups.clone());
+            let make = self.request_maker(caller.clone(), groups.clone());
             let submitted = match partition {
                 Some(partition) => self.coordinator.submit_to(partition, |id| command(make(id))),
                 None => Submission::refused(ErrorCode::CoordinatorLoadInProgress),
@@ -422,7 +423,7 @@ impl Groups {
 
 /// Refuses group ids that are too long for a record's key. Compact strings allow them, but after a
 /// failover the shortened id would give the offsets to another group.
-fn check_name(group: &str) -> Result<(), ErrorCode> {
+fn check_group_id(group: &str) -> Result<(), ErrorCode> {
     match group.len() > i16::MAX as usize {
         true => Err(ErrorCode::InvalidGroupId),
         false => Ok(()),
@@ -430,24 +431,24 @@ fn check_name(group: &str) -> Result<(), ErrorCode> {
 }
 
 /// Collects one result for each requested group.
-async fn gathered<T>(
+async fn collect_results<T>(
     submitted: Vec<(Vec<Str>, Submission<GroupMachine>)>,
-    take: impl Fn(Answer) -> Result<Vec<T>, ErrorCode>,
+    take: impl Fn(GroupResponse) -> Result<Vec<T>, ErrorCode>,
     refused: impl Fn(Str, ErrorCode) -> T,
 ) -> Vec<T> {
-    let answered = submitted.into_iter().map(|(groups, it)| async move { (groups, it.await) });
+    let responses = submitted.into_iter().map(|(groups, it)| async move { (groups, it.await) });
     let mut results = Vec::new();
-    for (groups, answer) in join_all(answered).await {
-        match answer.and_then(&take) {
-            Ok(told) => results.extend(told),
+    for (groups, response) in join_all(responses).await {
+        match response.and_then(&take) {
+            Ok(some) => results.extend(some),
             Err(error) => results.extend(groups.into_iter().map(|group| refused(group, error))),
         }
     }
     results
 }
 
-fn not_an_answer(answer: &Answer) -> ErrorCode {
-    tracing::error!(?answer, "a group's coordinator answered something else");
+fn unexpected_response(response: &GroupResponse) -> ErrorCode {
+    tracing::error!(answer = ?response, "a group's coordinator answered something else");
     ErrorCode::UnknownServerError
 }
 
@@ -456,14 +457,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_is_called_what_a_key_has_room_for() {
-        for (length, told) in [
+    fn group_id_too_long_for_a_record_key_is_invalid_group_id() {
+        for (length, expected) in [
             (0, Ok(())),
             (32_767, Ok(())),
             (32_768, Err(ErrorCode::InvalidGroupId)),
             (100_000, Err(ErrorCode::InvalidGroupId)),
         ] {
-            assert_eq!(check_name(&"g".repeat(length)), told, "{length}");
+            assert_eq!(check_group_id(&"g".repeat(length)), expected, "{length}");
         }
     }
 }

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn rebalance_record_round_trips_for_every_cause() {
         for (stored, cause) in CAUSES {
             assert_eq!(number(*cause), *stored);
             let (key, value) = encode(&rebalance(*cause)).unwrap();
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn of_very_many_partitions_the_first_are_named() {
+    fn rebalance_record_names_only_the_first_moved_partitions() {
         let mut many = rebalance(RebalanceCause::PartitionsChanged);
         many.moved = vec![many.moved[0].clone(); 100_000];
         let (key, value) = encode(&many).unwrap();
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_has_fifty_keys() {
+    fn rebalance_history_uses_fifty_keys_per_group() {
         let key = |generation| {
             let rebalance = Rebalance { generation, ..rebalance(RebalanceCause::MemberLeft) };
             encode(&rebalance).unwrap().0
@@ -252,7 +252,7 @@ mod tests {
 
     /// The format is on disks, so it must never change.
     #[test]
-    fn the_bytes_are_these() {
+    fn rebalance_record_matches_golden_bytes() {
         let (key, value) = encode(&rebalance(RebalanceCause::SessionTimedOut)).unwrap();
         assert_eq!(&key[..], [0, 0, 2, b'g', 0, 0, 0, 7, 0]);
         #[rustfmt::skip]
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_says_why() {
+    fn unknown_or_truncated_rebalance_record_is_an_error() {
         let (key, value) = encode(&rebalance(RebalanceCause::MemberLeft)).unwrap();
         let mut later = value.to_vec();
         later[1] = 9;

@@ -6,6 +6,7 @@
 //! - [`group`]: groups and committed offsets (no I/O); [`groups`]: the interface for handlers
 //! - [`transaction`]: transactions (no I/O); [`transactions`]: the interface for handlers
 //! - [`history`]: the stored form of rebalances (no I/O)
+//! - `names`: the macro behind the types of ids that clients choose
 
 pub mod group;
 pub mod groups;

@@ -47,7 +47,7 @@ impl<M: ShardMachine> std::fmt::Debug for Coordinator<M> {
 }
 
 impl<M: ShardMachine> Coordinator<M> {
-    /// Makes the coordinator of `topic`, which need not exist yet. Each reign of a partition starts
+    /// Makes the coordinator of `topic`, which need not exist yet. Each leader epoch of a partition starts
     /// with a machine from `new_machine` and passes its effects to `perform`. Does nothing before
     /// [`Coordinator::start`].
     pub fn new(
@@ -124,7 +124,7 @@ impl<M: ShardMachine> Coordinator<M> {
         }
     }
 
-    /// Submits the command that `make` returns to every shard on this broker; see [`all_answers`].
+    /// Submits the command that `make` returns to every shard on this broker; see [`all_responses`].
     pub fn submit_to_all(&self, make: impl Fn(RequestId) -> M::Command) -> Vec<Submission<M>> {
         let image = self.replicas.image();
         let partitions = image.topic(&self.topic).map(|topic| topic.partitions.keys().copied());
@@ -162,24 +162,24 @@ impl<M: ShardMachine> Coordinator<M> {
         }
     }
 
-    /// True if the partition's shard is about to be made, because a reign has begun or was
+    /// True if the partition's shard is about to be made, because a leader epoch has begun or was
     /// announced. Kafka answers NOT_COORDINATOR until then, which some clients show to their users.
     fn is_to_lead(&self, partition: PartitionId) -> bool {
-        let place = TopicPartition { topic: self.topic.clone(), partition };
-        match self.replicas.partition(&place) {
+        let topic_partition = TopicPartition { topic: self.topic.clone(), partition };
+        match self.replicas.partition(&topic_partition) {
             Ok(partition) if partition.reign().is_some() => true,
             Err(ErrorCode::KafkaStorageError) => false,
             Ok(_) | Err(_) => {
                 let image = self.replicas.image();
-                let leader = image.partition(&place).and_then(|state| state.leader);
+                let leader = image.partition(&topic_partition).and_then(|state| state.leader);
                 leader == Some(self.replicas.node_id())
             }
         }
     }
 
-    fn reign(&self, partition: PartitionId) -> Option<(Arc<Partition>, LeaderEpoch)> {
-        let place = TopicPartition { topic: self.topic.clone(), partition };
-        let partition = self.replicas.partition(&place).ok()?;
+    fn led_replica(&self, partition: PartitionId) -> Option<(Arc<Partition>, LeaderEpoch)> {
+        let topic_partition = TopicPartition { topic: self.topic.clone(), partition };
+        let partition = self.replicas.partition(&topic_partition).ok()?;
         let leader_epoch = partition.reign()?;
         Some((partition, leader_epoch))
     }
@@ -206,13 +206,13 @@ impl<M: ShardMachine> Coordinator<M> {
         tasks.shutdown().await;
     }
 
-    /// Ends the shards whose reign is over, and starts those of new reigns.
+    /// Ends the shards whose leader epoch is over, and starts those of new ones.
     fn assume_roles(&self, image: &Image, tasks: &mut JoinSet<()>) {
         let partitions = image.topic(&self.topic).map(|topic| topic.partitions.keys().copied());
         let led: BTreeMap<PartitionId, (Arc<Partition>, LeaderEpoch)> = partitions
             .into_iter()
             .flatten()
-            .filter_map(|partition| Some((partition, self.reign(partition)?)))
+            .filter_map(|partition| Some((partition, self.led_replica(partition)?)))
             .collect();
         let mut shards = self.shards.write();
         shards.retain(|partition, running| {
@@ -238,7 +238,7 @@ impl<M: ShardMachine> Coordinator<M> {
     }
 }
 
-/// Runs a shard. If it panics, its partition has no coordinator until its next reign.
+/// Runs a shard. If it panics, its partition has no coordinator until its next leader epoch.
 async fn run<M: ShardMachine>(
     shard: Arc<Shard<M>>,
     machine: M,
@@ -251,23 +251,23 @@ async fn run<M: ShardMachine>(
     }
 }
 
-/// Collects one answer from each shard on a broker.
+/// Collects one response from each shard on a broker.
 ///
 /// # Errors
 /// COORDINATOR_LOAD_IN_PROGRESS if a shard is loading, or the first other error. NOT_COORDINATOR is
 /// ignored, since clients ask other brokers for the rest.
-pub async fn all_answers<M: ShardMachine>(
+pub async fn all_responses<M: ShardMachine>(
     submitted: Vec<Submission<M>>,
-) -> Result<Vec<M::Answer>, ErrorCode> {
-    let mut answers = Vec::with_capacity(submitted.len());
-    for answer in futures::future::join_all(submitted).await {
-        match answer {
-            Ok(answer) => answers.push(answer),
+) -> Result<Vec<M::Response>, ErrorCode> {
+    let mut responses = Vec::with_capacity(submitted.len());
+    for response in futures::future::join_all(submitted).await {
+        match response {
+            Ok(response) => responses.push(response),
             Err(ErrorCode::NotCoordinator) => {}
             Err(error) => return Err(error),
         }
     }
-    Ok(answers)
+    Ok(responses)
 }
 
 /// Kafka's `Utils.abs(key.hashCode()) % count`; none if there are no partitions.
@@ -285,7 +285,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_keys_partition_is_that_of_javas_hash() {
+    fn coordinator_partition_of_a_key_follows_java_hash_code() {
         // The results of java.lang.String.hashCode: "" 0, "a" 97, "group" 98629247,
         // "polygenelubricants" Integer.MIN_VALUE, and for "é😀" the UTF-16 units e9 d83d de00.
         let surrogates = (0xe9 * 31 + 0xd83d) * 31 + 0xde00;

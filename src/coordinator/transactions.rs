@@ -1,4 +1,5 @@
-//! The transactions that this broker coordinates, with a typed method for each request.
+//! The handlers' interface to the transactions that this broker coordinates: a typed method for each
+//! request.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -9,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::shard::{Perform, RequestId, ShardOptions, ShardSeams, Submission};
-use super::shards::{Coordinator, all_answers};
+use super::shards::{Coordinator, all_responses};
 use super::transaction::command::{
     AddPartitions, Answer, Command, Effect, EndTransaction, InitProducer, Marking,
     TransactionFilter, TransactionRequest, VerifyPartitions,
@@ -25,7 +26,7 @@ use crate::types::{Clock, ErrorCode, PartitionId, TimestampMs, TopicName, TopicP
 
 /// The longest wait for the markers of a producer's previous transaction. After that the client gets
 /// CONCURRENT_TRANSACTIONS, and asks again.
-const PATIENCE: Duration = Duration::from_secs(1);
+const MARKER_WAIT: Duration = Duration::from_secs(1);
 
 /// The transactions that this broker coordinates.
 pub struct Transactions {
@@ -112,7 +113,7 @@ impl Transactions {
     /// # Errors
     /// The refusal of the id's transaction, or of its coordinator.
     pub async fn init(&self, id: &str, body: InitProducer) -> Result<Answer, ErrorCode> {
-        self.patiently(id, body, Command::Init).await
+        self.submit_with_retry(id, body, Command::Init).await
     }
 
     /// Adds partitions to a transaction.
@@ -120,9 +121,9 @@ impl Transactions {
     /// # Errors
     /// As [`Self::init`].
     pub async fn add_partitions(&self, id: &str, body: AddPartitions) -> Result<(), ErrorCode> {
-        match self.patiently(id, body, Command::AddPartitions).await? {
+        match self.submit_with_retry(id, body, Command::AddPartitions).await? {
             Answer::Done => Ok(()),
-            other => Err(not_an_answer(&other)),
+            other => Err(unexpected_response(&other)),
         }
     }
 
@@ -135,9 +136,9 @@ impl Transactions {
         id: &str,
         body: VerifyPartitions,
     ) -> Result<Vec<(TopicPartition, ErrorCode)>, ErrorCode> {
-        match self.patiently(id, body, Command::VerifyPartitions).await? {
+        match self.submit_with_retry(id, body, Command::VerifyPartitions).await? {
             Answer::Verified(results) => Ok(results),
-            other => Err(not_an_answer(&other)),
+            other => Err(unexpected_response(&other)),
         }
     }
 
@@ -146,7 +147,7 @@ impl Transactions {
     /// # Errors
     /// As [`Self::init`].
     pub async fn end(&self, id: &str, body: EndTransaction) -> Result<Answer, ErrorCode> {
-        self.patiently(id, body, Command::End).await
+        self.submit_with_retry(id, body, Command::End).await
     }
 
     /// Notes that markers were written, or that their partitions are gone.
@@ -159,11 +160,11 @@ impl Transactions {
         partitions: Vec<TopicPartition>,
     ) -> Result<(), ErrorCode> {
         let (id, producer) = (marking.id.clone(), marking.producer);
-        let make = |request| Command::MarkersWritten { request, id, producer, partitions };
+        let make = |request_id| Command::MarkersWritten { request_id, id, producer, partitions };
         self.coordinator.submit_to(marking.decided_in, make).await.map(|_| ())
     }
 
-    /// True if this broker still coordinates the transaction, in the reign that decided its end.
+    /// True if this broker still coordinates the transaction, in the leader epoch that decided its end.
     pub fn coordinates(&self, marking: &Marking) -> bool {
         let shard = self.coordinator.shard(marking.decided_in);
         shard.is_ok_and(|shard| shard.leader_epoch() == marking.coordinator_epoch)
@@ -178,12 +179,12 @@ impl Transactions {
         filter: &TransactionFilter,
     ) -> Result<Vec<ListedTransaction>, ErrorCode> {
         let submitted =
-            self.coordinator.submit_to_all(|request| Command::List(request, filter.clone()));
+            self.coordinator.submit_to_all(|request_id| Command::List(request_id, filter.clone()));
         let mut listed = Vec::new();
-        for answer in all_answers(submitted).await? {
-            match answer {
+        for response in all_responses(submitted).await? {
+            match response {
                 Answer::Listed(some) => listed.extend(some),
-                other => return Err(not_an_answer(&other)),
+                other => return Err(unexpected_response(&other)),
             }
         }
         Ok(listed)
@@ -195,12 +196,12 @@ impl Transactions {
     /// The refusal of its coordinator.
     pub async fn describe(&self, id: &str) -> Result<DescribedTransaction, ErrorCode> {
         let ids = vec![TransactionalId::from(id)];
-        let submitted = self.submit(id, move |request| Command::Describe(request, ids));
+        let submitted = self.submit(id, move |request_id| Command::Describe(request_id, ids));
         match submitted.await? {
             Answer::Described(mut described) => {
                 described.pop().ok_or(ErrorCode::UnknownServerError)
             }
-            other => Err(not_an_answer(&other)),
+            other => Err(unexpected_response(&other)),
         }
     }
 
@@ -216,20 +217,20 @@ impl Transactions {
 
     /// Submits a request, again and again while the markers of the producer's last transaction are
     /// being written.
-    async fn patiently<B: Clone>(
+    async fn submit_with_retry<B: Clone>(
         &self,
         id: &str,
         body: B,
         command: fn(TransactionRequest<B>) -> Command,
     ) -> Result<Answer, ErrorCode> {
-        let deadline = self.clock.monotonic().plus(PATIENCE);
+        let deadline = self.clock.monotonic().plus(MARKER_WAIT);
         let key = TransactionalId::from(id);
         loop {
             let mut completed = pin!(self.completed.notified());
             // From now on no completion is missed.
             completed.as_mut().enable();
             let (id, body) = (key.clone(), body.clone());
-            let make = |request| command(TransactionRequest { request, id, body });
+            let make = |request_id| command(TransactionRequest { request_id, id, body });
             match self.submit(&key, make).await? {
                 Answer::Refused(ErrorCode::ConcurrentTransactions) => {
                     let left = deadline.since(self.clock.monotonic());
@@ -238,7 +239,7 @@ impl Transactions {
                     }
                 }
                 Answer::Refused(error) => return Err(error),
-                answer => return Ok(answer),
+                response => return Ok(response),
             }
         }
     }
@@ -262,7 +263,7 @@ pub fn is_state(name: &str) -> bool {
     State::named(name).is_some() || matches!(name, "Dead" | "PrepareEpochFence")
 }
 
-fn not_an_answer(answer: &Answer) -> ErrorCode {
-    tracing::error!(?answer, "a transaction's coordinator answered something else");
+fn unexpected_response(response: &Answer) -> ErrorCode {
+    tracing::error!(answer = ?response, "a transaction's coordinator answered something else");
     ErrorCode::UnknownServerError
 }

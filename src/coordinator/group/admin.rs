@@ -1,6 +1,6 @@
 //! Listing, describing and deleting groups.
 
-use crate::coordinator::group::command::{Answer, GroupRequest, ListFilter};
+use crate::coordinator::group::command::{GroupRequest, GroupResponse, ListFilter};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::snapshot::GroupsSnapshot;
@@ -18,8 +18,8 @@ use crate::types::ErrorCode;
 const GROUP_ID_NOT_FOUND: i16 = 6;
 
 /// ListGroups. Filters ignore case. A filter with an unknown state or type matches nothing.
-pub(super) fn list(draft: &mut Draft<'_>, asked: GroupRequest<ListFilter>) {
-    let ListFilter { states, types } = &asked.body;
+pub(super) fn list(draft: &mut Draft<'_>, request: GroupRequest<ListFilter>) {
+    let ListFilter { states, types } = &request.body;
     let matches = |filter: &[Str], value: &str| {
         filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(value))
     };
@@ -27,7 +27,7 @@ pub(super) fn list(draft: &mut Draft<'_>, asked: GroupRequest<ListFilter>) {
     let listed = listed
         .filter(|group| matches(states, &group.group_state) && matches(types, &group.group_type));
     let listed = listed.collect();
-    draft.reply(asked.request, Answer::Listed(listed));
+    draft.reply(request.request_id, GroupResponse::Listed(listed));
 }
 
 impl GroupMachine {
@@ -83,9 +83,9 @@ fn dead(id: &Str, why: &str, version: i16) -> DescribedGroup {
 }
 
 /// DeleteGroups. A group is deleted together with its offsets, or not at all.
-pub(super) fn delete(draft: &mut Draft<'_>, asked: GroupRequest<Vec<Str>>) {
-    let mut results = Vec::with_capacity(asked.body.len());
-    for name in &asked.body {
+pub(super) fn delete(draft: &mut Draft<'_>, request: GroupRequest<Vec<Str>>) {
+    let mut results = Vec::with_capacity(request.body.len());
+    for name in &request.body {
         let error = delete_one(draft, name).err().unwrap_or(ErrorCode::None);
         results.push(DeletableGroupResult {
             group_id: name.clone(),
@@ -93,7 +93,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, asked: GroupRequest<Vec<Str>>) {
             ..DeletableGroupResult::default()
         });
     }
-    draft.reply(asked.request, Answer::Deleted(results));
+    draft.reply(request.request_id, GroupResponse::Deleted(results));
 }
 
 fn delete_one(draft: &mut Draft<'_>, name: &str) -> Result<(), ErrorCode> {

@@ -1,4 +1,4 @@
-//! Commands to the group machine, and its answers. Commands are the protocol's requests, with the
+//! Commands to the group machine, and its responses. Commands are the protocol's requests, with the
 //! values that the machine must not make up itself, such as random ids.
 
 use std::sync::Arc;
@@ -77,9 +77,9 @@ pub struct ListFilter {
     pub types: Vec<Str>,
 }
 
-/// The answer to a request.
+/// The response to a request.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Answer {
+pub enum GroupResponse {
     /// To [`Command::Join`].
     Join(JoinGroupResponse),
     /// To [`Command::Sync`].

@@ -105,12 +105,12 @@ pub struct MemberTimes {
 impl GroupConfig {
     /// `group.consumer.assignment.interval.ms`, if it was set while the broker runs.
     pub fn live_assignment_interval(&self, image: &Image) -> Option<Duration> {
-        let places = [ConfigResource::Broker(self.node_id), ConfigResource::DefaultBroker];
-        let set = |place| {
-            let value = image.config(place)?.get("group.consumer.assignment.interval.ms")?;
+        let resources = [ConfigResource::Broker(self.node_id), ConfigResource::DefaultBroker];
+        let set = |resource| {
+            let value = image.config(resource)?.get("group.consumer.assignment.interval.ms")?;
             value.trim().parse().ok().map(Duration::from_millis)
         };
-        places.iter().find_map(set)
+        resources.iter().find_map(set)
     }
 
     /// The times for a group with its own settings `own`. These are limited to the broker's current
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_groups_own_times_go_before_the_brokers_within_its_bounds() {
+    fn group_session_and_heartbeat_configs_override_the_broker_within_bounds() {
         let config = GroupConfig::default();
         for (session, heartbeat, expected) in [
             (None, None, (45, 5)),

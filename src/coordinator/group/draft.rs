@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::command::{Answer, Effect};
+use crate::coordinator::group::command::{Effect, GroupResponse};
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::offsets::sweep::Sweep;
 use crate::coordinator::group::record::GroupRecord;
@@ -26,7 +26,7 @@ pub(super) struct Draft<'a> {
     groups: BTreeMap<GroupId, Option<Arc<Group>>>,
     /// The approximate size of the records, without the values of consumer groups.
     bytes: usize,
-    decision: Decision<GroupRecord, Note, (RequestId, Answer), Effect>,
+    decision: Decision<GroupRecord, Note, (RequestId, GroupResponse), Effect>,
 }
 
 impl<'a> Draft<'a> {
@@ -91,8 +91,8 @@ impl<'a> Draft<'a> {
     }
 
     /// Answers a request: the current one or a parked one.
-    pub fn reply(&mut self, request: RequestId, answer: Answer) {
-        self.decision.replies.push((request, answer));
+    pub fn reply(&mut self, request_id: RequestId, response: GroupResponse) {
+        self.decision.replies.push((request_id, response));
     }
 
     /// Requests an action from the shell.
@@ -100,7 +100,7 @@ impl<'a> Draft<'a> {
         self.decision.effects.push(effect);
     }
 
-    pub fn finish(mut self) -> Decision<GroupRecord, Note, (RequestId, Answer), Effect> {
+    pub fn finish(mut self) -> Decision<GroupRecord, Note, (RequestId, GroupResponse), Effect> {
         let groups = self.groups.into_iter();
         self.decision.notes.extend(groups.map(|(id, group)| Note::Group(id, group)));
         self.decision

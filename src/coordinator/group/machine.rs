@@ -1,6 +1,6 @@
 //! The decisions of one partition of `__consumer_offsets`: each command goes to its module.
 
-use crate::coordinator::group::command::{Answer, Command, Effect};
+use crate::coordinator::group::command::{Command, Effect, GroupResponse};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::record::GroupRecord;
@@ -56,14 +56,14 @@ impl Machine for GroupMachine {
     type Command = Command;
     type Record = GroupRecord;
     type Note = Note;
-    type Reply = (RequestId, Answer);
+    type Reply = (RequestId, GroupResponse);
     type Effect = Effect;
 
     fn decide(
         &self,
         now: Now,
         command: Command,
-    ) -> Decision<GroupRecord, Note, (RequestId, Answer), Effect> {
+    ) -> Decision<GroupRecord, Note, (RequestId, GroupResponse), Effect> {
         let mut draft = Draft::new(self, now);
         let is_consumer = |id: &str| {
             self.groups.get(id).is_some_and(|group| matches!(&**group, Group::Consumer(_)))
@@ -72,39 +72,40 @@ impl Machine for GroupMachine {
             Command::Tick => self.tick(&mut draft),
             Command::Loaded => self.loaded(&mut draft),
             Command::MetadataChanged(image) => consumer::metadata_changed(&mut draft, image),
-            Command::Join(asked) if is_consumer(&asked.body.group_id) => {
-                consumer::classic_join(&mut draft, asked);
+            Command::Join(request) if is_consumer(&request.body.group_id) => {
+                consumer::classic_join(&mut draft, request);
             }
-            Command::Join(asked) => classic::join(&mut draft, asked),
-            Command::Sync(asked) if is_consumer(&asked.body.group_id) => {
-                consumer::classic_sync(&mut draft, asked);
+            Command::Join(request) => classic::join(&mut draft, request),
+            Command::Sync(request) if is_consumer(&request.body.group_id) => {
+                consumer::classic_sync(&mut draft, request);
             }
-            Command::Sync(asked) => classic::sync(&mut draft, asked),
-            Command::Heartbeat(asked) if is_consumer(&asked.body.group_id) => {
-                consumer::classic_heartbeat(&mut draft, asked);
+            Command::Sync(request) => classic::sync(&mut draft, request),
+            Command::Heartbeat(request) if is_consumer(&request.body.group_id) => {
+                consumer::classic_heartbeat(&mut draft, request);
             }
-            Command::Heartbeat(asked) => classic::heartbeat(&mut draft, asked),
-            Command::Leave(asked) if is_consumer(&asked.body.group_id) => {
-                consumer::classic_leave(&mut draft, asked);
+            Command::Heartbeat(request) => classic::heartbeat(&mut draft, request),
+            Command::Leave(request) if is_consumer(&request.body.group_id) => {
+                consumer::classic_leave(&mut draft, request);
             }
-            Command::Leave(asked) => classic::leave(&mut draft, asked),
-            Command::ConsumerHeartbeat(asked) => consumer::heartbeat(&mut draft, asked),
-            Command::CommitOffsets(asked) => offsets::commit(&mut draft, asked, None),
-            Command::CommitInTransaction(asked, producer) => {
-                offsets::commit(&mut draft, asked, Some(producer));
+            Command::Leave(request) => classic::leave(&mut draft, request),
+            Command::ConsumerHeartbeat(request) => consumer::heartbeat(&mut draft, request),
+            Command::CommitOffsets(request) => offsets::commit(&mut draft, request, None),
+            Command::CommitInTransaction(request, producer) => {
+                offsets::commit(&mut draft, request, Some(producer));
             }
-            Command::Refuse(request, error) => draft.reply(request, Answer::Refused(error)),
-            Command::EndTransaction(request, end) => {
+            Command::Refuse(request_id, error) => {
+                draft.reply(request_id, GroupResponse::Refused(error))
+            }
+            Command::EndTransaction(request_id, end) => {
                 draft.record(GroupRecord::TransactionEnded(end));
-                draft.reply(request, Answer::TransactionEnded);
+                draft.reply(request_id, GroupResponse::TransactionEnded);
             }
-            Command::FetchOffsets(asked, stable) => offsets::fetch(&mut draft, asked, stable),
-            Command::DeleteOffsets(asked) => offsets::delete(&mut draft, asked),
-            Command::List(asked) => admin::list(&mut draft, asked),
-            Command::Describe(asked) => {
-                draft.reply(asked.request, Answer::Described(self.snapshot(asked.body)))
-            }
-            Command::Delete(asked) => admin::delete(&mut draft, asked),
+            Command::FetchOffsets(request, stable) => offsets::fetch(&mut draft, request, stable),
+            Command::DeleteOffsets(request) => offsets::delete(&mut draft, request),
+            Command::List(request) => admin::list(&mut draft, request),
+            Command::Describe(request) => draft
+                .reply(request.request_id, GroupResponse::Described(self.snapshot(request.body))),
+            Command::Delete(request) => admin::delete(&mut draft, request),
         }
         draft.finish()
     }

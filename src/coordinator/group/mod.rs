@@ -1,7 +1,7 @@
 //! Consumer groups and their committed offsets. Each partition of `__consumer_offsets` has one
 //! machine, which does no I/O.
 //!
-//! - [`command`]: requests and answers; `request`: their senders
+//! - [`command`]: requests and responses; `request`: their senders
 //! - [`record`], [`stored`]: the records in Kafka's format;
 //!   `encoding`: their bytes, and the machine's interface to its shard
 //! - `state`: [`GroupMachine`], all groups and offsets; `machine`: its decisions, one module for each
@@ -12,6 +12,7 @@
 //! - `admin`: listing, describing and deleting groups; `snapshot`: groups that are described outside
 //!   their shard; `estimate`: the sizes of responses about groups
 //! - [`rebalance`]: the record of a rebalance in a group's history
+//! - `config`: [`GroupConfig`], the broker's settings for groups; [`ids`]: the ids of groups and members
 
 mod admin;
 mod assignor;

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_cause_is_a_sentence_without_a_reason() {
+    fn every_rebalance_cause_has_a_sentence() {
         let rebalance = |cause, reason: &str| Rebalance {
             group: "g".into(),
             at: TimestampMs(0),

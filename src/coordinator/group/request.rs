@@ -18,8 +18,8 @@ pub struct Client {
 /// A request of the protocol.
 #[derive(Debug, Clone)]
 pub struct GroupRequest<R> {
-    /// Identifies the request for its answer.
-    pub request: RequestId,
+    /// Identifies the request for its response.
+    pub request_id: RequestId,
     pub client: Client,
     pub version: i16,
     /// A random id, used if a member id has to be made.

@@ -11,14 +11,14 @@ use crate::replication::Partition;
 use crate::types::machine::Now;
 use crate::types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
 
-type Answered<M> = Result<<M as ShardMachine>::Answer, ErrorCode>;
+type ResponseResult<M> = Result<<M as ShardMachine>::Response, ErrorCode>;
 
-/// An answer that must wait until the log is committed up to `end`.
-struct Held<M: ShardMachine> {
+/// A response that must wait until the log is committed up to `end`.
+struct HeldResponse<M: ShardMachine> {
     id: RequestId,
-    answer: M::Answer,
+    response: M::Response,
     end: Offset,
-    /// The time to give up. Later answers have later deadlines and ends.
+    /// The time to give up. Later responses have later deadlines and ends.
     deadline: Monotonic,
 }
 
@@ -34,8 +34,8 @@ pub(super) struct Active<M: ShardMachine> {
     last_request: u64,
     /// The version of the newest metadata that the machine was given.
     metadata_version: Option<u64>,
-    waiting: BTreeMap<RequestId, oneshot::Sender<Answered<M>>>,
-    held: VecDeque<Held<M>>,
+    waiting: BTreeMap<RequestId, oneshot::Sender<ResponseResult<M>>>,
+    held: VecDeque<HeldResponse<M>>,
     /// The effects to perform once the log is committed up to the given offset.
     effects: VecDeque<(Offset, M::Effect)>,
     /// The time when the task wakes by itself.
@@ -67,7 +67,7 @@ impl<M: ShardMachine> Active<M> {
         }
     }
 
-    /// Decides a client's request. The receiver gets the answer.
+    /// Decides a client's request. The receiver gets the response.
     pub(super) fn request(
         &mut self,
         now: Now,
@@ -109,9 +109,9 @@ impl<M: ShardMachine> Active<M> {
         }
         self.effects.extend(decision.effects.into_iter().map(|effect| (self.end, effect)));
         let (end, deadline) = (self.end, now.monotonic.plus(self.options.commit_timeout));
-        for (id, answer) in decision.replies {
+        for (id, response) in decision.replies {
             if self.waiting.contains_key(&id) {
-                self.held.push_back(Held { id, answer, end, deadline });
+                self.held.push_back(HeldResponse { id, response, end, deadline });
             }
         }
         Ok(())
@@ -136,17 +136,17 @@ impl<M: ShardMachine> Active<M> {
         }
     }
 
-    /// Sends the answers whose records are committed, or NOT_COORDINATOR instead if the broker is
+    /// Sends the responses whose records are committed, or NOT_COORDINATOR instead if the broker is
     /// not `live`. Also performs the effects that are due.
     ///
     /// # Errors
-    /// The reign is over.
-    pub(super) fn release(&mut self, live: bool) -> Result<(), ReignOver> {
+    /// The leadership is lost.
+    pub(super) fn release(&mut self, live: bool) -> Result<(), LeadershipLost> {
         let committed =
-            self.partition.committed_in_reign(self.leader_epoch).map_err(|_| ReignOver)?;
+            self.partition.committed_in_reign(self.leader_epoch).map_err(|_| LeadershipLost)?;
         while let Some(held) = self.held.pop_front_if(|held| held.end <= committed) {
-            let answer = if live { Ok(held.answer) } else { Err(ErrorCode::NotCoordinator) };
-            self.answer(held.id, answer);
+            let response = if live { Ok(held.response) } else { Err(ErrorCode::NotCoordinator) };
+            self.respond(held.id, response);
         }
         while let Some((_, effect)) = self.effects.pop_front_if(|(end, _)| *end <= committed) {
             (self.perform)(effect);
@@ -154,24 +154,24 @@ impl<M: ShardMachine> Active<M> {
         Ok(())
     }
 
-    /// Gives up the answers that have waited for too long.
+    /// Gives up the responses that have waited for too long.
     pub(super) fn expire(&mut self, now: Monotonic) {
         while let Some(held) = self.held.pop_front_if(|held| held.deadline <= now) {
-            self.answer(held.id, Err(refusal::of(ErrorCode::RequestTimedOut)));
+            self.respond(held.id, Err(refusal::of(ErrorCode::RequestTimedOut)));
         }
     }
 
     /// Answers all held requests with `error`.
     pub(super) fn refuse_held(&mut self, error: ErrorCode) {
         while let Some(held) = self.held.pop_front() {
-            self.answer(held.id, Err(error));
+            self.respond(held.id, Err(error));
         }
     }
 
-    fn answer(&mut self, id: RequestId, answer: Answered<M>) {
+    fn respond(&mut self, id: RequestId, response: ResponseResult<M>) {
         if let Some(sender) = self.waiting.remove(&id) {
             // The client may have gone at this very moment.
-            let _ = sender.send(answer);
+            let _ = sender.send(response);
         }
     }
 
@@ -185,12 +185,12 @@ impl<M: ShardMachine> Active<M> {
         self.machine.next_deadline()
     }
 
-    /// The deadline of the first held answer.
+    /// The deadline of the first held response.
     pub(super) fn first_expiry(&self) -> Option<Monotonic> {
         self.held.front().map(|held| held.deadline)
     }
 
-    /// True if a held answer waits for appended records to be synced on this broker.
+    /// True if a held response waits for appended records to be synced on this broker.
     pub(super) fn needs_sync(&self) -> bool {
         let synced = self.partition.log().flushed_offset();
         self.partition.flushes_before_ack() && self.held.back().is_some_and(|it| it.end > synced)
@@ -221,9 +221,9 @@ impl<M: ShardMachine> Active<M> {
     }
 }
 
-/// This broker no longer leads the partition, or leads it in a new reign.
+/// This broker no longer leads the partition, or leads it in a new leader epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ReignOver;
+pub(super) struct LeadershipLost;
 
 /// The earlier of two times, either of which may be missing.
 pub(super) fn earliest(one: Option<Monotonic>, other: Option<Monotonic>) -> Option<Monotonic> {

@@ -6,15 +6,15 @@
 //! - `run`: the task of a shard: loading, releasing, ticks, changes of the metadata
 //! - `refusal`: maps the error of an append to the one for a coordinator's client
 //!
-//! | state   | replayed and `loaded` | cannot be replayed | machine panics | reign over |
-//! |---------|-----------------------|--------------------|----------------|------------|
-//! | Loading | Active                | Failed             | Failed         | Closed     |
-//! | Active  | -                     | -                  | Failed         | Closed     |
-//! | Failed  | -                     | -                  | -              | Closed     |
+//! | state   | replayed and `loaded` | cannot be replayed | machine panics | leadership lost |
+//! |---------|-----------------------|--------------------|----------------|-----------------|
+//! | Loading | Active                | Failed             | Failed         | Closed          |
+//! | Active  | -                     | -                  | Failed         | Closed          |
+//! | Failed  | -                     | -                  | -              | Closed          |
 //!
-//! Decisions are applied at once, and answered once the high watermark has passed everything that
-//! they were based on. Uncommitted state ends with the reign: the next leader, even if it is this
-//! broker again, replays the remaining log.
+//! A decision is applied right after its append. Its responses and effects are held until the high
+//! watermark has passed everything that it was based on. Uncommitted state ends with the leader epoch:
+//! the next leader, even if it is this broker again, replays the remaining log.
 //!
 //! Lock order: the shard's state first, then the locks of `replication::Partition`. No lock is held
 //! across an await.
@@ -46,8 +46,8 @@ use crate::types::{Clock, ErrorCode, LeaderEpoch, Monotonic, ProducerIdAndEpoch}
 
 use active::Active;
 
-/// A request that waits for an answer. A shard never reuses a number. Other shards, and the same
-/// partition in a later reign, have their own numbers.
+/// A request that waits for a response. A shard never reuses a number. Other shards, and the same
+/// partition in a later leader epoch, have their own numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
@@ -57,10 +57,10 @@ pub struct RequestId(pub u64);
 /// nothing changes, and only the current request gets the error. A request without a reply in its
 /// own decision is parked, and a later decision answers it, once.
 pub trait ShardMachine:
-    Machine<Reply = (RequestId, Self::Answer), Effect: Send> + Send + Sync + 'static
+    Machine<Reply = (RequestId, Self::Response), Effect: Send> + Send + Sync + 'static
 {
-    /// The answer to a request.
-    type Answer: Send + 'static;
+    /// The response to a request.
+    type Response: Send + 'static;
 
     /// Encodes a record as key and value. A tombstone has no value.
     fn encode(record: &Self::Record) -> (Bytes, Option<Bytes>);
@@ -114,7 +114,7 @@ pub enum Framing {
 /// The settings of shards.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardOptions {
-    /// The longest time that an answer waits for the high watermark (`offsets.commit.timeout.ms`).
+    /// The longest time that a response waits for the high watermark (`offsets.commit.timeout.ms`).
     pub commit_timeout: Duration,
     /// The bytes of the log that are read at once during a replay (`offsets.load.buffer.size`).
     pub load_buffer_bytes: usize,
@@ -161,7 +161,7 @@ impl<M: ShardMachine> State<M> {
     }
 }
 
-/// One partition of an internal topic, during one reign of this broker.
+/// One partition of an internal topic, for one leader epoch in which this broker leads it.
 pub struct Shard<M: ShardMachine> {
     partition: Arc<Partition>,
     leader_epoch: LeaderEpoch,
@@ -169,7 +169,7 @@ pub struct Shard<M: ShardMachine> {
     options: ShardOptions,
     perform: Perform<M>,
     state: Mutex<State<M>>,
-    /// Wakes the task, because an answer is held or a deadline has moved closer.
+    /// Wakes the task, because a response is held or a deadline has moved closer.
     wake: Notify,
 }
 
@@ -183,7 +183,7 @@ impl<M: ShardMachine> std::fmt::Debug for Shard<M> {
 }
 
 impl<M: ShardMachine> Shard<M> {
-    /// Makes the shard of `partition` for the reign `leader_epoch`. It is loading until it runs.
+    /// Makes the shard of `partition` for `leader_epoch`. It is loading until it runs.
     pub fn new(
         partition: Arc<Partition>,
         leader_epoch: LeaderEpoch,
@@ -202,16 +202,17 @@ impl<M: ShardMachine> Shard<M> {
         })
     }
 
-    /// The leader epoch of its reign.
+    /// The leader epoch that it serves.
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.leader_epoch
     }
 
     /// Decides the command that `make` returns at once, on metadata as new as `image`: the client may
-    /// have seen them. The answer comes once everything that it was based on is committed. Dropping it frees its place, but does not undo the decision.
+    /// have seen them. The response comes once everything that it was based on is committed.
+    /// Dropping it ends the wait, but does not undo the decision.
     ///
     /// # Errors
-    /// COORDINATOR_LOAD_IN_PROGRESS; NOT_COORDINATOR if the reign is over or may be;
+    /// COORDINATOR_LOAD_IN_PROGRESS; NOT_COORDINATOR if the leadership is lost or may be;
     /// COORDINATOR_NOT_AVAILABLE if the ISR is too small or the high watermark stands still for
     /// `offsets.commit.timeout.ms`; UNKNOWN_SERVER_ERROR if the records do not fit into the log.
     pub fn submit(
@@ -223,7 +224,7 @@ impl<M: ShardMachine> Shard<M> {
             shard: Arc::clone(self),
             id,
             receiver,
-            answered: false,
+            responded: false,
         });
         Submission { entered }
     }
@@ -268,7 +269,7 @@ impl<M: ShardMachine> Shard<M> {
     }
 
     /// Calls `look` with the current machine. Returns none if the machine has not caught up with
-    /// its log, or if the reign is over.
+    /// its log, or if the leadership is lost.
     pub fn look<T>(&self, look: impl FnOnce(&M) -> T) -> Option<T> {
         self.with_active(|active| look(active.machine())).ok()
     }
@@ -282,12 +283,12 @@ impl<M: ShardMachine> Shard<M> {
         Arc::ptr_eq(&self.partition, partition)
     }
 
-    /// Stops serving in this reign because of an error. Waiting requests get NOT_COORDINATOR.
+    /// Stops serving in this leader epoch because of an error. Waiting requests get NOT_COORDINATOR.
     pub fn fail(&self) {
         self.become_state(State::Failed);
     }
 
-    /// Ends the shard with its reign. Waiting requests get NOT_COORDINATOR.
+    /// Ends the shard with its leader epoch. Waiting requests get NOT_COORDINATOR.
     pub fn close(&self) {
         self.become_state(State::Closed);
         self.wake.notify_one();
@@ -314,7 +315,7 @@ impl ShardSeams {
     }
 }
 
-type Receiver<M> = oneshot::Receiver<Result<<M as ShardMachine>::Answer, ErrorCode>>;
+type Receiver<M> = oneshot::Receiver<Result<<M as ShardMachine>::Response, ErrorCode>>;
 
 /// A submitted request: see [`Shard::submit`].
 #[must_use]
@@ -327,7 +328,7 @@ struct Entered<M: ShardMachine> {
     shard: Arc<Shard<M>>,
     id: RequestId,
     receiver: Receiver<M>,
-    answered: bool,
+    responded: bool,
 }
 
 impl<M: ShardMachine> Submission<M> {
@@ -338,16 +339,16 @@ impl<M: ShardMachine> Submission<M> {
 }
 
 impl<M: ShardMachine> Future for Submission<M> {
-    type Output = Result<M::Answer, ErrorCode>;
+    type Output = Result<M::Response, ErrorCode>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.entered {
             Err(error) => Poll::Ready(Err(*error)),
             Ok(entered) => {
-                let answer = ready!(Pin::new(&mut entered.receiver).poll(context));
-                entered.answered = true;
+                let response = ready!(Pin::new(&mut entered.receiver).poll(context));
+                entered.responded = true;
                 // The sender is gone if the shard has ended.
-                Poll::Ready(answer.unwrap_or(Err(ErrorCode::NotCoordinator)))
+                Poll::Ready(response.unwrap_or(Err(ErrorCode::NotCoordinator)))
             }
         }
     }
@@ -355,7 +356,7 @@ impl<M: ShardMachine> Future for Submission<M> {
 
 impl<M: ShardMachine> Drop for Entered<M> {
     fn drop(&mut self) {
-        if !self.answered {
+        if !self.responded {
             // Without an active machine there is no place to give up, so the error does not matter.
             self.shard.with_active(|active| active.leave(self.id)).unwrap_or_default();
         }

@@ -23,8 +23,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_stops_a_write_is_told_in_a_coordinators_words() {
-        for (met, told) in [
+    fn append_errors_map_to_coordinator_errors() {
+        for (append_error, expected) in [
             (ErrorCode::NotEnoughReplicas, ErrorCode::CoordinatorNotAvailable),
             (ErrorCode::NotEnoughReplicasAfterAppend, ErrorCode::CoordinatorNotAvailable),
             (ErrorCode::RequestTimedOut, ErrorCode::CoordinatorNotAvailable),
@@ -36,7 +36,7 @@ mod tests {
             (ErrorCode::InvalidFetchSize, ErrorCode::UnknownServerError),
             (ErrorCode::UnknownServerError, ErrorCode::UnknownServerError),
         ] {
-            assert_eq!(of(met), told, "{}", met.name());
+            assert_eq!(of(append_error), expected, "{}", append_error.name());
         }
     }
 }

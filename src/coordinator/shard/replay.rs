@@ -85,7 +85,7 @@ impl<M: ShardMachine> Replay<M> {
             let transaction = header.is_transactional().then_some(producer);
             for record in records {
                 self.record_count += 1;
-                self.fold(record, transaction)?;
+                self.apply_record(record, transaction)?;
             }
         }
         // Compaction may have removed everything up to the end.
@@ -108,7 +108,7 @@ impl<M: ShardMachine> Replay<M> {
         Ok(())
     }
 
-    fn fold(
+    fn apply_record(
         &mut self,
         record: Record,
         transaction: Option<ProducerIdAndEpoch>,

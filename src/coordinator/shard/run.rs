@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, OptionFuture};
 
-use super::active::{Active, ReignOver, earliest};
+use super::active::{Active, LeadershipLost, earliest};
 use super::replay::{Replay, ReplayError};
 use super::{Shard, ShardMachine, State};
 use crate::metadata::Image;
@@ -18,7 +18,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const TICK_PAUSE: Duration = Duration::from_millis(1);
 
 /// The commands that the shard has yet to send to the machine.
-struct Owed {
+struct PendingCommands {
     /// Metadata that the machine has not seen.
     image: Option<Arc<Image>>,
     /// The earliest time for the next command, after a refusal or a tick.
@@ -32,7 +32,7 @@ struct Plan {
 }
 
 impl<M: ShardMachine> Shard<M> {
-    /// Loads `machine`, which must be new, and serves until the reign is over.
+    /// Loads `machine`, which must be new, and serves until the leadership is lost.
     pub async fn run(self: Arc<Self>, machine: M, mut images: watch::Receiver<Arc<Image>>) {
         let movements = self.partition.movements();
         let started = self.seams.clock.monotonic();
@@ -55,7 +55,7 @@ impl<M: ShardMachine> Shard<M> {
     }
 
     /// Returns the machine once it has replayed the log and all of that is committed; none if the
-    /// reign ended first.
+    /// leadership was lost first.
     async fn load(
         &self,
         machine: M,
@@ -82,18 +82,22 @@ impl<M: ShardMachine> Shard<M> {
             return Ok(None);
         }
         let image = Arc::clone(&images.borrow_and_update());
-        let told = self.until_taken(|| active.learn(now(), &image)).await;
-        Ok(told.ok().map(|()| (active, replay.record_count)))
+        let learned = self.until_taken(|| active.learn(now(), &image)).await;
+        Ok(learned.ok().map(|()| (active, replay.record_count)))
     }
 
-    async fn until_committed(&self, end: Offset, movements: &Movements) -> Result<(), ReignOver> {
+    async fn until_committed(
+        &self,
+        end: Offset,
+        movements: &Movements,
+    ) -> Result<(), LeadershipLost> {
         loop {
             let committed = self.partition.committed_in_reign(self.leader_epoch);
-            if committed.map_err(|_| ReignOver)? >= end {
+            if committed.map_err(|_| LeadershipLost)? >= end {
                 return Ok(());
             }
             if self.partition.flushes_before_ack() {
-                // If it fails, the partition goes offline, which ends the reign.
+                // If it fails, the partition goes offline, which ends the leadership.
                 self.partition.sync().await.unwrap_or_default();
             }
             movements.next().await;
@@ -104,11 +108,11 @@ impl<M: ShardMachine> Shard<M> {
     async fn until_taken(
         &self,
         mut decide: impl FnMut() -> Result<(), ErrorCode>,
-    ) -> Result<(), ReignOver> {
+    ) -> Result<(), LeadershipLost> {
         while let Err(error) = decide() {
             self.note_refusal(error);
             tokio::time::sleep(RETRY_PAUSE).await;
-            self.partition.committed_in_reign(self.leader_epoch).map_err(|_| ReignOver)?;
+            self.partition.committed_in_reign(self.leader_epoch).map_err(|_| LeadershipLost)?;
         }
         Ok(())
     }
@@ -119,10 +123,10 @@ impl<M: ShardMachine> Shard<M> {
     }
 
     async fn serve(&self, movements: &Movements, images: &mut watch::Receiver<Arc<Image>>) {
-        let mut owed = Owed { image: None, not_before: Monotonic::default() };
+        let mut pending = PendingCommands { image: None, not_before: Monotonic::default() };
         let mut syncing: Option<BoxFuture<'_, Result<(), ErrorCode>>> = None;
         loop {
-            let step = self.with_active(|active| self.step(active, &mut owed));
+            let step = self.with_active(|active| self.step(active, &mut pending));
             let Ok(Ok(plan)) = step else { return };
             if plan.sync && syncing.is_none() {
                 syncing = Some(self.partition.sync().boxed());
@@ -145,24 +149,28 @@ impl<M: ShardMachine> Shard<M> {
                     if changed.is_err() {
                         return;
                     }
-                    owed.image = Some(Arc::clone(&images.borrow_and_update()));
+                    pending.image = Some(Arc::clone(&images.borrow_and_update()));
                 }
             }
         }
     }
 
     /// Does everything that is due now, and returns the time for the next step.
-    fn step(&self, active: &mut Active<M>, owed: &mut Owed) -> Result<Plan, ReignOver> {
+    fn step(
+        &self,
+        active: &mut Active<M>,
+        pending: &mut PendingCommands,
+    ) -> Result<Plan, LeadershipLost> {
         active.release(self.is_live())?;
         let now = self.seams.now();
         active.expire(now.monotonic);
-        if owed.not_before <= now.monotonic {
-            self.pay(active, owed);
+        if pending.not_before <= now.monotonic {
+            self.send_pending(active, pending);
             active.release(self.is_live())?;
         }
-        let due = match owed.image {
-            Some(_) => Some(owed.not_before),
-            None => active.tick_due().map(|due| due.max(owed.not_before)),
+        let due = match pending.image {
+            Some(_) => Some(pending.not_before),
+            None => active.tick_due().map(|due| due.max(pending.not_before)),
         };
         let until = earliest(due, active.first_expiry());
         active.arm(until);
@@ -170,21 +178,21 @@ impl<M: ShardMachine> Shard<M> {
     }
 
     /// Sends new metadata and ticks to the machine if they are due.
-    fn pay(&self, active: &mut Active<M>, owed: &mut Owed) {
+    fn send_pending(&self, active: &mut Active<M>, pending: &mut PendingCommands) {
         let now = self.seams.now();
         let later = |pause| now.monotonic.plus(pause);
-        if let Some(image) = &owed.image {
+        if let Some(image) = &pending.image {
             match active.learn(now, image) {
-                Ok(()) => owed.image = None,
+                Ok(()) => pending.image = None,
                 Err(error) => {
                     self.note_refusal(error);
-                    owed.not_before = later(RETRY_PAUSE);
+                    pending.not_before = later(RETRY_PAUSE);
                     return;
                 }
             }
         }
         if active.tick_due().is_some_and(|due| due <= now.monotonic) {
-            owed.not_before = match active.decide(now, M::tick()) {
+            pending.not_before = match active.decide(now, M::tick()) {
                 Ok(()) => later(TICK_PAUSE),
                 Err(error) => {
                     self.note_refusal(error);

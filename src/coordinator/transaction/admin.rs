@@ -32,7 +32,7 @@ impl TransactionMachine {
 }
 
 /// ListTransactions. Unlike groups' filters, these respect case.
-pub(super) fn list(draft: &mut Draft<'_>, request: RequestId, filter: &TransactionFilter) {
+pub(super) fn list(draft: &mut Draft<'_>, request_id: RequestId, filter: &TransactionFilter) {
     let now = draft.now.wall;
     let matches = |id: &TransactionalId, transaction: &Transaction| {
         // As in Kafka, of any state; what has not begun has the start -1, and so counts as long ago.
@@ -50,22 +50,24 @@ pub(super) fn list(draft: &mut Draft<'_>, request: RequestId, filter: &Transacti
         producer_id: transaction.producer.id.0,
         transaction_state: Str::from_static(transaction.state.name()),
         interruptions: match filter.interrupted {
-            true => transaction.interruptions.iter().map(|it| told(id, it)).collect(),
+            true => {
+                transaction.interruptions.iter().map(|it| listed_interruption(id, it)).collect()
+            }
             false => Vec::new(),
         },
     });
     let listed = listed.collect();
-    draft.reply(request, Answer::Listed(listed));
+    draft.reply(request_id, Answer::Listed(listed));
 }
 
-fn told(id: &TransactionalId, interruption: &Interruption) -> ToldInterruption {
+fn listed_interruption(id: &TransactionalId, interruption: &Interruption) -> ToldInterruption {
     ToldInterruption { at_ms: interruption.at.0, sentence: interruption.sentence(id).into() }
 }
 
 /// DescribeTransactions.
-pub(super) fn describe(draft: &mut Draft<'_>, request: RequestId, ids: &[TransactionalId]) {
+pub(super) fn describe(draft: &mut Draft<'_>, request_id: RequestId, ids: &[TransactionalId]) {
     let described = ids.iter().map(|id| described(draft, id)).collect();
-    draft.reply(request, Answer::Described(described));
+    draft.reply(request_id, Answer::Described(described));
 }
 
 fn described(draft: &Draft<'_>, id: &TransactionalId) -> DescribedTransaction {

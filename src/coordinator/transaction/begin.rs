@@ -21,40 +21,42 @@ use crate::types::{ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, Tim
 /// A producer that names its own id and epoch (KIP-360) gets the next ones only if nobody has taken
 /// its place, else PRODUCER_FENCED. Unlike Kafka, it does not abort a later producer's transaction
 /// first.
-pub(super) fn init(draft: &mut Draft<'_>, asked: TransactionRequest<InitProducer>) {
-    let answer = match next(draft, &asked) {
-        Ok(answer) => answer,
+pub(super) fn init(draft: &mut Draft<'_>, request: TransactionRequest<InitProducer>) {
+    let response = match next(draft, &request) {
+        Ok(response) => response,
         Err(error) => Answer::Refused(error),
     };
-    draft.reply(asked.request, answer);
+    draft.reply(request.request_id, response);
 }
 
 fn next(
     draft: &mut Draft<'_>,
-    asked: &TransactionRequest<InitProducer>,
+    request: &TransactionRequest<InitProducer>,
 ) -> Result<Answer, ErrorCode> {
-    let InitProducer { timeout_ms, known, fresh, ref client } = asked.body;
+    let InitProducer { timeout_ms, known, fresh, ref client } = request.body;
     if timeout_ms <= 0 || timeout(timeout_ms) > draft.machine.config.max_timeout {
         return Err(ErrorCode::InvalidTransactionTimeout);
     }
     let now = draft.now.wall;
-    let Some(before) = draft.machine.transactions.get(&asked.id) else {
+    let Some(before) = draft.machine.transactions.get(&request.id) else {
         let Some(fresh) = fresh else { return Ok(Answer::NeedsProducerId) };
         let first = Transaction::new(fresh, timeout_ms, now);
-        return Ok(put(draft, asked, first));
+        return Ok(put(draft, request, first));
     };
     if before.state.preparing().is_some() {
         return Err(ErrorCode::ConcurrentTransactions);
     }
     if let Some(known) = known {
-        match place(before, known) {
-            Place::Present => {}
-            Place::Before if before.state != State::Ongoing => {
-                // The answer to its last request got lost.
+        match standing(before, known) {
+            ProducerStanding::Present => {}
+            ProducerStanding::Before if before.state != State::Ongoing => {
+                // The response to its last request got lost.
                 let again = Transaction { timeout_ms, updated_at: now, ..before.clone() };
-                return Ok(put(draft, asked, again));
+                return Ok(put(draft, request, again));
             }
-            Place::Before | Place::Lost => return Err(ErrorCode::ProducerFenced),
+            ProducerStanding::Before | ProducerStanding::Lost => {
+                return Err(ErrorCode::ProducerFenced);
+            }
         }
     }
     if before.state == State::Ongoing {
@@ -62,7 +64,7 @@ fn next(
             Some(_) => InterruptionCause::BeganAnew,
             None => InterruptionCause::ReplacedWhileOpen,
         };
-        end::fence(draft, &asked.id, before, known, (cause, Some(client)));
+        end::fence(draft, &request.id, before, known, (cause, Some(client)));
         return Err(ErrorCode::ConcurrentTransactions);
     }
     let last_epoch = known.map_or(ProducerEpoch::NONE, |_| before.producer.epoch);
@@ -90,23 +92,23 @@ fn next(
         updated_at: now,
         ..next
     };
-    Ok(put(draft, asked, next))
+    Ok(put(draft, request, next))
 }
 
 fn put(
     draft: &mut Draft<'_>,
-    asked: &TransactionRequest<InitProducer>,
+    request: &TransactionRequest<InitProducer>,
     next: Transaction,
 ) -> Answer {
     let producer = next.producer;
-    let client = Some(Arc::clone(&asked.body.client));
-    draft.record(&asked.id, Some(Transaction { client, ..next }));
+    let client = Some(Arc::clone(&request.body.client));
+    draft.record(&request.id, Some(Transaction { client, ..next }));
     Answer::Producer(producer)
 }
 
 /// What a producer that names its id and epoch is to the present one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum ProducerStanding {
     /// It is the present one.
     Present,
     /// It was given the present id and epoch, but may not know.
@@ -115,14 +117,14 @@ enum Place {
     Lost,
 }
 
-fn place(transaction: &Transaction, known: ProducerIdAndEpoch) -> Place {
+fn standing(transaction: &Transaction, known: ProducerIdAndEpoch) -> ProducerStanding {
     let present = transaction.producer;
     let had_last = known.epoch == transaction.last_epoch && known.epoch != ProducerEpoch::NONE;
     if known == present {
-        Place::Present
+        ProducerStanding::Present
     } else if had_last && (known.id == present.id || known.id == transaction.previous_id) {
-        Place::Before
+        ProducerStanding::Before
     } else {
-        Place::Lost
+        ProducerStanding::Lost
     }
 }

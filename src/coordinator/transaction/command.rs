@@ -1,4 +1,4 @@
-//! Commands to the transaction machine, its answers and its effects.
+//! Commands to the transaction machine, its responses and its effects.
 
 use std::collections::BTreeSet;
 
@@ -16,8 +16,8 @@ use crate::types::{
 /// A client's request about one transactional id.
 #[derive(Debug, Clone)]
 pub struct TransactionRequest<R> {
-    /// Identifies the request for its answer.
-    pub request: RequestId,
+    /// Identifies the request for its response.
+    pub request_id: RequestId,
     pub id: TransactionalId,
     pub body: R,
 }
@@ -93,7 +93,7 @@ pub enum Command {
     End(TransactionRequest<EndTransaction>),
     /// Markers were written, or their partitions are gone.
     MarkersWritten {
-        request: RequestId,
+        request_id: RequestId,
         id: TransactionalId,
         /// The producer as in the markers.
         producer: ProducerIdAndEpoch,
@@ -105,7 +105,7 @@ pub enum Command {
     Describe(RequestId, Vec<TransactionalId>),
 }
 
-/// The answer to a request.
+/// The response to a request.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
     /// The request was refused.
@@ -139,7 +139,7 @@ pub enum Effect {
 pub struct Marking {
     /// The partition of `__transaction_state` whose machine has decided it.
     pub decided_in: PartitionId,
-    /// The reign in which it was decided.
+    /// The leader epoch in which it was decided.
     pub coordinator_epoch: LeaderEpoch,
     pub id: TransactionalId,
     pub producer: ProducerIdAndEpoch,

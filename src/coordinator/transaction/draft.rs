@@ -34,8 +34,8 @@ impl<'a> Draft<'a> {
         self.decision.notes.push(note);
     }
 
-    pub fn reply(&mut self, request: RequestId, answer: Answer) {
-        self.decision.replies.push((request, answer));
+    pub fn reply(&mut self, request_id: RequestId, response: Answer) {
+        self.decision.replies.push((request_id, response));
     }
 
     pub fn effect(&mut self, effect: Effect) {

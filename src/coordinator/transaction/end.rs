@@ -25,20 +25,20 @@ use crate::types::{
 /// With an epoch for each transaction, the producer's epoch tells a repeated request from one about
 /// the next transaction. That one may have written nothing yet: then it can only be aborted, which
 /// changes the epoch all the same.
-pub(super) fn end(draft: &mut Draft<'_>, asked: TransactionRequest<EndTransaction>) {
-    let answer = match decide(draft, &asked) {
-        Ok(answer) => answer,
+pub(super) fn end(draft: &mut Draft<'_>, request: TransactionRequest<EndTransaction>) {
+    let response = match decide(draft, &request) {
+        Ok(response) => response,
         Err(error) => Answer::Refused(error),
     };
-    draft.reply(asked.request, answer);
+    draft.reply(request.request_id, response);
 }
 
 fn decide(
     draft: &mut Draft<'_>,
-    asked: &TransactionRequest<EndTransaction>,
+    request: &TransactionRequest<EndTransaction>,
 ) -> Result<Answer, ErrorCode> {
-    let EndTransaction { producer, committed, raises_epoch, fresh, ref client } = asked.body;
-    let known = draft.machine.transactions.get(&asked.id);
+    let EndTransaction { producer, committed, raises_epoch, fresh, ref client } = request.body;
+    let known = draft.machine.transactions.get(&request.id);
     let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
     let present = known.producer_after();
     let is_repeated = match known.state {
@@ -83,9 +83,9 @@ fn decide(
         ending.last_epoch = known.producer.epoch;
         ending.producer.epoch = epoch_after(known.producer.epoch);
     }
-    let answer = Answer::Producer(ending.producer_after());
-    prepare(draft, &asked.id, ending, committed);
-    Ok(answer)
+    let response = Answer::Producer(ending.producer_after());
+    prepare(draft, &request.id, ending, committed);
+    Ok(response)
 }
 
 /// The epoch of the marker that ends a transaction, and of the next one.
@@ -130,7 +130,7 @@ pub(super) fn write_markers(
     ending: &Transaction,
     partitions: BTreeSet<TopicPartition>,
 ) {
-    let (decided_in, coordinator_epoch) = draft.machine.reign;
+    let (decided_in, coordinator_epoch) = draft.machine.leadership;
     draft.effect(Effect::WriteMarkers(Marking {
         decided_in,
         coordinator_epoch,

@@ -50,16 +50,16 @@ impl Machine for TransactionMachine {
             Command::Tick => expiry::tick(&mut draft),
             Command::Loaded => self.loaded(&mut draft),
             Command::MetadataChanged => {}
-            Command::Init(asked) => begin::init(&mut draft, asked),
-            Command::AddPartitions(asked) => partitions::add(&mut draft, asked),
-            Command::VerifyPartitions(asked) => partitions::verify(&mut draft, asked),
-            Command::End(asked) => end::end(&mut draft, asked),
-            Command::MarkersWritten { request, id, producer, partitions } => {
+            Command::Init(request) => begin::init(&mut draft, request),
+            Command::AddPartitions(request) => partitions::add(&mut draft, request),
+            Command::VerifyPartitions(request) => partitions::verify(&mut draft, request),
+            Command::End(request) => end::end(&mut draft, request),
+            Command::MarkersWritten { request_id, id, producer, partitions } => {
                 end::markers_written(&mut draft, &id, producer, &partitions);
-                draft.reply(request, Answer::Done);
+                draft.reply(request_id, Answer::Done);
             }
-            Command::List(request, filter) => admin::list(&mut draft, request, &filter),
-            Command::Describe(request, ids) => admin::describe(&mut draft, request, &ids),
+            Command::List(request_id, filter) => admin::list(&mut draft, request_id, &filter),
+            Command::Describe(request_id, ids) => admin::describe(&mut draft, request_id, &ids),
         }
         draft.finish()
     }
@@ -89,7 +89,7 @@ impl Machine for TransactionMachine {
 }
 
 impl ShardMachine for TransactionMachine {
-    type Answer = Answer;
+    type Response = Answer;
 
     fn encode(record: &TransactionRecord) -> (Bytes, Option<Bytes>) {
         encoding::encode(record)

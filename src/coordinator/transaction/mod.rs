@@ -6,7 +6,7 @@
 //! there, the machine records that too (`Complete…`), and the next transaction may begin.
 //!
 //! - `state`: [`Transaction`], the state of one transactional id; [`TransactionMachine`], all of them
-//! - [`command`]: requests, answers and effects; `machine`: each command goes to its module;
+//! - [`command`]: requests, responses and effects; `machine`: each command goes to its module;
 //!   `draft`: a decision that is being made
 //! - `begin`: gives producers their ids and epochs; `partitions`: what a transaction includes;
 //!   `end`: commits, aborts, markers
@@ -14,6 +14,7 @@
 //! - [`interruption`]: aborts and fenced producers, with their causes
 //! - `admin`: listing and describing
 //! - [`record`], `encoding`: the records in Kafka's format
+//! - `config`: [`TransactionConfig`], the broker's settings for transactions; [`ids`]: transactional ids
 
 mod admin;
 mod begin;

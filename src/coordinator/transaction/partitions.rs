@@ -8,11 +8,11 @@ use crate::coordinator::transaction::state::{State, Transaction, timeout};
 use crate::types::{ErrorCode, ProducerIdAndEpoch};
 
 /// Adds partitions to the producer's transaction, which begins with the first ones.
-pub(super) fn add(draft: &mut Draft<'_>, asked: TransactionRequest<AddPartitions>) {
-    let TransactionRequest { request, id, body } = asked;
+pub(super) fn add(draft: &mut Draft<'_>, request: TransactionRequest<AddPartitions>) {
+    let TransactionRequest { request_id, id, body } = request;
     let before = match of_producer(draft.machine.transactions.get(&id), body.producer) {
         Ok(before) => before,
-        Err(error) => return draft.reply(request, Answer::Refused(error)),
+        Err(error) => return draft.reply(request_id, Answer::Refused(error)),
     };
     let is_open = before.state == State::Ongoing;
     if !is_open || !body.partitions.is_subset(&before.partitions) {
@@ -30,13 +30,13 @@ pub(super) fn add(draft: &mut Draft<'_>, asked: TransactionRequest<AddPartitions
         }
         draft.record(&id, Some(next));
     }
-    draft.reply(request, Answer::Done);
+    draft.reply(request_id, Answer::Done);
 }
 
 /// Tells for each partition whether the producer's open transaction includes it (KIP-890).
-pub(super) fn verify(draft: &mut Draft<'_>, asked: TransactionRequest<VerifyPartitions>) {
-    let TransactionRequest { request, id, body } = asked;
-    let answer = match of_producer(draft.machine.transactions.get(&id), body.producer) {
+pub(super) fn verify(draft: &mut Draft<'_>, request: TransactionRequest<VerifyPartitions>) {
+    let TransactionRequest { request_id, id, body } = request;
+    let response = match of_producer(draft.machine.transactions.get(&id), body.producer) {
         Ok(transaction) => {
             let one = |partition| match transaction.partitions.contains(&partition) {
                 true => (partition, ErrorCode::None),
@@ -46,7 +46,7 @@ pub(super) fn verify(draft: &mut Draft<'_>, asked: TransactionRequest<VerifyPart
         }
         Err(error) => Answer::Refused(error),
     };
-    draft.reply(request, answer);
+    draft.reply(request_id, response);
 }
 
 /// Returns the transaction if the producer is the present one and may write.

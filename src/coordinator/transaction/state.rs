@@ -88,7 +88,7 @@ pub struct Transaction {
     /// The producer that may write. While the markers are being written, it is as in the markers.
     pub producer: ProducerIdAndEpoch,
     /// The epoch with which the producer asked for the present one. It may ask again if it missed
-    /// the answer. Not stored, as in Kafka.
+    /// the response. Not stored, as in Kafka.
     pub last_epoch: ProducerEpoch,
     /// The id before the present one, whose epochs are used up.
     pub previous_id: ProducerId,
@@ -154,13 +154,13 @@ impl Transaction {
         self.producer.epoch >= LAST_EPOCH
     }
 
-    /// True if `asked` is the producer before the last change of its id or epoch: it may have missed
-    /// the answer.
-    pub(super) fn follows(&self, asked: ProducerIdAndEpoch) -> bool {
-        let same_id = self.producer.id == asked.id;
-        let next_epoch = i32::from(self.producer.epoch.0) == i32::from(asked.epoch.0) + 1;
-        let next_id = self.previous_id == asked.id
-            && asked.epoch >= LAST_EPOCH
+    /// True if `claimed` is the producer before the last change of its id or epoch: it may have missed
+    /// the response.
+    pub(super) fn follows(&self, claimed: ProducerIdAndEpoch) -> bool {
+        let same_id = self.producer.id == claimed.id;
+        let next_epoch = i32::from(self.producer.epoch.0) == i32::from(claimed.epoch.0) + 1;
+        let next_id = self.previous_id == claimed.id
+            && claimed.epoch >= LAST_EPOCH
             && self.producer.epoch == ProducerEpoch(0);
         self.raises_epoch && ((same_id && next_epoch) || next_id)
     }
@@ -178,8 +178,8 @@ impl Transaction {
 #[derive(Debug)]
 pub struct TransactionMachine {
     pub(super) config: Arc<TransactionConfig>,
-    /// The partition that it is for, and the reign.
-    pub(super) reign: (PartitionId, LeaderEpoch),
+    /// The partition that it is for, and its leader epoch.
+    pub(super) leadership: (PartitionId, LeaderEpoch),
     pub(super) transactions: BTreeMap<TransactionalId, Transaction>,
     /// The partitions that lack the marker of a transaction that is ending.
     pub(super) unmarked: BTreeMap<TransactionalId, BTreeSet<TopicPartition>>,
@@ -203,11 +203,11 @@ pub enum Note {
 }
 
 impl TransactionMachine {
-    /// A machine for one partition in one reign, before its log is replayed.
-    pub fn new(config: Arc<TransactionConfig>, reign: (PartitionId, LeaderEpoch)) -> Self {
+    /// A machine for one partition in one leader epoch, before its log is replayed.
+    pub fn new(config: Arc<TransactionConfig>, leadership: (PartitionId, LeaderEpoch)) -> Self {
         Self {
             config,
-            reign,
+            leadership,
             transactions: BTreeMap::new(),
             unmarked: BTreeMap::new(),
             deadlines: BTreeSet::new(),

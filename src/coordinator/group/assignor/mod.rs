@@ -1,7 +1,7 @@
 //! The server-side assignors (KIP-848), which share out a group's partitions. They are pure
 //! functions of the members' subscriptions and previous assignments.
 //!
-//! - [`Partitions`]: a set of partitions
+//! - `partitions`: [`Partitions`], a set of partitions
 //! - `uniform`: for members that all subscribe to the same topics; `mixed`: for others
 //! - `range`: consecutive partitions of each topic
 //! - [`moved`]: the difference of two assignments

@@ -70,7 +70,7 @@ fn check_sound(group: &Subscriptions, assigned: &[Partitions], seed: u64) {
 }
 
 #[test]
-fn sizes_follow_from_subscriptions() {
+fn assignment_sizes_follow_from_subscriptions() {
     use Assignor::{Range, Uniform};
     type Row<'a> = (Assignor, &'a [(u128, i32)], &'a [(&'a str, &'a [u128])], &'a [usize]);
     let rows: &[Row<'_>] = &[
@@ -96,7 +96,7 @@ fn sizes_follow_from_subscriptions() {
 }
 
 #[test]
-fn range_gives_consecutive_partitions_and_the_same_of_topics_alike() {
+fn range_assignor_gives_consecutive_and_copartitioned_ranges() {
     let group = group(&[(1, 5), (2, 5)], &[("a", &[1, 2]), ("b", &[1, 2])]);
     let assigned = Assignor::Range.assign(&group);
     for topic in [id(1), id(2)] {
@@ -106,7 +106,7 @@ fn range_gives_consecutive_partitions_and_the_same_of_topics_alike() {
 }
 
 #[test]
-fn members_come_and_go_and_no_more_moves_than_must() {
+fn uniform_assignor_stays_balanced_with_the_fewest_moves() {
     for seed in 0..300u64 {
         let mut state = seed;
         let mut draw = |bound: u64| next_mixed(&mut state) % bound;
@@ -146,7 +146,7 @@ fn fewest_moves(group: &Subscriptions) -> usize {
 }
 
 #[test]
-fn mixed_subscriptions_are_shared_soundly_and_settle() {
+fn assignment_of_mixed_subscriptions_is_valid_and_sticky() {
     for seed in 0..200u64 {
         let mut state = seed;
         let mut draw = |bound: u64| next_mixed(&mut state) % bound;
@@ -184,7 +184,7 @@ fn check_no_move_helps(group: &Subscriptions, assigned: &[Partitions], seed: u64
 }
 
 #[test]
-fn whoever_is_near_gets_it() {
+fn uniform_assignor_prefers_members_in_the_partitions_rack() {
     let mut group = group(&[(1, 9)], &[("a", &[1]), ("b", &[1]), ("c", &[1])]);
     let racks: Vec<Arc<str>> = ["r0", "r1", "r2"].into_iter().map(Arc::from).collect();
     group.topics.get_mut(&id(1)).unwrap().racks =
@@ -208,23 +208,23 @@ fn whoever_is_near_gets_it() {
 }
 
 #[test]
-fn what_moved_is_named_with_both_owners() {
+fn moved_partitions_name_their_old_and_new_owner() {
     let (a, b) = (MemberId::from("a"), MemberId::from("b"));
     let of = |partitions: &[i32]| Partitions::of([(id(1), partitions.to_vec())]);
     let (old_a, new_a, new_b) = (of(&[0, 1]), of(&[0, 3]), of(&[1]));
     let moved = moved([(&a, &old_a)].into_iter(), [(&a, &new_a), (&b, &new_b)].into_iter(), |_| {
         Some(TopicName::new("t"))
     });
-    let told: Vec<_> =
+    let reported: Vec<_> =
         moved.into_iter().map(|one| (one.partition.to_string(), one.from, one.to)).collect();
     assert_eq!(
-        told,
+        reported,
         [("t-1".to_owned(), Some(a.clone()), Some(b)), ("t-3".to_owned(), None, Some(a))]
     );
 }
 
 #[test]
-fn sets_of_partitions() {
+fn partition_sets_support_set_operations_and_round_trip() {
     let of =
         |one: &[i32], two: &[i32]| Partitions::of([(id(2), two.to_vec()), (id(1), one.to_vec())]);
     let (left, right) = (of(&[2, 0, 2], &[]), of(&[2], &[1]));

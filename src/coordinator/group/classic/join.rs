@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::classic::answers::{refuse_join, refuse_parked};
 use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
 use crate::coordinator::group::classic::member::{Member, duration_of};
 use crate::coordinator::group::classic::rebalance::{
     give_up, prepare, rebalance_or_settle, record, settle_if_all_joined,
 };
+use crate::coordinator::group::classic::responses::{refuse_join, refuse_parked};
 use crate::coordinator::group::classic::stored::subscribed_topics;
 use crate::coordinator::group::classic::trigger::Trigger;
-use crate::coordinator::group::command::{Answer, GroupRequest};
+use crate::coordinator::group::command::{GroupRequest, GroupResponse};
 use crate::coordinator::group::config::GroupConfig;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, MemberId};
@@ -32,12 +32,12 @@ const MEMBER_ID_REQUIRED: i16 = 4;
 const SKIP_ASSIGNMENT: i16 = 9;
 
 /// Checks the fields that do not depend on the group.
-pub(super) fn check_request(config: &GroupConfig, asked: &Join) -> Result<(), ErrorCode> {
-    if asked.body.group_id.is_empty() {
+pub(super) fn check_request(config: &GroupConfig, request: &Join) -> Result<(), ErrorCode> {
+    if request.body.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
     let allowed = config.min_session_timeout..=config.max_session_timeout;
-    let timeout_ms = asked.body.session_timeout_ms;
+    let timeout_ms = request.body.session_timeout_ms;
     if timeout_ms < 0 || !allowed.contains(&duration_of(timeout_ms)) {
         return Err(ErrorCode::InvalidSessionTimeout);
     }
@@ -45,29 +45,34 @@ pub(super) fn check_request(config: &GroupConfig, asked: &Join) -> Result<(), Er
 }
 
 /// Handles a JoinGroup to an existing or a new group.
-pub(super) fn join(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, asked: &Join) {
-    let member = asked.body.member_id.as_str();
+pub(super) fn join(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, request: &Join) {
+    let member = request.body.member_id.as_str();
     if !has_room(group, member, draft.config().max_size) {
         give_up(draft, group, member);
         group.remove_pending(member);
-        refuse_join(draft, asked.request, "", ErrorCode::GroupMaxSizeReached);
+        refuse_join(draft, request.request_id, "", ErrorCode::GroupMaxSizeReached);
         return settle_if_all_joined(draft, id, group);
     }
-    let protocols = &asked.body.protocols;
+    let protocols = &request.body.protocols;
     let names: Vec<&str> = protocols.iter().map(|protocol| protocol.name.as_str()).collect();
-    if !group.supports(&asked.body.protocol_type, &names) {
-        return refuse_join(draft, asked.request, member, ErrorCode::InconsistentGroupProtocol);
+    if !group.supports(&request.body.protocol_type, &names) {
+        return refuse_join(
+            draft,
+            request.request_id,
+            member,
+            ErrorCode::InconsistentGroupProtocol,
+        );
     }
-    match &asked.body.group_instance_id {
-        None if member.is_empty() => join_unknown(draft, id, group, asked),
+    match &request.body.group_instance_id {
+        None if member.is_empty() => join_unknown(draft, id, group, request),
         Some(instance) if member.is_empty() => match group.static_member(instance).cloned() {
-            Some(former) => take_over(draft, id, group, &former, asked),
-            None => add(draft, id, group, fresh_id(asked), asked),
+            Some(former) => take_over(draft, id, group, &former, request),
+            None => add(draft, id, group, fresh_id(request), request),
         },
         None if group.remove_pending(member) => {
-            add(draft, id, group, MemberId::from(member), asked);
+            add(draft, id, group, MemberId::from(member), request);
         }
-        _ => join_known(draft, id, group, asked),
+        _ => join_known(draft, id, group, request),
     }
 }
 
@@ -87,20 +92,20 @@ fn has_room(group: &ClassicGroup, member: &str, max_size: usize) -> bool {
 }
 
 /// Makes `client_id-uuid`, or `instance_id-uuid` for a static member.
-fn fresh_id(asked: &Join) -> MemberId {
-    let name = asked.body.group_instance_id.as_deref().unwrap_or(&asked.client.id);
-    MemberId::from(format!("{name}-{}", asked.fresh).as_str())
+fn fresh_id(request: &Join) -> MemberId {
+    let name = request.body.group_instance_id.as_deref().unwrap_or(&request.client.id);
+    MemberId::from(format!("{name}-{}", request.fresh).as_str())
 }
 
 /// Gives an id to a dynamic member that has none. The member has its session timeout to join with
 /// it.
-fn join_unknown(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, asked: &Join) {
-    let member = fresh_id(asked);
-    if asked.version < MEMBER_ID_REQUIRED {
-        return add(draft, id, group, member, asked);
+fn join_unknown(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, request: &Join) {
+    let member = fresh_id(request);
+    if request.version < MEMBER_ID_REQUIRED {
+        return add(draft, id, group, member, request);
     }
-    refuse_join(draft, asked.request, &member, ErrorCode::MemberIdRequired);
-    let ends = draft.now.monotonic.plus(duration_of(asked.body.session_timeout_ms));
+    refuse_join(draft, request.request_id, &member, ErrorCode::MemberIdRequired);
+    let ends = draft.now.monotonic.plus(duration_of(request.body.session_timeout_ms));
     group.insert_pending(member, ends);
 }
 
@@ -110,67 +115,67 @@ fn add(
     id: &GroupId,
     group: &mut ClassicGroup,
     member: MemberId,
-    asked: &Join,
+    request: &Join,
 ) {
     if let Phase::Preparing { initial: Some(initial), .. } = &mut group.phase {
         initial.more_came = true;
     }
     if group.size() == 0 {
-        group.protocol_type = Some(Arc::from(asked.body.protocol_type.as_str()));
+        group.protocol_type = Some(Arc::from(request.body.protocol_type.as_str()));
     }
     let member = Member {
         session_ends: Some(draft.now.monotonic.plus(NEW_MEMBER_JOIN_TIMEOUT)),
-        join: Some(asked.request),
-        ..Member::joining(member, asked)
+        join: Some(request.request_id),
+        ..Member::joining(member, request)
     };
-    let trigger = Trigger::by(&member, RebalanceCause::MemberJoined, reason(asked));
+    let trigger = Trigger::by(&member, RebalanceCause::MemberJoined, reason(request));
     group.insert(member);
     rebalance_or_settle(draft, id, group, trigger);
 }
 
 /// Handles the JoinGroup of a member that has had its id for longer.
-fn join_known(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, asked: &Join) {
-    let name = asked.body.member_id.as_str();
-    let checked = group.check_member(name, asked.body.group_instance_id.as_deref());
+fn join_known(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, request: &Join) {
+    let name = request.body.member_id.as_str();
+    let checked = group.check_member(name, request.body.group_instance_id.as_deref());
     let member = match (checked, group.member(name)) {
         (Ok(()), Some(member)) => member.clone(),
-        (Err(error), _) => return refuse_join(draft, asked.request, name, error),
+        (Err(error), _) => return refuse_join(draft, request.request_id, name, error),
         (Ok(()), None) => {
-            return refuse_join(draft, asked.request, name, ErrorCode::UnknownMemberId);
+            return refuse_join(draft, request.request_id, name, ErrorCode::UnknownMemberId);
         }
     };
-    let unchanged = member.supports_just(&asked.body.protocols);
+    let unchanged = member.supports_just(&request.body.protocols);
     let is_leader = group.leader.as_ref() == Some(&member.id);
     match group.phase {
-        // The generation is settled, so the member missed the answer to its last JoinGroup.
+        // The generation is settled, so the member missed the response to its last JoinGroup.
         Phase::Completing { .. } if unchanged => {
-            let answer = group.joined_answer(&member.id);
-            draft.reply(asked.request, Answer::Join(answer));
+            let response = group.joined_response(&member.id);
+            draft.reply(request.request_id, GroupResponse::Join(response));
         }
         // A leader that joins again wants a new assignment; any other member can just sync.
         Phase::Stable { .. } if unchanged && !is_leader => {
-            let answer = group.generation_answer(&member.id);
-            draft.reply(asked.request, Answer::Join(answer));
+            let response = group.generation_response(&member.id);
+            draft.reply(request.request_id, GroupResponse::Join(response));
         }
         Phase::Empty => {
-            refuse_join(draft, asked.request, name, ErrorCode::UnknownMemberId);
+            refuse_join(draft, request.request_id, name, ErrorCode::UnknownMemberId);
         }
         Phase::Preparing { .. } | Phase::Completing { .. } | Phase::Stable { .. } => {
-            park(draft, group, &member, asked);
+            park(draft, group, &member, request);
             let cause = cause_of_rejoin(group, &member, is_leader);
-            let trigger = Trigger::by(&member, cause, reason(asked));
+            let trigger = Trigger::by(&member, cause, reason(request));
             rebalance_or_settle(draft, id, group, trigger);
         }
     }
 }
 
 /// Parks another JoinGroup of a member. If one is parked already, its client has lost it.
-fn park(draft: &mut Draft<'_>, group: &mut ClassicGroup, member: &Member, asked: &Join) {
+fn park(draft: &mut Draft<'_>, group: &mut ClassicGroup, member: &Member, request: &Join) {
     if let Some(lost) = member.join {
         refuse_join(draft, lost, &member.id, ErrorCode::RebalanceInProgress);
     }
     group.change(&member.id, |member| {
-        member.join_again(asked);
+        member.join_again(request);
         if !member.is_new {
             member.session_ends = None;
         }
@@ -206,7 +211,7 @@ fn take_over(
     id: &GroupId,
     group: &mut ClassicGroup,
     former: &MemberId,
-    asked: &Join,
+    request: &Join,
 ) {
     let leader_before = group.leader.clone();
     let unsynced = group.unsynced.contains(former);
@@ -215,8 +220,8 @@ fn take_over(
     let new = Member {
         assignment: old.assignment.clone(),
         is_new: false,
-        session_ends: Some(draft.now.monotonic.plus(duration_of(asked.body.session_timeout_ms))),
-        ..Member::joining(fresh_id(asked), asked)
+        session_ends: Some(draft.now.monotonic.plus(duration_of(request.body.session_timeout_ms))),
+        ..Member::joining(fresh_id(request), request)
     };
     if leader_before.as_ref() == Some(former) {
         group.leader = Some(new.id.clone());
@@ -227,28 +232,29 @@ fn take_over(
     group.rename_in_assignment(former, &new.id);
     group.insert(new.clone());
     if matches!(group.phase, Phase::Stable { .. }) && group.vote() == group.protocol {
-        let answer = taken_over_answer(group, leader_before.as_deref(), &new.id, asked.version);
-        draft.reply(asked.request, Answer::Join(answer));
+        let response =
+            taken_over_response(group, leader_before.as_deref(), &new.id, request.version);
+        draft.reply(request.request_id, GroupResponse::Join(response));
         return record(draft, id, group);
     }
-    park(draft, group, &new, asked);
+    park(draft, group, &new, request);
     match group.phase {
         Phase::Stable { .. } => {
-            let trigger = Trigger::by(&new, RebalanceCause::SubscriptionChanged, reason(asked));
+            let trigger = Trigger::by(&new, RebalanceCause::SubscriptionChanged, reason(request));
             prepare(draft, id, group, trigger);
         }
         // The leader may already know the former id, and would assign to that.
         Phase::Completing { .. } => {
-            let trigger = Trigger::by(&new, RebalanceCause::MemberJoined, reason(asked));
+            let trigger = Trigger::by(&new, RebalanceCause::MemberJoined, reason(request));
             prepare(draft, id, group, trigger);
         }
         Phase::Empty | Phase::Preparing { .. } => settle_if_all_joined(draft, id, group),
     }
 }
 
-/// The answer when the group stays as it is. A returning leader learns that it leads only in
+/// The response when the group stays as it is. A returning leader learns that it leads only in
 /// versions that can also tell it to skip the assignment.
-fn taken_over_answer(
+fn taken_over_response(
     group: &ClassicGroup,
     leader_before: Option<&str>,
     member: &MemberId,
@@ -256,13 +262,13 @@ fn taken_over_answer(
 ) -> JoinGroupResponse {
     if version >= SKIP_ASSIGNMENT {
         let skip_assignment = group.leader.as_ref() == Some(member);
-        return JoinGroupResponse { skip_assignment, ..group.joined_answer(member) };
+        return JoinGroupResponse { skip_assignment, ..group.joined_response(member) };
     }
     let leader = leader_before.unwrap_or_default().into();
-    JoinGroupResponse { leader, ..group.generation_answer(member) }
+    JoinGroupResponse { leader, ..group.generation_response(member) }
 }
 
 /// The reason that the member gave for joining.
-fn reason(asked: &Join) -> &str {
-    asked.body.reason.as_deref().unwrap_or_default()
+fn reason(request: &Join) -> &str {
+    request.body.reason.as_deref().unwrap_or_default()
 }

@@ -49,14 +49,14 @@ pub(in crate::coordinator::group) struct Member {
 
 impl Member {
     /// Makes a member from its first JoinGroup.
-    pub fn joining(id: MemberId, asked: &GroupRequest<JoinGroupRequest>) -> Self {
+    pub fn joining(id: MemberId, request: &GroupRequest<JoinGroupRequest>) -> Self {
         Self {
             id,
-            instance: asked.body.group_instance_id.as_deref().map(InstanceId::from),
-            client: asked.client.clone(),
-            rebalance_timeout_ms: rebalance_timeout_ms(asked),
-            session_timeout_ms: asked.body.session_timeout_ms,
-            protocols: protocols(&asked.body.protocols),
+            instance: request.body.group_instance_id.as_deref().map(InstanceId::from),
+            client: request.client.clone(),
+            rebalance_timeout_ms: rebalance_timeout_ms(request),
+            session_timeout_ms: request.body.session_timeout_ms,
+            protocols: protocols(&request.body.protocols),
             assignment: Bytes::new(),
             is_new: true,
             session_ends: None,
@@ -66,11 +66,11 @@ impl Member {
     }
 
     /// Takes over the fields of another JoinGroup, and parks it.
-    pub fn join_again(&mut self, asked: &GroupRequest<JoinGroupRequest>) {
-        self.rebalance_timeout_ms = rebalance_timeout_ms(asked);
-        self.session_timeout_ms = asked.body.session_timeout_ms;
-        self.protocols = protocols(&asked.body.protocols);
-        self.join = Some(asked.request);
+    pub fn join_again(&mut self, request: &GroupRequest<JoinGroupRequest>) {
+        self.rebalance_timeout_ms = rebalance_timeout_ms(request);
+        self.session_timeout_ms = request.body.session_timeout_ms;
+        self.protocols = protocols(&request.body.protocols);
+        self.join = Some(request.request_id);
     }
 
     /// The longest time without a heartbeat.
@@ -78,9 +78,9 @@ impl Member {
         duration_of(self.session_timeout_ms)
     }
 
-    /// True if `asked` are the assignors and metadata that it sent last.
-    pub fn supports_just(&self, asked: &[JoinGroupRequestProtocol]) -> bool {
-        protocols(asked) == self.protocols
+    /// True if `requested` are the assignors and metadata that it sent last.
+    pub fn supports_just(&self, requested: &[JoinGroupRequestProtocol]) -> bool {
+        protocols(requested) == self.protocols
     }
 
     /// Its metadata for an assignor; empty if it does not support that.
@@ -99,9 +99,9 @@ impl Member {
 
 /// Copies the assignors, so that they do not keep the request's buffer alive. Of repeated names the
 /// first counts.
-fn protocols(asked: &[JoinGroupRequestProtocol]) -> Arc<[Protocol]> {
+fn protocols(requested: &[JoinGroupRequestProtocol]) -> Arc<[Protocol]> {
     let mut seen = BTreeSet::new();
-    let first = asked.iter().filter(|protocol| seen.insert(protocol.name.as_str()));
+    let first = requested.iter().filter(|protocol| seen.insert(protocol.name.as_str()));
     let kept = first.map(|protocol| Protocol {
         name: Arc::from(protocol.name.as_str()),
         metadata: Bytes::copy_from_slice(&protocol.metadata),
@@ -110,10 +110,10 @@ fn protocols(asked: &[JoinGroupRequestProtocol]) -> Arc<[Protocol]> {
 }
 
 /// Version 0 has no rebalance timeout: the session timeout is used instead.
-fn rebalance_timeout_ms(asked: &GroupRequest<JoinGroupRequest>) -> i32 {
-    match asked.version {
-        0 => asked.body.session_timeout_ms,
-        _ => asked.body.rebalance_timeout_ms,
+fn rebalance_timeout_ms(request: &GroupRequest<JoinGroupRequest>) -> i32 {
+    match request.version {
+        0 => request.body.session_timeout_ms,
+        _ => request.body.rebalance_timeout_ms,
     }
 }
 

@@ -4,14 +4,13 @@
 //! - [`state`]: the states and their transitions; `group`, `member`: the data of a group
 //! - `join`, `sync`, `leave`, `timeouts`: the events that change a group; `rebalance`: the steps
 //!   from one generation to the next
-//! - `answers`: answers to members; `describe`: answers to tools
+//! - `responses`: responses to members; `describe`: descriptions for tools
 //! - `stored`: the durable part; `trigger`: the reason for a rebalance; `history`: the record
 //!   of past ones
 //!
 //! Only Stable and Empty groups are in the log: a rebalance that a failover interrupts starts
 //! again. A new group is there as an Empty one until its first generation has begun.
 
-mod answers;
 mod describe;
 pub(super) mod group;
 mod history;
@@ -19,6 +18,7 @@ mod join;
 mod leave;
 mod member;
 mod rebalance;
+mod responses;
 mod state;
 mod stored;
 mod sync;
@@ -28,8 +28,8 @@ mod trigger;
 #[cfg(test)]
 mod tests;
 
-use crate::coordinator::group::classic::answers::{refuse_join, refuse_sync};
-use crate::coordinator::group::command::{Answer, GroupRequest};
+use crate::coordinator::group::classic::responses::{refuse_join, refuse_sync};
+use crate::coordinator::group::command::{GroupRequest, GroupResponse};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::record::GroupRecord;
@@ -50,21 +50,26 @@ pub(super) use stored::apply;
 pub(super) use trigger::Trigger;
 
 /// JoinGroup.
-pub(super) fn join(draft: &mut Draft<'_>, asked: GroupRequest<JoinGroupRequest>) {
-    let member = asked.body.member_id.as_str();
-    if let Err(error) = join::check_request(draft.config(), &asked) {
-        return refuse_join(draft, asked.request, member, error);
+pub(super) fn join(draft: &mut Draft<'_>, request: GroupRequest<JoinGroupRequest>) {
+    let member = request.body.member_id.as_str();
+    if let Err(error) = join::check_request(draft.config(), &request) {
+        return refuse_join(draft, request.request_id, member, error);
     }
-    let id = GroupId::from(asked.body.group_id.as_str());
+    let id = GroupId::from(request.body.group_id.as_str());
     let mut group = match draft.group(&id).map(|group| &**group) {
         Some(Group::Classic(group)) => group.clone(),
         Some(Group::Consumer(_)) => {
-            return refuse_join(draft, asked.request, "", ErrorCode::InconsistentGroupProtocol);
+            return refuse_join(
+                draft,
+                request.request_id,
+                "",
+                ErrorCode::InconsistentGroupProtocol,
+            );
         }
         None if member.is_empty() => ClassicGroup::new(),
-        None => return refuse_join(draft, asked.request, member, ErrorCode::UnknownMemberId),
+        None => return refuse_join(draft, request.request_id, member, ErrorCode::UnknownMemberId),
     };
-    join::join(draft, &id, &mut group, &asked);
+    join::join(draft, &id, &mut group, &request);
     if !group.kept && !group.announced && group.size() > 0 {
         announce(draft, &id, &mut group);
     }
@@ -80,31 +85,31 @@ fn announce(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup) {
 }
 
 /// SyncGroup.
-pub(super) fn sync(draft: &mut Draft<'_>, asked: GroupRequest<SyncGroupRequest>) {
-    match find(draft, &asked.body.group_id) {
+pub(super) fn sync(draft: &mut Draft<'_>, request: GroupRequest<SyncGroupRequest>) {
+    match find(draft, &request.body.group_id) {
         Ok((id, mut group)) => {
-            sync::sync(draft, &id, &mut group, &asked);
+            sync::sync(draft, &id, &mut group, &request);
             put(draft, &id, group);
         }
-        Err(error) => refuse_sync(draft, asked.request, error),
+        Err(error) => refuse_sync(draft, request.request_id, error),
     }
 }
 
 /// Heartbeat.
-pub(super) fn heartbeat(draft: &mut Draft<'_>, asked: GroupRequest<HeartbeatRequest>) {
-    let error = match find(draft, &asked.body.group_id) {
+pub(super) fn heartbeat(draft: &mut Draft<'_>, request: GroupRequest<HeartbeatRequest>) {
+    let error = match find(draft, &request.body.group_id) {
         Ok((id, mut group)) => {
-            let error = heard_of(&mut group, draft.now, &asked.body);
+            let error = heard_of(&mut group, draft.now, &request.body);
             put(draft, &id, group);
             error
         }
         Err(error) => error,
     };
     let response = HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() };
-    draft.reply(asked.request, Answer::Heartbeat(response));
+    draft.reply(request.request_id, GroupResponse::Heartbeat(response));
 }
 
-/// Handles a heartbeat. While the group rebalances, the answer tells the member to join again.
+/// Handles a heartbeat. While the group rebalances, the response tells the member to join again.
 fn heard_of(group: &mut ClassicGroup, now: Now, body: &HeartbeatRequest) -> ErrorCode {
     let checked = group.check_member(&body.member_id, body.group_instance_id.as_deref());
     if let Err(error) = checked {
@@ -121,7 +126,7 @@ fn heard_of(group: &mut ClassicGroup, now: Now, body: &HeartbeatRequest) -> Erro
     }
 }
 
-/// A member with a parked request needs no session timeout: that starts with the answer.
+/// A member with a parked request needs no session timeout: that starts with the response.
 fn keep_alive(group: &mut ClassicGroup, member: &str, now: Now) {
     let waits = |member: &Member| member.join.is_some() || member.sync.is_some();
     if group.member(member).is_some_and(|member| !waits(member)) {
@@ -130,9 +135,9 @@ fn keep_alive(group: &mut ClassicGroup, member: &str, now: Now) {
 }
 
 /// LeaveGroup. An unknown group has no members: each leaving member gets UNKNOWN_MEMBER_ID.
-pub(super) fn leave(draft: &mut Draft<'_>, asked: GroupRequest<LeaveGroupRequest>) {
-    let leaving = &asked.body.members;
-    let response = match find(draft, &asked.body.group_id) {
+pub(super) fn leave(draft: &mut Draft<'_>, request: GroupRequest<LeaveGroupRequest>) {
+    let leaving = &request.body.members;
+    let response = match find(draft, &request.body.group_id) {
         Ok((id, mut group)) => {
             let members = leave::leave(draft, &id, &mut group, leaving);
             put(draft, &id, group);
@@ -146,7 +151,7 @@ pub(super) fn leave(draft: &mut Draft<'_>, asked: GroupRequest<LeaveGroupRequest
             LeaveGroupResponse { error_code: error.code(), ..LeaveGroupResponse::default() }
         }
     };
-    draft.reply(asked.request, Answer::Leave(response));
+    draft.reply(request.request_id, GroupResponse::Leave(response));
 }
 
 /// Restarts the session timeout of a member that committed offsets.

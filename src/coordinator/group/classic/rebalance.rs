@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::classic::answers::{refuse_parked, refuse_sync};
 use crate::coordinator::group::classic::group::{ClassicGroup, InitialDelay, Phase};
 use crate::coordinator::group::classic::member::Member;
+use crate::coordinator::group::classic::responses::{refuse_parked, refuse_sync};
 use crate::coordinator::group::classic::state::State;
 use crate::coordinator::group::classic::trigger::{Begun, Trigger};
-use crate::coordinator::group::command::{Answer, Effect};
+use crate::coordinator::group::command::{Effect, GroupResponse};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, MemberId};
 use crate::coordinator::group::record::GroupRecord;
@@ -144,8 +144,8 @@ fn begin_generation(draft: &mut Draft<'_>, group: &mut ClassicGroup) {
     group.enter(Phase::Completing { until }, now);
     for member in group.members().cloned().collect::<Vec<Arc<Member>>>() {
         if let Some(join) = member.join {
-            let answer = group.joined_answer(&member.id);
-            draft.reply(join, Answer::Join(answer));
+            let response = group.joined_response(&member.id);
+            draft.reply(join, GroupResponse::Join(response));
         }
         group.change(&member.id, |member| {
             member.join = None;

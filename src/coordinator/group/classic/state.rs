@@ -89,7 +89,7 @@ mod tests {
     ];
 
     #[test]
-    fn every_pair_of_states_is_as_the_table_says() {
+    fn classic_group_state_transitions_match_the_table() {
         for (from, row) in TABLE {
             for (to, may) in State::ALL.into_iter().zip(row) {
                 assert_eq!(from.may_become(to), may, "{from} to {to}");
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn states_have_kafkas_names() {
+    fn classic_group_states_have_kafkas_names() {
         let names = State::ALL.map(State::name);
         let kafkas = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"];
         assert_eq!(names, kafkas);

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::classic::answers::refuse_sync;
 use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
 use crate::coordinator::group::classic::member::Member;
 use crate::coordinator::group::classic::rebalance::record;
-use crate::coordinator::group::command::{Answer, Effect, GroupRequest};
+use crate::coordinator::group::classic::responses::refuse_sync;
+use crate::coordinator::group::command::{Effect, GroupRequest, GroupResponse};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
@@ -19,26 +19,26 @@ use crate::types::clock::Monotonic;
 type Sync = GroupRequest<SyncGroupRequest>;
 
 /// Handles a member's request for its part of the assignment.
-pub(super) fn sync(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, asked: &Sync) {
-    let member = match check(group, &asked.body) {
+pub(super) fn sync(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup, request: &Sync) {
+    let member = match check(group, &request.body) {
         Ok(member) => member,
-        Err(error) => return refuse_sync(draft, asked.request, error),
+        Err(error) => return refuse_sync(draft, request.request_id, error),
     };
     match group.phase {
-        Phase::Empty => refuse_sync(draft, asked.request, ErrorCode::UnknownMemberId),
+        Phase::Empty => refuse_sync(draft, request.request_id, ErrorCode::UnknownMemberId),
         Phase::Preparing { .. } => {
-            refuse_sync(draft, asked.request, ErrorCode::RebalanceInProgress);
+            refuse_sync(draft, request.request_id, ErrorCode::RebalanceInProgress);
         }
         Phase::Completing { until } => {
-            park(draft, group, &member, asked);
+            park(draft, group, &member, request);
             if group.leader.as_ref() == Some(&member.id) {
-                hand_in(draft, id, group, until, &asked.body.assignments);
+                accept_assignment(draft, id, group, until, &request.body.assignments);
             }
         }
         Phase::Stable { .. } => {
             group.has_synced(&member.id);
-            let answer = group.synced_answer(&member);
-            draft.reply(asked.request, Answer::Sync(answer));
+            let response = group.synced_response(&member);
+            draft.reply(request.request_id, GroupResponse::Sync(response));
         }
     }
 }
@@ -49,8 +49,8 @@ fn check(group: &ClassicGroup, body: &SyncGroupRequest) -> Result<Arc<Member>, E
     if body.generation_id != group.generation {
         return Err(ErrorCode::IllegalGeneration);
     }
-    let differs = |asked: Option<&str>, ours: Option<&str>| {
-        asked.is_some_and(|asked| ours.is_some_and(|ours| asked != ours))
+    let differs = |requested: Option<&str>, ours: Option<&str>| {
+        requested.is_some_and(|requested| ours.is_some_and(|ours| requested != ours))
     };
     if differs(body.protocol_type.as_deref(), group.protocol_type())
         || differs(body.protocol_name.as_deref(), group.protocol())
@@ -62,19 +62,19 @@ fn check(group: &ClassicGroup, body: &SyncGroupRequest) -> Result<Arc<Member>, E
 
 /// Parks a SyncGroup until the leader sends the assignment. If one is parked already, its client
 /// has lost it.
-fn park(draft: &mut Draft<'_>, group: &mut ClassicGroup, member: &Member, asked: &Sync) {
+fn park(draft: &mut Draft<'_>, group: &mut ClassicGroup, member: &Member, request: &Sync) {
     if let Some(lost) = member.sync {
         refuse_sync(draft, lost, ErrorCode::RebalanceInProgress);
     }
     group.change(&member.id, |member| {
-        member.sync = Some(asked.request);
+        member.sync = Some(request.request_id);
         member.session_ends = None;
     });
     group.has_synced(&member.id);
 }
 
 /// Stores the leader's assignment, then sends it out. Members that the leader left out get nothing.
-fn hand_in(
+fn accept_assignment(
     draft: &mut Draft<'_>,
     id: &GroupId,
     group: &mut ClassicGroup,
@@ -93,8 +93,8 @@ fn hand_in(
             }
         });
         if let (Some(sync), Some(assigned)) = (member.sync, group.member(&member.id)) {
-            let answer = group.synced_answer(assigned);
-            draft.reply(sync, Answer::Sync(answer));
+            let response = group.synced_response(assigned);
+            draft.reply(sync, GroupResponse::Sync(response));
         }
     }
     let until = Some(sync_until).filter(|_| !group.unsynced.is_empty());

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::command::{Answer, GroupRequest};
+use crate::coordinator::group::command::{GroupRequest, GroupResponse};
 use crate::coordinator::group::consumer::edit::Edit;
 use crate::coordinator::group::consumer::embedded::{by_id, encoded, subscription_of};
 use crate::coordinator::group::consumer::heartbeat::advance;
@@ -19,7 +19,7 @@ use crate::coordinator::group::consumer::members::{
 };
 use crate::coordinator::group::consumer::migrate;
 use crate::coordinator::group::consumer::reconcile::waits_for_others;
-use crate::coordinator::group::consumer::refusal::Refusal;
+use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::target;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, InstanceId, MemberId};
@@ -44,34 +44,34 @@ const MEMBER_ID_REQUIRED: i16 = 4;
 /// JoinGroup to a group of the consumer protocol. An empty group is replaced by a classic one.
 pub(in crate::coordinator::group) fn classic_join(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<JoinGroupRequest>,
+    request: GroupRequest<JoinGroupRequest>,
 ) {
-    let id = GroupId::from(asked.body.group_id.as_str());
+    let id = GroupId::from(request.body.group_id.as_str());
     let Some(Group::Consumer(group)) = draft.group(&id).map(|group| (**group).clone()) else {
-        return classic::join(draft, asked);
+        return classic::join(draft, request);
     };
-    let session_timeout = check_session_timeout(asked.body.session_timeout_ms, draft.config());
-    if group.is_empty() && asked.body.member_id.is_empty() && session_timeout.is_ok() {
+    let session_timeout = check_session_timeout(request.body.session_timeout_ms, draft.config());
+    if group.is_empty() && request.body.member_id.is_empty() && session_timeout.is_ok() {
         super::remove(draft, &id, &group);
-        return classic::join(draft, asked);
+        return classic::join(draft, request);
     }
     let edit = Edit::new(draft, id, group);
-    let response = join(draft, edit, &asked).unwrap_or_else(|refusal| JoinGroupResponse {
+    let response = join(draft, edit, &request).unwrap_or_else(|refusal| JoinGroupResponse {
         error_code: refusal.code.code(),
         ..JoinGroupResponse::default()
     });
-    draft.reply(asked.request, Answer::Join(response));
+    draft.reply(request.request_id, GroupResponse::Join(response));
 }
 
 fn join(
     draft: &mut Draft<'_>,
     mut edit: Edit<'_>,
-    asked: &GroupRequest<JoinGroupRequest>,
-) -> Result<JoinGroupResponse, Refusal> {
-    let body = &asked.body;
+    request: &GroupRequest<JoinGroupRequest>,
+) -> Result<JoinGroupResponse, ConsumerGroupRefusal> {
+    let body = &request.body;
     check_session_timeout(body.session_timeout_ms, edit.config)?;
     if edit.group.is_empty() {
-        return Err(Refusal::unknown_member(&body.member_id, &edit.id));
+        return Err(ConsumerGroupRefusal::unknown_member(&body.member_id, &edit.id));
     }
     if edit.config.migration_policy == MigrationPolicy::Disabled {
         let message = format!(
@@ -79,16 +79,16 @@ fn join(
              disabled.",
             edit.id
         );
-        return Err(Refusal::new(ErrorCode::InconsistentGroupProtocol, message));
+        return Err(ConsumerGroupRefusal::new(ErrorCode::InconsistentGroupProtocol, message));
     }
     refuse_if_full(&edit, &body.member_id)?;
     check_protocols(&edit, body)?;
     let is_unknown = body.member_id.is_empty();
     let id = match body.member_id.as_str() {
-        "" => fresh_id(asked),
+        "" => fresh_id(request),
         id => MemberId::from(id),
     };
-    if is_unknown && body.group_instance_id.is_none() && asked.version >= MEMBER_ID_REQUIRED {
+    if is_unknown && body.group_instance_id.is_none() && request.version >= MEMBER_ID_REQUIRED {
         return Ok(JoinGroupResponse {
             error_code: ErrorCode::MemberIdRequired.code(),
             member_id: Str::from(&*id),
@@ -96,12 +96,15 @@ fn join(
         });
     }
     let malformed = |_: DecodeError| {
-        Refusal::new(ErrorCode::InconsistentGroupProtocol, "The subscription is malformed.")
+        ConsumerGroupRefusal::new(
+            ErrorCode::InconsistentGroupProtocol,
+            "The subscription is malformed.",
+        )
     };
     let metadata = body.protocols.first().map(|first| first.metadata.clone()).unwrap_or_default();
     let subscription = subscription_of(metadata).map_err(malformed)?;
     let before = joining_member(&mut edit, &id, body.group_instance_id.as_deref(), is_unknown)?;
-    let metadata = said(&before.metadata, asked, &subscription);
+    let metadata = member_metadata(&before.metadata, request, &subscription);
     if !before.is_classic() && edit.member(&id).is_some() {
         edit.set_metadata(&id, &metadata);
         if migrate::may_downgrade(&edit, &[]) {
@@ -109,13 +112,13 @@ fn join(
             let resubscribed =
                 before.metadata.topics != metadata.topics || before.metadata.regex.is_some();
             target::raise_epoch(&mut edit, resubscribed);
-            let answer = joined(body, &id, edit.group.epoch);
+            let response = joined(body, &id, edit.group.epoch);
             if migrate::is_settled(&edit, &id) {
                 migrate::become_classic(draft, edit, &[]);
             } else {
                 migrate::downgrade(draft, edit, &[], RebalanceCause::ProtocolChanged, "");
             }
-            return Ok(answer);
+            return Ok(response);
         }
     }
     let owned = by_id(&subscription.owned_partitions, edit.image);
@@ -141,16 +144,19 @@ fn duration_of(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or_default())
 }
 
-fn check_session_timeout(timeout_ms: i32, config: &GroupConfig) -> Result<(), Refusal> {
+fn check_session_timeout(
+    timeout_ms: i32,
+    config: &GroupConfig,
+) -> Result<(), ConsumerGroupRefusal> {
     let allowed = config.min_session_timeout..=config.max_session_timeout;
     if timeout_ms < 0 || !allowed.contains(&duration_of(timeout_ms)) {
-        return Err(Refusal::new(ErrorCode::InvalidSessionTimeout, ""));
+        return Err(ConsumerGroupRefusal::new(ErrorCode::InvalidSessionTimeout, ""));
     }
     Ok(())
 }
 
 /// Checks that the member is a consumer and supports an assignor that all classic members support.
-fn check_protocols(edit: &Edit<'_>, body: &JoinGroupRequest) -> Result<(), Refusal> {
+fn check_protocols(edit: &Edit<'_>, body: &JoinGroupRequest) -> Result<(), ConsumerGroupRefusal> {
     let supports = |classic: &ClassicMemberMetadata, name: &Str| {
         classic.supported_protocols.iter().any(|protocol| protocol.name == *name)
     };
@@ -163,13 +169,13 @@ fn check_protocols(edit: &Edit<'_>, body: &JoinGroupRequest) -> Result<(), Refus
         return Ok(());
     }
     let message = format!("Member {}'s protocols are not supported.", body.member_id.as_str());
-    Err(Refusal::new(ErrorCode::InconsistentGroupProtocol, message))
+    Err(ConsumerGroupRefusal::new(ErrorCode::InconsistentGroupProtocol, message))
 }
 
 /// Makes `client_id-uuid`, or `instance_id-uuid` for a static member, as in classic groups.
-fn fresh_id(asked: &GroupRequest<JoinGroupRequest>) -> MemberId {
-    let name = asked.body.group_instance_id.as_deref().unwrap_or(&asked.client.id);
-    MemberId::from(format!("{name}-{}", asked.fresh).as_str())
+fn fresh_id(request: &GroupRequest<JoinGroupRequest>) -> MemberId {
+    let name = request.body.group_instance_id.as_deref().unwrap_or(&request.client.id);
+    MemberId::from(format!("{name}-{}", request.fresh).as_str())
 }
 
 fn joining_member(
@@ -177,7 +183,7 @@ fn joining_member(
     id: &MemberId,
     instance: Option<&str>,
     is_unknown: bool,
-) -> Result<Member, Refusal> {
+) -> Result<Member, ConsumerGroupRefusal> {
     let dynamic = |edit: &Edit<'_>| edit.member(id).map_or_else(newcomer, |one| (**one).clone());
     let Some(instance) = instance else { return Ok(dynamic(edit)) };
     if !is_unknown {
@@ -191,12 +197,12 @@ fn joining_member(
 }
 
 /// The metadata in a classic member's JoinGroup.
-fn said(
+fn member_metadata(
     before: &Metadata,
-    asked: &GroupRequest<JoinGroupRequest>,
+    request: &GroupRequest<JoinGroupRequest>,
     subscription: &ConsumerProtocolSubscription,
 ) -> Metadata {
-    let body = &asked.body;
+    let body = &request.body;
     let rack = subscription.rack_id.as_ref().map(|rack| Arc::from(rack.as_str()));
     let supported = body.protocols.iter().map(|protocol| ClassicProtocol {
         name: protocol.name.to_owned_copy(),
@@ -206,8 +212,8 @@ fn said(
     Metadata {
         instance_id: instance.or(before.instance_id.clone()),
         rack_id: rack.or(before.rack_id.clone()),
-        client_id: asked.client.id.clone(),
-        client_host: asked.client.host.clone(),
+        client_id: request.client.id.clone(),
+        client_host: request.client.host.clone(),
         topics: topic_names(&subscription.topics),
         regex: None,
         rebalance_timeout_ms: match body.rebalance_timeout_ms {
@@ -225,17 +231,17 @@ fn said(
 /// SyncGroup to a group of the consumer protocol.
 pub(in crate::coordinator::group) fn classic_sync(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<SyncGroupRequest>,
+    request: GroupRequest<SyncGroupRequest>,
 ) {
-    let body = &asked.body;
+    let body = &request.body;
     let instance = body.group_instance_id.as_deref();
     let found = find(draft, &body.group_id, &body.member_id, instance, body.generation_id);
-    let answered = found.and_then(|(edit, id, member)| sync(draft, edit, &id, &member, body));
-    let response = answered.unwrap_or_else(|error| SyncGroupResponse {
+    let result = found.and_then(|(edit, id, member)| sync(draft, edit, &id, &member, body));
+    let response = result.unwrap_or_else(|error| SyncGroupResponse {
         error_code: error.code(),
         ..SyncGroupResponse::default()
     });
-    draft.reply(asked.request, Answer::Sync(response));
+    draft.reply(request.request_id, GroupResponse::Sync(response));
 }
 
 fn sync(
@@ -249,8 +255,9 @@ fn sync(
         return Err(ErrorCode::UnknownMemberId);
     };
     let protocol = classic.supported_protocols.first().cloned().unwrap_or_default();
-    let is_other =
-        |asked: &Option<Str>, known: &str| asked.as_ref().is_some_and(|asked| *asked != known);
+    let is_other = |requested: &Option<Str>, known: &str| {
+        requested.as_ref().is_some_and(|requested| *requested != known)
+    };
     if is_other(&body.protocol_type, CONSUMER) || is_other(&body.protocol_name, &protocol.name) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
@@ -282,9 +289,9 @@ fn call_to_join(edit: &mut Edit<'_>, id: &MemberId, member: &Member) {
 /// Heartbeat to a group of the consumer protocol.
 pub(in crate::coordinator::group) fn classic_heartbeat(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<HeartbeatRequest>,
+    request: GroupRequest<HeartbeatRequest>,
 ) {
-    let body = &asked.body;
+    let body = &request.body;
     let instance = body.group_instance_id.as_deref();
     let found = find(draft, &body.group_id, &body.member_id, instance, body.generation_id);
     let error = match found {
@@ -300,7 +307,7 @@ pub(in crate::coordinator::group) fn classic_heartbeat(
         Err(error) => error,
     };
     let response = HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() };
-    draft.reply(asked.request, Answer::Heartbeat(response));
+    draft.reply(request.request_id, GroupResponse::Heartbeat(response));
 }
 
 /// True if there is a new target, or one as soon as the member joins again.
@@ -358,16 +365,16 @@ fn member_of(
 /// LeaveGroup to a group of the consumer protocol.
 pub(in crate::coordinator::group) fn classic_leave(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<LeaveGroupRequest>,
+    request: GroupRequest<LeaveGroupRequest>,
 ) {
-    let id = GroupId::from(asked.body.group_id.as_str());
+    let id = GroupId::from(request.body.group_id.as_str());
     let Some(Group::Consumer(group)) = draft.group(&id).map(|group| (**group).clone()) else {
-        return classic::leave(draft, asked);
+        return classic::leave(draft, request);
     };
     let edit = Edit::new(draft, id, group);
     let mut gone: Vec<MemberId> = Vec::new();
-    let mut members = Vec::with_capacity(asked.body.members.len());
-    for identity in &asked.body.members {
+    let mut members = Vec::with_capacity(request.body.members.len());
+    for identity in &request.body.members {
         let leaving = leaving_member(&edit, identity);
         let error = leaving.as_ref().map_or_else(|error| *error, |_| ErrorCode::None);
         gone.extend(leaving.ok().filter(|id| !gone.contains(id)));
@@ -378,7 +385,7 @@ pub(in crate::coordinator::group) fn classic_leave(
         });
     }
     if !gone.is_empty() {
-        let first = asked.body.members.first();
+        let first = request.body.members.first();
         let reason = first.and_then(|first| first.reason.as_deref()).unwrap_or_default();
         let by_instance = first.is_some_and(|first| first.member_id.is_empty());
         let cause = match by_instance {
@@ -388,7 +395,7 @@ pub(in crate::coordinator::group) fn classic_leave(
         fence_and_finish(draft, edit, &gone, cause, reason);
     }
     let response = LeaveGroupResponse { members, ..LeaveGroupResponse::default() };
-    draft.reply(asked.request, Answer::Leave(response));
+    draft.reply(request.request_id, GroupResponse::Leave(response));
 }
 
 /// Returns the leaving member. Administrators name static members by instance id alone.

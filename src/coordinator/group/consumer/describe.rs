@@ -1,4 +1,4 @@
-//! Describes a group to tools.
+//! Describes a group to tools, and checks the member epochs of OffsetCommit and OffsetFetch.
 
 use crate::coordinator::group::assignor::Partitions;
 use crate::coordinator::group::consumer::edit::member_tombstones;

@@ -45,13 +45,14 @@ impl AssignmentEpochs {
         let mut all = epochs.0.to_vec();
         for topic in stored {
             let known = topic.assignment_epochs.iter().flatten();
-            let place = all.binary_search_by_key(&TopicId(topic.topic_id), |(topic, _)| *topic);
-            let Ok(place) = place else { continue };
+            let topic_index =
+                all.binary_search_by_key(&TopicId(topic.topic_id), |(topic, _)| *topic);
+            let Ok(topic_index) = topic_index else { continue };
             for (partition, since) in topic.partitions.iter().zip(known) {
                 let found =
-                    all[place].1.binary_search_by_key(partition, |(partition, _)| *partition);
+                    all[topic_index].1.binary_search_by_key(partition, |(partition, _)| *partition);
                 if let Ok(at) = found {
-                    all[place].1[at].1 = *since;
+                    all[topic_index].1[at].1 = *since;
                 }
             }
         }

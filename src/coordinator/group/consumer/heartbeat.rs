@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{Answer, Client, GroupRequest};
+use crate::coordinator::group::command::{Client, GroupRequest, GroupResponse};
 use crate::coordinator::group::consumer::edit::Edit;
 use crate::coordinator::group::consumer::member::{
     Current, JOIN_EPOCH, LEAVE_EPOCH, Member, Metadata, STATIC_LEAVE_EPOCH, topic_names,
@@ -11,7 +11,7 @@ use crate::coordinator::group::consumer::member::{
 use crate::coordinator::group::consumer::members::{
     dynamic_member, open, refuse_if_full, static_member,
 };
-use crate::coordinator::group::consumer::refusal::Refusal;
+use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::validate::validate;
 use crate::coordinator::group::consumer::{leave, reconcile, regex, target};
 use crate::coordinator::group::draft::Draft;
@@ -27,44 +27,44 @@ use crate::types::ids::uuid_to_base64;
 /// ConsumerGroupHeartbeat.
 pub(in crate::coordinator::group) fn heartbeat(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<ConsumerGroupHeartbeatRequest>,
+    request: GroupRequest<ConsumerGroupHeartbeatRequest>,
 ) {
-    let decided = validate(&asked.body, asked.version, draft.config()).and_then(|()| {
-        match asked.body.member_epoch {
-            LEAVE_EPOCH | STATIC_LEAVE_EPOCH => leave::leave(draft, &asked),
-            _ => beat(draft, &asked),
+    let decided = validate(&request.body, request.version, draft.config()).and_then(|()| {
+        match request.body.member_epoch {
+            LEAVE_EPOCH | STATIC_LEAVE_EPOCH => leave::leave(draft, &request),
+            _ => beat(draft, &request),
         }
     });
     let response = decided.unwrap_or_else(|refusal| refusal.to_response());
-    draft.reply(asked.request, Answer::ConsumerHeartbeat(response));
+    draft.reply(request.request_id, GroupResponse::ConsumerHeartbeat(response));
 }
 
 fn beat(
     draft: &mut Draft<'_>,
-    asked: &GroupRequest<ConsumerGroupHeartbeatRequest>,
-) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-    let request = &asked.body;
-    let joins = request.member_epoch == JOIN_EPOCH;
-    let mut edit = open(draft, &request.group_id, joins)?;
-    refuse_if_full(&edit, &request.member_id)?;
-    let id = match request.member_id.as_str() {
-        "" => MemberId::from(uuid_to_base64(asked.fresh).as_str()),
+    request: &GroupRequest<ConsumerGroupHeartbeatRequest>,
+) -> Result<ConsumerGroupHeartbeatResponse, ConsumerGroupRefusal> {
+    let body = &request.body;
+    let joins = body.member_epoch == JOIN_EPOCH;
+    let mut edit = open(draft, &body.group_id, joins)?;
+    refuse_if_full(&edit, &body.member_id)?;
+    let id = match body.member_id.as_str() {
+        "" => MemberId::from(uuid_to_base64(request.fresh).as_str()),
         id => MemberId::from(id),
     };
-    let owned = request.topic_partitions.as_ref().map(|owned| {
+    let owned = body.topic_partitions.as_ref().map(|owned| {
         Partitions::of(owned.iter().map(|one| (TopicId(one.topic_id), one.partitions.clone())))
     });
-    let before = match &request.instance_id {
-        None => dynamic_member(&edit, &id, request.member_epoch, owned.as_ref())?,
+    let before = match &body.instance_id {
+        None => dynamic_member(&edit, &id, body.member_epoch, owned.as_ref())?,
         Some(instance) => {
-            static_member(&mut edit, &id, instance, request.member_epoch, owned.as_ref())?
+            static_member(&mut edit, &id, instance, body.member_epoch, owned.as_ref())?
         }
     };
-    let metadata = updated(&before.metadata, request, &asked.client);
+    let metadata = updated(&before.metadata, body, &request.client);
     let current = advance(&mut edit, &id, &before, &metadata, owned.as_ref())?;
     edit.heard(&id, edit.times.session_timeout);
-    let is_full = request.rebalance_timeout_ms != -1
-        && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
+    let is_full = body.rebalance_timeout_ms != -1
+        && (body.subscribed_topic_names.is_some() || body.subscribed_topic_regex.is_some())
         && owned.is_some();
     let shows = joins || is_full || before.current.assigned != current.assigned;
     let response = ConsumerGroupHeartbeatResponse {
@@ -86,7 +86,7 @@ pub(super) fn advance(
     before: &Member,
     metadata: &Metadata,
     owned: Option<&Partitions>,
-) -> Result<Current, Refusal> {
+) -> Result<Current, ConsumerGroupRefusal> {
     let is_new = edit.member(id).is_none();
     let assignor = target::assignor_name(&edit.group, edit.config);
     if is_new || *before.metadata != *metadata {

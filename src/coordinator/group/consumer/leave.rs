@@ -8,7 +8,7 @@ use crate::coordinator::group::consumer::member::{
     Current, MemberState, STATIC_LEAVE_EPOCH, Timers,
 };
 use crate::coordinator::group::consumer::members::{known_static, open};
-use crate::coordinator::group::consumer::refusal::Refusal;
+use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::consumer::target::{self, metadata_hash};
 use crate::coordinator::group::consumer::{migrate, regex};
@@ -24,18 +24,18 @@ use crate::types::clock::Monotonic;
 /// ConsumerGroupHeartbeat with epoch -1 or -2: a member leaves.
 pub(super) fn leave(
     draft: &mut Draft<'_>,
-    asked: &GroupRequest<ConsumerGroupHeartbeatRequest>,
-) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-    let request = &asked.body;
-    let mut edit = open(draft, &request.group_id, false)?;
-    let (id, member) = match &request.instance_id {
-        Some(instance) => known_static(&edit, &request.member_id, instance)?,
-        None => match edit.group.members.get_key_value(&*request.member_id) {
+    request: &GroupRequest<ConsumerGroupHeartbeatRequest>,
+) -> Result<ConsumerGroupHeartbeatResponse, ConsumerGroupRefusal> {
+    let body = &request.body;
+    let mut edit = open(draft, &body.group_id, false)?;
+    let (id, member) = match &body.instance_id {
+        Some(instance) => known_static(&edit, &body.member_id, instance)?,
+        None => match edit.group.members.get_key_value(&*body.member_id) {
             Some((id, member)) => (id.clone(), member.clone()),
-            None => return Err(Refusal::unknown_member(&request.member_id, &edit.id)),
+            None => return Err(ConsumerGroupRefusal::unknown_member(&body.member_id, &edit.id)),
         },
     };
-    if request.member_epoch == STATIC_LEAVE_EPOCH {
+    if body.member_epoch == STATIC_LEAVE_EPOCH {
         // It keeps its partitions until it is back or its session ends.
         let next = Current {
             epoch: STATIC_LEAVE_EPOCH,
@@ -49,8 +49,8 @@ pub(super) fn leave(
         fence_and_finish(draft, edit, &[id], RebalanceCause::MemberLeft, "");
     }
     Ok(ConsumerGroupHeartbeatResponse {
-        member_id: Some((&*request.member_id).into()),
-        member_epoch: request.member_epoch,
+        member_id: Some((&*body.member_id).into()),
+        member_epoch: body.member_epoch,
         ..ConsumerGroupHeartbeatResponse::default()
     })
 }

@@ -8,7 +8,7 @@ use crate::coordinator::group::consumer::member::{
     Current, JOIN_EPOCH, Member, Metadata, STATIC_LEAVE_EPOCH,
 };
 use crate::coordinator::group::consumer::migrate;
-use crate::coordinator::group::consumer::refusal::Refusal;
+use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, MemberId};
@@ -20,28 +20,28 @@ pub(super) fn open<'a>(
     draft: &mut Draft<'a>,
     group_id: &str,
     joins: bool,
-) -> Result<Edit<'a>, Refusal> {
+) -> Result<Edit<'a>, ConsumerGroupRefusal> {
     let id = GroupId::from(group_id);
     let known = draft.group(group_id).cloned();
     match known.as_deref() {
         Some(Group::Consumer(group)) => Ok(Edit::new(draft, id, group.clone())),
         Some(Group::Classic(group)) if joins => migrate::upgrade(draft, id, group),
-        Some(Group::Classic(_)) => Err(Refusal::new(
+        Some(Group::Classic(_)) => Err(ConsumerGroupRefusal::new(
             ErrorCode::GroupIdNotFound,
             format!("Group {group_id} is not a consumer group."),
         )),
         None if joins => Ok(Edit::new(draft, id, ConsumerGroup::default())),
-        None => Err(Refusal::new(
+        None => Err(ConsumerGroupRefusal::new(
             ErrorCode::GroupIdNotFound,
             format!("Consumer group {group_id} not found."),
         )),
     }
 }
 
-pub(super) fn refuse_if_full(edit: &Edit<'_>, member: &str) -> Result<(), Refusal> {
+pub(super) fn refuse_if_full(edit: &Edit<'_>, member: &str) -> Result<(), ConsumerGroupRefusal> {
     let max = edit.config.consumer_max_size;
     if edit.group.members.len() >= max && edit.member(member).is_none() {
-        return Err(Refusal::new(
+        return Err(ConsumerGroupRefusal::new(
             ErrorCode::GroupMaxSizeReached,
             format!("The consumer group has reached its maximum capacity of {max} members."),
         ));
@@ -54,14 +54,14 @@ pub(super) fn dynamic_member(
     id: &MemberId,
     epoch: i32,
     owned: Option<&Partitions>,
-) -> Result<Member, Refusal> {
+) -> Result<Member, ConsumerGroupRefusal> {
     match edit.member(id) {
         Some(member) => {
             check_epoch(member, epoch, owned)?;
             Ok((**member).clone())
         }
         None if epoch == JOIN_EPOCH => Ok(newcomer()),
-        None => Err(Refusal::unknown_member(id, &edit.id)),
+        None => Err(ConsumerGroupRefusal::unknown_member(id, &edit.id)),
     }
 }
 
@@ -77,7 +77,7 @@ pub(super) fn static_member(
     instance: &str,
     epoch: i32,
     owned: Option<&Partitions>,
-) -> Result<Member, Refusal> {
+) -> Result<Member, ConsumerGroupRefusal> {
     let known = edit.group.static_member(instance).map(|(id, member)| (id.clone(), member.clone()));
     if epoch != JOIN_EPOCH {
         let (_, member) = known_static(edit, id, instance)?;
@@ -89,11 +89,11 @@ pub(super) fn static_member(
     };
     if !member.is_classic() && member.current.epoch != STATIC_LEAVE_EPOCH {
         if owner == *id {
-            // The answer to its first heartbeat was lost, or it was fenced. The instance id is
+            // The response to its first heartbeat was lost, or it was fenced. The instance id is
             // still its own.
             return Ok((*member).clone());
         }
-        return Err(Refusal::new(
+        return Err(ConsumerGroupRefusal::new(
             ErrorCode::UnreleasedInstanceId,
             format!(
                 "Static member {id} with instance id {instance} cannot join the group because the \
@@ -109,13 +109,13 @@ pub(super) fn known_static(
     edit: &Edit<'_>,
     id: &str,
     instance: &str,
-) -> Result<(MemberId, Arc<Member>), Refusal> {
+) -> Result<(MemberId, Arc<Member>), ConsumerGroupRefusal> {
     let Some((owner, member)) = edit.group.static_member(instance) else {
         let message = format!("Instance id {instance} is unknown.");
-        return Err(Refusal::new(ErrorCode::UnknownMemberId, message));
+        return Err(ConsumerGroupRefusal::new(ErrorCode::UnknownMemberId, message));
     };
     if **owner != *id {
-        return Err(Refusal::new(
+        return Err(ConsumerGroupRefusal::new(
             ErrorCode::FencedInstanceId,
             format!("Static member {id} with instance id {instance} was fenced by member {owner}."),
         ));
@@ -142,15 +142,19 @@ pub(super) fn take_over(
 }
 
 /// Checks a member's epoch. The previous epoch is accepted too if the member owns only partitions
-/// that it is assigned, since the answer with the new epoch may have been lost.
-fn check_epoch(member: &Member, epoch: i32, owned: Option<&Partitions>) -> Result<(), Refusal> {
+/// that it is assigned, since the response with the new epoch may have been lost.
+fn check_epoch(
+    member: &Member,
+    epoch: i32,
+    owned: Option<&Partitions>,
+) -> Result<(), ConsumerGroupRefusal> {
     let known = member.current.epoch;
     let refused = |how: &str| {
         let message = format!(
             "The consumer group member has a {how} member epoch ({epoch}) than the one known by \
              the group coordinator ({known}). The member must abandon all its partitions and rejoin."
         );
-        Err(Refusal::new(ErrorCode::FencedMemberEpoch, message))
+        Err(ConsumerGroupRefusal::new(ErrorCode::FencedMemberEpoch, message))
     };
     if epoch == JOIN_EPOCH || epoch == known {
         return Ok(());

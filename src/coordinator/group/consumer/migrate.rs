@@ -15,7 +15,7 @@ use crate::coordinator::group::classic::{self, ClassicGroup, Trigger};
 use crate::coordinator::group::consumer::edit::Edit;
 use crate::coordinator::group::consumer::embedded::{self, subscription_of};
 use crate::coordinator::group::consumer::member::{Current, Member, Metadata, topic_names};
-use crate::coordinator::group::consumer::refusal::Refusal;
+use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::consumer::target;
 use crate::coordinator::group::draft::Draft;
@@ -38,7 +38,7 @@ pub(super) fn upgrade<'a>(
     draft: &Draft<'a>,
     id: GroupId,
     classic: &ClassicGroup,
-) -> Result<Edit<'a>, Refusal> {
+) -> Result<Edit<'a>, ConsumerGroupRefusal> {
     let mut edit = Edit::new(draft, id.clone(), ConsumerGroup::default());
     if classic.is_empty() {
         edit.record(GroupRecord::Classic { group: id, value: None });
@@ -68,7 +68,7 @@ fn check_upgrade(
     id: &GroupId,
     classic: &ClassicGroup,
     config: &GroupConfig,
-) -> Result<(), Refusal> {
+) -> Result<(), ConsumerGroupRefusal> {
     let fault = match config.migration_policy {
         MigrationPolicy::Disabled | MigrationPolicy::Downgrade => "online upgrade is disabled.",
         MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional => {
@@ -84,9 +84,9 @@ fn check_upgrade(
     Err(cannot_upgrade(id, fault))
 }
 
-fn cannot_upgrade(id: &GroupId, fault: &str) -> Refusal {
+fn cannot_upgrade(id: &GroupId, fault: &str) -> ConsumerGroupRefusal {
     let message = format!("Cannot upgrade classic group {id} to consumer group because {fault}");
-    Refusal::new(ErrorCode::GroupIdNotFound, message)
+    ConsumerGroupRefusal::new(ErrorCode::GroupIdNotFound, message)
 }
 
 /// Converts the members for the new group.
@@ -94,7 +94,7 @@ fn carried_over(
     id: &GroupId,
     classic: &ClassicGroup,
     image: &Image,
-) -> Result<Vec<(MemberId, Member)>, Refusal> {
+) -> Result<Vec<(MemberId, Member)>, ConsumerGroupRefusal> {
     let mut claimed = BTreeSet::new();
     let members = classic.members().map(|member| {
         let carried = carry_over(classic, member, image, &mut claimed);

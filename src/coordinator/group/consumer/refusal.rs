@@ -1,4 +1,4 @@
-//! The refusal of a request.
+//! The error code and message with which a consumer group refuses a request.
 
 use crate::protocol::Str;
 use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
@@ -6,13 +6,13 @@ use crate::types::ErrorCode;
 
 /// A refused request: it has changed nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Refusal {
+pub(super) struct ConsumerGroupRefusal {
     pub code: ErrorCode,
     /// Kafka's error message.
     pub message: String,
 }
 
-impl Refusal {
+impl ConsumerGroupRefusal {
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }

@@ -2,7 +2,7 @@
 
 use crate::coordinator::group::GroupConfig;
 use crate::coordinator::group::consumer::member::{JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
-use crate::coordinator::group::consumer::refusal::Refusal;
+use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::protocol::Str;
 use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use crate::types::ErrorCode;
@@ -15,7 +15,7 @@ pub(super) fn validate(
     request: &ConsumerGroupHeartbeatRequest,
     version: i16,
     config: &GroupConfig,
-) -> Result<(), Refusal> {
+) -> Result<(), ConsumerGroupRefusal> {
     let epoch = request.member_epoch;
     if version >= OWN_MEMBER_ID_VERSION || epoch > JOIN_EPOCH || epoch == LEAVE_EPOCH {
         not_blank(Some(&request.member_id), "MemberId can't be empty.")?;
@@ -37,7 +37,7 @@ pub(super) fn validate(
     validate_assignor(request.server_assignor.as_ref(), config)
 }
 
-fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
+fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), ConsumerGroupRefusal> {
     if request.rebalance_timeout_ms == -1 {
         return Err(invalid("RebalanceTimeoutMs must be provided in first request."));
     }
@@ -53,12 +53,15 @@ fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal>
     Ok(())
 }
 
-fn validate_assignor(assignor: Option<&Str>, config: &GroupConfig) -> Result<(), Refusal> {
+fn validate_assignor(
+    assignor: Option<&Str>,
+    config: &GroupConfig,
+) -> Result<(), ConsumerGroupRefusal> {
     let supported = &config.consumer_assignors;
     match assignor {
         Some(name) if !supported.iter().any(|known| *known == **name) => {
             let supported = supported.join(", ");
-            Err(Refusal::new(
+            Err(ConsumerGroupRefusal::new(
                 ErrorCode::UnsupportedAssignor,
                 format!(
                     "ServerAssignor {} is not supported. Supported assignors: {supported}.",
@@ -70,20 +73,20 @@ fn validate_assignor(assignor: Option<&Str>, config: &GroupConfig) -> Result<(),
     }
 }
 
-fn not_blank(text: Option<&Str>, fault: &str) -> Result<(), Refusal> {
+fn not_blank(text: Option<&Str>, fault: &str) -> Result<(), ConsumerGroupRefusal> {
     match text {
         Some(text) if text.trim().is_empty() => Err(invalid(fault)),
         _ => Ok(()),
     }
 }
 
-fn fits_a_key(text: Option<&Str>, fault: &str) -> Result<(), Refusal> {
+fn fits_a_key(text: Option<&Str>, fault: &str) -> Result<(), ConsumerGroupRefusal> {
     match text {
         Some(text) if text.len() > i16::MAX as usize => Err(invalid(fault)),
         _ => Ok(()),
     }
 }
 
-fn invalid(fault: &str) -> Refusal {
-    Refusal::new(ErrorCode::InvalidRequest, fault)
+fn invalid(fault: &str) -> ConsumerGroupRefusal {
+    ConsumerGroupRefusal::new(ErrorCode::InvalidRequest, fault)
 }

@@ -17,6 +17,8 @@
 //! | other | share and streams groups | skipped                                  | -       |
 //!
 //! As in Kafka, bytes after a message's last field are ignored.
+//!
+//! `shard` implements `ShardMachine` for the group machine with this encoding.
 
 mod shard;
 #[cfg(test)]

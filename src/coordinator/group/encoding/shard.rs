@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::coordinator::group::GroupMachine;
-use crate::coordinator::group::command::{Answer, Command};
+use crate::coordinator::group::command::{Command, GroupResponse};
 use crate::coordinator::group::encoding;
 use crate::coordinator::group::record::GroupRecord;
 use crate::coordinator::shard::{Framing, ShardMachine};
@@ -15,7 +15,7 @@ use crate::record::TransactionEnd;
 use crate::types::{Monotonic, ProducerIdAndEpoch};
 
 impl ShardMachine for GroupMachine {
-    type Answer = Answer;
+    type Response = GroupResponse;
 
     fn encode(record: &GroupRecord) -> (Bytes, Option<Bytes>) {
         encoding::encode(record)

@@ -211,7 +211,7 @@ fn taken_back(record: &GroupRecord) -> GroupRecord {
 }
 
 #[test]
-fn records_are_kafkas_bytes() {
+fn consumer_offsets_records_match_kafkas_bytes() {
     for (record, key, value) in golden() {
         let (key, value) = (bytes(&key), bytes(&value));
         assert_eq!(encode(&record), (key.clone(), Some(value.clone())), "{record:?}");
@@ -223,7 +223,7 @@ fn records_are_kafkas_bytes() {
 }
 
 #[test]
-fn offsets_of_every_version_are_read() {
+fn offset_commit_value_decodes_in_every_version() {
     let old = OffsetCommitValue { topic_id: Uuid::nil(), ..offset() };
     let older = OffsetCommitValue { leader_epoch: -1, ..old.clone() };
     let expiring = OffsetCommitValue { expire_timestamp: 99, ..older.clone() };
@@ -246,7 +246,7 @@ fn offsets_of_every_version_are_read() {
 }
 
 #[test]
-fn groups_of_every_version_are_read() {
+fn group_metadata_value_decodes_in_every_version() {
     let mut expected = classic();
     let head = "0008 \"consumer\" 00000005 0005 \"range\" 0002 \"m1\"";
     let tail = "0000afc8 00000002 0102 00000001 03";
@@ -278,7 +278,7 @@ fn groups_of_every_version_are_read() {
 }
 
 #[test]
-fn an_offset_with_an_end_of_its_own_is_written_so_that_the_end_is_kept() {
+fn offset_with_expire_timestamp_is_encoded_in_version_1() {
     let value = OffsetCommitValue { expire_timestamp: 99, ..offset() };
     let (_, stored) = encode(&offset_record(Some(value)));
     let expected = "0001 0000000000000064 0004 \"meta\" 00000000000004d2 0000000000000063";
@@ -286,7 +286,7 @@ fn an_offset_with_an_end_of_its_own_is_written_so_that_the_end_is_kept() {
 }
 
 #[test]
-fn kinds_without_use_here_are_skipped() {
+fn unused_record_types_are_skipped() {
     // Partition metadata of Kafka 4.0, share groups, streams groups, and kinds that do not exist
     // yet.
     for kind in [4_i16, 9, 10, 11, 12, 13, 14, 15, 17, 23, 99, i16::MAX, -1, i16::MIN] {
@@ -298,7 +298,7 @@ fn kinds_without_use_here_are_skipped() {
 }
 
 #[test]
-fn unknown_versions_are_errors() {
+fn unknown_record_versions_are_errors() {
     for (record, key, _) in golden() {
         let highest = match record {
             GroupRecord::Offset { .. } | GroupRecord::Classic { .. } => 4,
@@ -327,7 +327,7 @@ fn truncated_records_are_errors() {
 }
 
 #[test]
-fn counts_that_the_bytes_cannot_hold_are_errors() {
+fn lengths_beyond_the_end_of_a_record_are_errors() {
     let many = "0003 0000 00000000 ffff ffff 0000000000000000 7fffffff 0000";
     assert!(decode(bytes("0002 0001 \"g\""), Some(bytes(many))).is_err());
     let many = "0000 ffffffff0f 00";
@@ -338,7 +338,7 @@ fn counts_that_the_bytes_cannot_hold_are_errors() {
 
 /// Names that are too long for a key are cut; long texts in values are kept.
 #[test]
-fn long_names_are_cut_and_long_members_kept() {
+fn long_group_id_is_truncated_and_long_member_id_round_trips() {
     let long = "\u{e4}".repeat(20_000);
     let group = GroupId::from(long.as_str());
     let (key, _) = encode(&GroupRecord::Consumer { group, value: None });
@@ -378,7 +378,7 @@ fn sample(draw: &mut dyn FnMut(u32) -> u32) -> GroupRecord {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read(seed: u64) {
+    fn random_group_records_round_trip(seed: u64) {
         let mut state = seed | 1;
         let record = sample(&mut |below| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -389,7 +389,7 @@ proptest! {
     }
 
     #[test]
-    fn garbage_never_panics(kind in 0_i16..20, key: Vec<u8>, version in 0_i16..5, value: Vec<u8>) {
+    fn decoding_random_bytes_never_panics(kind in 0_i16..20, key: Vec<u8>, version in 0_i16..5, value: Vec<u8>) {
         let key = [&kind.to_be_bytes(), key.as_slice()].concat();
         let value = [&version.to_be_bytes(), value.as_slice()].concat();
         let _ = decode(Bytes::from(key), Some(Bytes::from(value)));
@@ -397,7 +397,7 @@ proptest! {
 
     /// Replaces one byte of a valid record.
     #[test]
-    fn damage_never_panics(which in 0_usize..8, at: prop::sample::Index, byte: u8) {
+    fn decoding_corrupted_records_never_panics(which in 0_usize..8, at: prop::sample::Index, byte: u8) {
         let (_, key, value) = golden().swap_remove(which);
         let mut damaged = bytes(&value).to_vec();
         let at = at.index(damaged.len());

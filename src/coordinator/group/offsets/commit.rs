@@ -1,9 +1,9 @@
-//! OffsetCommit.
+//! OffsetCommit, and TxnOffsetCommit in the same form.
 
 use uuid::Uuid;
 
 use crate::coordinator::group::classic;
-use crate::coordinator::group::command::{Answer, GroupRequest};
+use crate::coordinator::group::command::{GroupRequest, GroupResponse};
 use crate::coordinator::group::consumer::CommitCheck;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
@@ -24,7 +24,7 @@ const GROUP_ID_NOT_FOUND_VERSION: i16 = 9;
 /// OffsetCommit, or TxnOffsetCommit in the transaction of `producer`. The checks are in Kafka's
 /// order: the group accepts or refuses the whole request, then each partition is checked on its own.
 ///
-/// | group            | generation or epoch | answer                                                |
+/// | group            | generation or epoch | response                                              |
 /// |------------------|---------------------|-------------------------------------------------------|
 /// | does not exist   | < 0                 | committed, for a group that does not use membership   |
 /// | does not exist   | >= 0                | GROUP_ID_NOT_FOUND; before version 9 ILLEGAL_GENERATION |
@@ -37,37 +37,37 @@ const GROUP_ID_NOT_FOUND_VERSION: i16 = 9;
 /// answered with OFFSET_METADATA_TOO_LARGE.
 pub(in crate::coordinator::group) fn commit(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<OffsetCommitRequest>,
+    request: GroupRequest<OffsetCommitRequest>,
     producer: Option<ProducerIdAndEpoch>,
 ) {
     let checked = match producer {
-        Some(_) => check_in_transaction(draft, &asked),
-        None => check(draft, &asked),
+        Some(_) => check_in_transaction(draft, &request),
+        None => check(draft, &request),
     };
     let response = match checked {
-        Ok(check) => accept(draft, &asked.body, &check, producer),
-        Err(error) => answer(&asked.body, |_, _| error),
+        Ok(check) => accept(draft, &request.body, &check, producer),
+        Err(error) => response_with(&request.body, |_, _| error),
     };
-    draft.reply(asked.request, Answer::OffsetsCommitted(response));
+    draft.reply(request.request_id, GroupResponse::OffsetsCommitted(response));
 }
 
 fn check(
     draft: &Draft<'_>,
-    asked: &GroupRequest<OffsetCommitRequest>,
+    request: &GroupRequest<OffsetCommitRequest>,
 ) -> Result<CommitCheck, ErrorCode> {
-    let body = &asked.body;
+    let body = &request.body;
     let instance = body.group_instance_id.as_deref();
     let generation = body.generation_id_or_member_epoch;
     match draft.group(&body.group_id).map(|group| &**group) {
         None if generation < 0 => Ok(CommitCheck::All),
-        None if asked.version >= GROUP_ID_NOT_FOUND_VERSION => Err(ErrorCode::GroupIdNotFound),
+        None if request.version >= GROUP_ID_NOT_FOUND_VERSION => Err(ErrorCode::GroupIdNotFound),
         None => Err(ErrorCode::IllegalGeneration),
         Some(Group::Classic(group)) => {
             let checked = group.check_commit(&body.member_id, instance, generation);
             checked.map(|()| CommitCheck::All)
         }
         Some(Group::Consumer(group)) => {
-            group.check_commit(&body.member_id, instance, generation, asked.version)
+            group.check_commit(&body.member_id, instance, generation, request.version)
         }
     }
 }
@@ -76,13 +76,13 @@ fn check(
 /// a member may commit while it waits for its next assignment.
 fn check_in_transaction(
     draft: &Draft<'_>,
-    asked: &GroupRequest<OffsetCommitRequest>,
+    request: &GroupRequest<OffsetCommitRequest>,
 ) -> Result<CommitCheck, ErrorCode> {
-    let body = &asked.body;
+    let body = &request.body;
     let is_member = body.generation_id_or_member_epoch >= 0
         || !body.member_id.is_empty()
         || body.group_instance_id.is_some();
-    match check(draft, asked) {
+    match check(draft, request) {
         _ if !is_member => Ok(CommitCheck::All),
         Err(ErrorCode::RebalanceInProgress) => Ok(CommitCheck::All),
         checked => checked,
@@ -108,7 +108,7 @@ fn accept(
     };
     let max_metadata = draft.config().offset_metadata_max_bytes;
     let mut name: Option<TopicName> = None;
-    answer(body, |topic, partition| {
+    response_with(body, |topic, partition| {
         if let Err(error) = check.of(TopicId(topic.topic_id), partition.partition_index) {
             return error;
         }
@@ -151,7 +151,7 @@ fn storable(value: OffsetCommitValue) -> OffsetCommitValue {
 }
 
 /// Makes the response, with the error code that `outcome` returns for each partition.
-fn answer(
+fn response_with(
     body: &OffsetCommitRequest,
     mut outcome: impl FnMut(&OffsetCommitRequestTopic, &OffsetCommitRequestPartition) -> ErrorCode,
 ) -> OffsetCommitResponse {

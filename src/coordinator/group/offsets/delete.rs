@@ -1,6 +1,6 @@
 //! OffsetDelete.
 
-use crate::coordinator::group::command::{Answer, GroupRequest};
+use crate::coordinator::group::command::{GroupRequest, GroupResponse};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::offsets::tombstone;
@@ -16,9 +16,9 @@ use crate::types::{ErrorCode, TopicName, TopicPartition};
 /// that a member subscribes to. A missing offset is no error.
 pub(in crate::coordinator::group) fn delete(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<OffsetDeleteRequest>,
+    request: GroupRequest<OffsetDeleteRequest>,
 ) {
-    let id = GroupId::from(&*asked.body.group_id);
+    let id = GroupId::from(&*request.body.group_id);
     let checked = match draft.group(&id).map(|group| &**group) {
         _ if id.is_empty() => Err(ErrorCode::InvalidGroupId),
         None => Err(ErrorCode::GroupIdNotFound),
@@ -27,12 +27,12 @@ pub(in crate::coordinator::group) fn delete(
     };
     let response = match checked {
         Ok(()) => OffsetDeleteResponse {
-            topics: asked.body.topics.iter().map(|topic| forget(draft, &id, topic)).collect(),
+            topics: request.body.topics.iter().map(|topic| forget(draft, &id, topic)).collect(),
             ..OffsetDeleteResponse::default()
         },
         Err(error) => OffsetDeleteResponse { error_code: error.code(), ..Default::default() },
     };
-    draft.reply(asked.request, Answer::OffsetsDeleted(response));
+    draft.reply(request.request_id, GroupResponse::OffsetsDeleted(response));
 }
 
 fn forget(

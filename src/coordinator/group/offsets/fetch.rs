@@ -1,6 +1,6 @@
 //! OffsetFetch.
 
-use crate::coordinator::group::command::{Answer, GroupRequest, RequireStable};
+use crate::coordinator::group::command::{GroupRequest, GroupResponse, RequireStable};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::offsets::store::Committed;
 use crate::coordinator::group::state::Group;
@@ -11,7 +11,7 @@ use crate::protocol::messages::offset_fetch::{
 };
 use crate::types::{ErrorCode, PartitionId, TopicId, TopicName, TopicPartition};
 
-/// From this version on, the answer has a field for an error of the whole group.
+/// From this version on, the response has a field for an error of the whole group.
 const GROUP_ERROR_VERSION: i16 = 2;
 
 /// OffsetFetch of one group, for the named partitions or for all with offsets. The offset is -1 if
@@ -22,10 +22,10 @@ const GROUP_ERROR_VERSION: i16 = 2;
 /// UNSTABLE_OFFSET_COMMIT (KIP-447).
 pub(in crate::coordinator::group) fn fetch(
     draft: &mut Draft<'_>,
-    asked: GroupRequest<OffsetFetchRequestGroup>,
+    request: GroupRequest<OffsetFetchRequestGroup>,
     stable: RequireStable,
 ) {
-    let body = asked.body;
+    let body = request.body;
     let checked = match draft.group(&body.group_id).map(|group| &**group) {
         None | Some(Group::Classic(_)) => Ok(()),
         Some(Group::Consumer(group)) => {
@@ -33,7 +33,7 @@ pub(in crate::coordinator::group) fn fetch(
         }
     };
     let response = match (checked, &body.topics) {
-        (Err(error), _) => refused(&body, asked.version, error),
+        (Err(error), _) => refused(&body, request.version, error),
         (Ok(()), Some(topics)) => {
             let topics = topics.iter().map(|topic| named(draft, &body.group_id, topic, stable));
             OffsetFetchResponseGroup {
@@ -46,7 +46,7 @@ pub(in crate::coordinator::group) fn fetch(
             ..of_group(&body.group_id, ErrorCode::None)
         },
     };
-    draft.reply(asked.request, Answer::OffsetsFetched(response));
+    draft.reply(request.request_id, GroupResponse::OffsetsFetched(response));
 }
 
 fn of_group(group_id: &Str, error: ErrorCode) -> OffsetFetchResponseGroup {

@@ -11,12 +11,12 @@ use crate::types::{ProducerId, TopicPartition};
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(in crate::coordinator::group) struct PendingOffsets {
     /// By producer. There is no value if the group has committed another offset since.
-    producers: BTreeMap<ProducerId, BTreeMap<Place, Option<OffsetCommitValue>>>,
-    /// The same, by place.
-    places: BTreeSet<(Place, ProducerId)>,
+    producers: BTreeMap<ProducerId, BTreeMap<OffsetKey, Option<OffsetCommitValue>>>,
+    /// The same, by group and partition.
+    keys: BTreeSet<(OffsetKey, ProducerId)>,
 }
 
-type Place = (GroupId, TopicPartition);
+type OffsetKey = (GroupId, TopicPartition);
 
 impl PendingOffsets {
     pub fn add(
@@ -26,27 +26,27 @@ impl PendingOffsets {
         partition: &TopicPartition,
         value: &Option<OffsetCommitValue>,
     ) {
-        let place = (group.clone(), partition.clone());
-        self.places.insert((place.clone(), producer));
+        let key = (group.clone(), partition.clone());
+        self.keys.insert((key.clone(), producer));
         // The value may be a slice of a request.
         let value = value.clone().map(|value| {
             let metadata = value.metadata.as_str().to_owned().into();
             OffsetCommitValue { metadata, ..value }
         });
-        self.producers.entry(producer).or_default().insert(place, value);
+        self.producers.entry(producer).or_default().insert(key, value);
     }
 
     /// Notes that the group has committed another offset, or deleted it.
     pub fn replace(&mut self, group: &GroupId, partition: &TopicPartition) {
-        if self.places.is_empty() {
+        if self.keys.is_empty() {
             return;
         }
-        let place = (group.clone(), partition.clone());
-        let first = (place.clone(), ProducerId(i64::MIN));
-        let same = self.places.range(first..).take_while(|(known, _)| *known == place);
+        let key = (group.clone(), partition.clone());
+        let first = (key.clone(), ProducerId(i64::MIN));
+        let same = self.keys.range(first..).take_while(|(known, _)| *known == key);
         for (_, producer) in same {
             if let Some(offsets) = self.producers.get_mut(producer) {
-                offsets.insert(place.clone(), None);
+                offsets.insert(key.clone(), None);
             }
         }
     }
@@ -57,8 +57,8 @@ impl PendingOffsets {
         producer: ProducerId,
     ) -> impl Iterator<Item = (GroupId, TopicPartition, OffsetCommitValue)> + use<> {
         let ended = self.producers.remove(&producer).unwrap_or_default();
-        for place in ended.keys() {
-            self.places.remove(&(place.clone(), producer));
+        for key in ended.keys() {
+            self.keys.remove(&(key.clone(), producer));
         }
         ended.into_iter().filter_map(|((group, partition), value)| Some((group, partition, value?)))
     }
@@ -66,13 +66,13 @@ impl PendingOffsets {
     /// The partitions for which `group` has offsets in open transactions.
     pub fn of<'a>(&'a self, group: &'a str) -> impl Iterator<Item = &'a TopicPartition> {
         let first = (GroupId::from(group), TopicPartition::new("", i32::MIN));
-        let all = self.places.range((first, ProducerId(i64::MIN))..);
+        let all = self.keys.range((first, ProducerId(i64::MIN))..);
         let own = all.take_while(move |((known, _), _)| **known == *group);
         own.map(|((_, partition), _)| partition)
     }
 
     /// True if an open transaction has committed an offset there.
     pub fn contains(&self, group: &str, partition: &TopicPartition) -> bool {
-        !self.places.is_empty() && self.of(group).any(|known| known == partition)
+        !self.keys.is_empty() && self.of(group).any(|known| known == partition)
     }
 }

@@ -55,7 +55,7 @@ fn listed(states: &[&str], types: &[&str]) -> Vec<String> {
     let all = |names: &[&str]| names.iter().map(|name| Str::from(*name)).collect();
     let filter = ListFilter { states: all(states), types: all(types) };
     let request = bench.ask("c", 5, filter, Command::List);
-    let Some(Answer::Listed(groups)) = bench.answer(request) else { panic!("no list") };
+    let Some(GroupResponse::Listed(groups)) = bench.response(request) else { panic!("no list") };
     let line = |group: &crate::protocol::messages::list_groups::ListedGroup| {
         let kind = (&group.group_state, &group.group_type, &group.protocol_type);
         format!("{} {} {} {}", group.group_id, kind.0, kind.1, kind.2)
@@ -64,7 +64,7 @@ fn listed(states: &[&str], types: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn groups_are_listed_by_state_and_type() {
+fn list_groups_filters_by_state_and_type() {
     let [empty, live, new, offsets] = [
         "empty Empty classic consumer",
         "live Stable classic consumer",
@@ -81,13 +81,13 @@ fn groups_are_listed_by_state_and_type() {
 }
 
 #[test]
-fn classic_groups_are_described_and_others_are_dead() {
+fn describe_groups_shows_classic_groups_and_others_as_dead() {
     let ask = |version| {
         let mut bench = groups();
         let names = ["live", "offsets", "new", "none"].map(Str::from).to_vec();
         let request = bench.ask("c", version, names, Command::Describe);
-        match bench.answer(request) {
-            Some(Answer::Described(snapshot)) => snapshot.describe_classic(version),
+        match bench.response(request) {
+            Some(GroupResponse::Described(snapshot)) => snapshot.describe_classic(version),
             other => panic!("{other:?}"),
         }
     };
@@ -113,11 +113,13 @@ fn classic_groups_are_described_and_others_are_dead() {
 }
 
 #[test]
-fn groups_without_members_are_deleted_with_their_offsets() {
+fn delete_groups_removes_empty_groups_with_their_offsets() {
     let mut bench = groups();
     let names = ["live", "empty", "offsets", "new", "none", "empty"].map(Str::from).to_vec();
     let request = bench.ask("c", 2, names, Command::Delete);
-    let Some(Answer::Deleted(results)) = bench.answer(request) else { panic!("no answer") };
+    let Some(GroupResponse::Deleted(results)) = bench.response(request) else {
+        panic!("no answer")
+    };
     let codes: Vec<i16> = results.iter().map(|result| result.error_code).collect();
     let (non_empty, not_found) =
         (ErrorCode::NonEmptyGroup.code(), ErrorCode::GroupIdNotFound.code());

@@ -11,7 +11,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::command::{Answer, Client, Command, Effect, GroupRequest};
+use crate::coordinator::group::command::{Client, Command, Effect, GroupRequest, GroupResponse};
 use crate::coordinator::group::rebalance::Rebalance;
 use crate::coordinator::group::record::GroupRecord;
 use crate::coordinator::group::state::GroupMachine;
@@ -28,10 +28,10 @@ pub(in crate::coordinator::group) struct Bench {
     pub log: Vec<GroupRecord>,
     /// All effects so far, in order.
     pub effects: Vec<Effect>,
-    /// Requests without an answer so far.
+    /// Requests without a response so far.
     pub parked: BTreeSet<RequestId>,
-    answers: BTreeMap<RequestId, Answer>,
-    asked: u64,
+    responses: BTreeMap<RequestId, GroupResponse>,
+    last_request_id: u64,
 }
 
 impl Bench {
@@ -61,8 +61,8 @@ impl Bench {
             log: log.to_vec(),
             effects: Vec::new(),
             parked: BTreeSet::new(),
-            answers: BTreeMap::new(),
-            asked: 0,
+            responses: BTreeMap::new(),
+            last_request_id: 0,
         };
         bench.run(Command::Loaded);
         bench
@@ -93,9 +93,9 @@ impl Bench {
         for note in decision.notes {
             self.machine.note(note);
         }
-        for (request, answer) in decision.replies {
-            assert!(self.parked.remove(&request), "{request:?} was answered twice: {answer:?}");
-            self.answers.insert(request, answer);
+        for (request, response) in decision.replies {
+            assert!(self.parked.remove(&request), "{request:?} was answered twice: {response:?}");
+            self.responses.insert(request, response);
         }
         self.log.extend(decision.records);
         self.effects.extend(decision.effects);
@@ -109,22 +109,22 @@ impl Bench {
         body: R,
         command: impl FnOnce(GroupRequest<R>) -> Command,
     ) -> RequestId {
-        self.asked += 1;
-        let request = RequestId(self.asked);
-        self.parked.insert(request);
+        self.last_request_id += 1;
+        let request_id = RequestId(self.last_request_id);
+        self.parked.insert(request_id);
         self.run(command(GroupRequest {
-            request,
+            request_id,
             client: Client { id: Arc::from(client), host: Arc::from("/127.0.0.1") },
             version,
-            fresh: Uuid::from_u128(u128::from(self.asked)),
+            fresh: Uuid::from_u128(u128::from(self.last_request_id)),
             body,
         }));
-        request
+        request_id
     }
 
-    /// Takes the answer to a request, if there is one.
-    pub fn answer(&mut self, request: RequestId) -> Option<Answer> {
-        self.answers.remove(&request)
+    /// Takes the response to a request, if there is one.
+    pub fn response(&mut self, request: RequestId) -> Option<GroupResponse> {
+        self.responses.remove(&request)
     }
 
     /// Lets time pass, and runs each tick when it is due.

@@ -1,10 +1,10 @@
 //! Tests of shards on real replicas, with a machine that counts.
 //!
 //! - `world`: the broker and the machine
-//! - `answering`: answers that are held, released, refused or given up
-//! - `reigning`: loading, lost reigns, ticks, metadata
+//! - `responses`: responses that are held, released, refused or given up
+//! - `leadership`: loading, lost leadership, ticks, metadata
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-mod answering;
-mod reigning;
+mod leadership;
+mod responses;
 mod world;

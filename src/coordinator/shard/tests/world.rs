@@ -125,7 +125,7 @@ impl Machine for Counter {
 }
 
 impl ShardMachine for Counter {
-    type Answer = i64;
+    type Response = i64;
 
     fn encode(record: &i64) -> (Bytes, Option<Bytes>) {
         (Bytes::from_static(b"add"), Some(record.to_be_bytes().to_vec().into()))
@@ -305,7 +305,7 @@ impl World {
         self.record(MetadataRecord::Partition { topic_id, partition, state, cause });
     }
 
-    /// Makes `leader` the leader of partition 0 in a new reign, with `isr`.
+    /// Makes `leader` the leader of partition 0 in a new leader epoch, with `isr`.
     pub fn elect(&self, leader: i32, isr: &[i32]) {
         let image = self.image();
         let topic = image.topic(TOPIC).unwrap();
@@ -366,8 +366,8 @@ impl World {
             every_batch: false,
             partitions: vec![partition],
         };
-        let answers = self.replicas.fetch(spec).await;
-        assert_eq!(answers[0].error, ErrorCode::None);
+        let responses = self.replicas.fetch(spec).await;
+        assert_eq!(responses[0].error, ErrorCode::None);
     }
 
     /// Reports that broker 2 has everything.
@@ -376,11 +376,11 @@ impl World {
     }
 
     pub async fn until_loaded(&self) {
-        self.until_answer("the shard to be loaded", |answer| answer.is_ok()).await;
+        self.until_response("the shard to be loaded", |response| response.is_ok()).await;
     }
 
     /// Waits until the shard of partition 0 answers a read as wanted.
-    pub async fn until_answer(&self, what: &str, wanted: fn(Result<i64, ErrorCode>) -> bool) {
+    pub async fn until_response(&self, what: &str, wanted: fn(Result<i64, ErrorCode>) -> bool) {
         let waited = async {
             while !wanted(self.get().await) {
                 tokio::time::sleep(Duration::from_millis(1)).await;
@@ -397,7 +397,7 @@ impl World {
         self.coordinator.submit("any", Command::Get).await
     }
 
-    /// The numbers of waiting requests and of held answers.
+    /// The numbers of waiting requests and of held responses.
     pub fn counts(&self) -> (usize, usize) {
         let shard = self.coordinator.shard(PartitionId(0)).unwrap();
         shard.with_active(|active| active.counts()).unwrap()

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn an_old_clients_transactions_share_an_epoch() {
+fn v1_transactions_share_a_producer_epoch() {
     let mut bench = Bench::new();
     let first = producer(101, 0);
     assert_eq!(bench.init(None), Answer::Producer(first));
@@ -21,7 +21,7 @@ fn an_old_clients_transactions_share_an_epoch() {
 }
 
 #[test]
-fn each_transaction_of_a_new_client_has_its_own_epoch() {
+fn v2_transactions_bump_the_producer_epoch_at_each_end_txn() {
     let mut bench = Bench::new();
     bench.init(None);
     for epoch in 0..5 {
@@ -38,7 +38,7 @@ fn each_transaction_of_a_new_client_has_its_own_epoch() {
 }
 
 #[test]
-fn a_transaction_that_wrote_nothing_can_be_aborted() {
+fn empty_v2_transaction_can_be_aborted_but_not_committed() {
     let mut bench = Bench::new();
     bench.init(None);
     let (first, second) = (producer(101, 0), producer(101, 1));
@@ -51,7 +51,7 @@ fn a_transaction_that_wrote_nothing_can_be_aborted() {
 }
 
 #[test]
-fn a_new_producer_fences_the_one_before_and_aborts_its_transaction() {
+fn init_producer_id_fences_the_old_producer_and_aborts_its_transaction() {
     for protocol in [OLD, NEW] {
         let mut bench = Bench::new();
         let first = producer(101, 0);
@@ -60,8 +60,8 @@ fn a_new_producer_fences_the_one_before_and_aborts_its_transaction() {
         assert_eq!(bench.init(None), refused(ErrorCode::ConcurrentTransactions));
         assert_eq!(bench.write_markers(), [(producer(101, 1), false)]);
         assert_eq!(bench.init(None), Answer::Producer(producer(101, 2)));
-        for answer in [bench.add(first, 0, protocol), bench.end(first, true, protocol)] {
-            assert_eq!(answer, refused(ErrorCode::ProducerFenced), "{protocol}");
+        for response in [bench.add(first, 0, protocol), bench.end(first, true, protocol)] {
+            assert_eq!(response, refused(ErrorCode::ProducerFenced), "{protocol}");
         }
         let again = bench.init(Some(first));
         assert_eq!(again, refused(ErrorCode::ProducerFenced), "nor may it take the id back");
@@ -73,7 +73,7 @@ fn a_new_producer_fences_the_one_before_and_aborts_its_transaction() {
 }
 
 #[test]
-fn a_producer_that_names_its_epoch_gets_the_next_one_once() {
+fn init_producer_id_with_an_epoch_bumps_it_once_despite_retries() {
     let mut bench = Bench::new();
     bench.init(None);
     let (first, second) = (producer(101, 0), producer(101, 1));
@@ -90,7 +90,7 @@ fn a_producer_that_names_its_epoch_gets_the_next_one_once() {
 }
 
 #[test]
-fn a_transaction_that_takes_too_long_is_aborted() {
+fn transaction_timeout_aborts_and_fences_the_producer() {
     for protocol in [OLD, NEW] {
         let mut bench = Bench::new();
         let first = producer(101, 0);
@@ -115,7 +115,7 @@ fn a_transaction_that_takes_too_long_is_aborted() {
 }
 
 #[test]
-fn the_time_limit_holds_across_failovers() {
+fn transaction_timeout_holds_across_failovers() {
     let mut bench = Bench::new();
     bench.init(None);
     bench.add(producer(101, 0), 0, NEW);
@@ -143,22 +143,22 @@ fn a_new_coordinator_writes_the_markers_again() {
     bench.add(first, 1, NEW);
     bench.end(first, true, NEW);
     let marking = bench.markings.pop().unwrap();
-    bench.note_markers(&marking, vec![place(0)]);
+    bench.note_markers(&marking, vec![topic_partition(0)]);
     assert_eq!(bench.state(), State::PrepareCommit, "one is missing");
     bench.fail_over();
-    assert_eq!(bench.markings[0].partitions, [place(0), place(1)]);
+    assert_eq!(bench.markings[0].partitions, [topic_partition(0), topic_partition(1)]);
     assert_eq!(bench.markings[0].coordinator_epoch, LeaderEpoch(1));
     assert_eq!(bench.write_markers(), [(second, true)]);
     assert_eq!(bench.state(), State::CompleteCommit);
-    bench.note_markers(&marking, vec![place(1)]);
+    bench.note_markers(&marking, vec![topic_partition(1)]);
     assert_eq!(bench.state(), State::CompleteCommit, "late news change nothing");
     assert_eq!(bench.add(second, 0, NEW), Answer::Done);
-    bench.note_markers(&marking, vec![place(0), place(1)]);
+    bench.note_markers(&marking, vec![topic_partition(0), topic_partition(1)]);
     assert_eq!(bench.state(), State::Ongoing);
 }
 
 #[test]
-fn an_id_whose_epochs_are_used_up_is_replaced() {
+fn exhausted_producer_epoch_gets_a_new_producer_id() {
     let mut bench = Bench::new();
     bench.init(None);
     let last = i16::MAX - 1;
@@ -187,7 +187,7 @@ fn an_id_whose_epochs_are_used_up_is_replaced() {
 }
 
 #[test]
-fn ids_that_nobody_uses_are_forgotten() {
+fn unused_transactional_ids_expire() {
     let mut bench = Bench::new();
     bench.init(None);
     let week = Duration::from_secs(7 * 24 * 3600);

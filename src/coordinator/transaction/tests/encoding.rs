@@ -14,7 +14,7 @@ fn transaction() -> Transaction {
 }
 
 #[test]
-fn a_record_has_kafkas_bytes() {
+fn transaction_state_record_matches_kafkas_bytes() {
     let record = TransactionRecord { id: TransactionalId::from(ID), value: Some(transaction()) };
     let (key, value) = encode(&record);
     assert_eq!(&key[..], b"\0\0\0\x07billing");
@@ -36,7 +36,7 @@ fn a_record_has_kafkas_bytes() {
 }
 
 #[test]
-fn a_record_of_version_0_is_read() {
+fn transaction_log_value_of_version_0_decodes() {
     #[rustfmt::skip]
     let stored: &[u8] = &[
         0, 0,
@@ -56,7 +56,7 @@ fn a_record_of_version_0_is_read() {
 }
 
 #[test]
-fn records_come_back_as_they_were() {
+fn transaction_records_round_trip() {
     let plain = transaction();
     let tagged = Transaction {
         raises_epoch: true,
@@ -74,7 +74,7 @@ fn records_come_back_as_they_were() {
 }
 
 #[test]
-fn what_cannot_be_read_is_refused_or_skipped() {
+fn unknown_record_type_is_skipped_and_corrupt_value_is_an_error() {
     let key = Bytes::from_static(b"\0\0\0\x07billing");
     assert_eq!(decode(Bytes::from_static(b"\0\x01\0\0"), None).unwrap(), None, "another kind");
     let (_, value) = encode(&TransactionRecord { id: ID.into(), value: Some(transaction()) });

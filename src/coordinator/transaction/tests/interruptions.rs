@@ -58,7 +58,7 @@ fn each_abort_and_each_fencing_has_its_cause() {
 }
 
 #[test]
-fn an_interruption_is_told_in_a_sentence() {
+fn list_transactions_describes_interruptions_on_request() {
     let mut bench = Bench::new();
     bench.init(None);
     bench.add(producer(101, 0), 0, OLD);
@@ -69,11 +69,11 @@ fn an_interruption_is_told_in_a_sentence() {
     let sentences = |bench: &mut Bench, interrupted| {
         let filter = TransactionFilter { interrupted, ..TransactionFilter::default() };
         bench.run(Command::List(RequestId(0), filter));
-        let Some(Answer::Listed(listed)) = bench.answers.remove(&RequestId(0)) else {
+        let Some(Answer::Listed(listed)) = bench.responses.remove(&RequestId(0)) else {
             panic!("no list");
         };
-        let told = listed.iter().flat_map(|id| &id.interruptions);
-        told.map(|it| it.sentence.to_string()).collect::<Vec<_>>()
+        let interruptions = listed.iter().flat_map(|id| &id.interruptions);
+        interruptions.map(|it| it.sentence.to_string()).collect::<Vec<_>>()
     };
     assert_eq!(
         sentences(&mut bench, true),
@@ -87,14 +87,14 @@ fn an_interruption_is_told_in_a_sentence() {
 }
 
 #[test]
-fn a_duration_selects_ids_by_the_start_of_their_last_transaction() {
+fn list_transactions_duration_filter_uses_the_last_transaction_start() {
     let mut bench = Bench::new();
     bench.init(None);
     let listed = |bench: &mut Bench, limit| {
         let filter =
             TransactionFilter { longer_than_ms: Some(limit), ..TransactionFilter::default() };
         bench.run(Command::List(RequestId(0), filter));
-        match bench.answers.remove(&RequestId(0)) {
+        match bench.responses.remove(&RequestId(0)) {
             Some(Answer::Listed(listed)) => listed.len(),
             other => panic!("{other:?}"),
         }

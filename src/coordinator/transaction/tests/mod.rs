@@ -38,7 +38,7 @@ fn producer(id: i64, epoch: i16) -> ProducerIdAndEpoch {
     ProducerIdAndEpoch::new(id, epoch)
 }
 
-fn place(partition: i32) -> TopicPartition {
+fn topic_partition(partition: i32) -> TopicPartition {
     TopicPartition::new("orders", partition)
 }
 
@@ -50,8 +50,8 @@ struct Bench {
     log: Vec<TransactionRecord>,
     /// The markers that are to be written.
     markings: Vec<Marking>,
-    answers: BTreeMap<RequestId, Answer>,
-    asked: u64,
+    responses: BTreeMap<RequestId, Answer>,
+    last_request_id: u64,
     /// The next id that no producer has.
     next_id: i64,
 }
@@ -63,9 +63,9 @@ impl Bench {
     }
 
     /// A machine that has loaded `log`.
-    fn replaying(log: &[TransactionRecord], reign: LeaderEpoch) -> Self {
+    fn replaying(log: &[TransactionRecord], leader_epoch: LeaderEpoch) -> Self {
         let config = Arc::new(TransactionConfig::default());
-        let mut machine = TransactionMachine::new(config, (PartitionId(3), reign));
+        let mut machine = TransactionMachine::new(config, (PartitionId(3), leader_epoch));
         for record in log {
             machine.apply(record);
         }
@@ -78,8 +78,8 @@ impl Bench {
             now,
             log: log.to_vec(),
             markings: Vec::new(),
-            answers: BTreeMap::new(),
-            asked: 0,
+            responses: BTreeMap::new(),
+            last_request_id: 0,
             next_id: 100,
         };
         bench.run(Command::Loaded);
@@ -88,9 +88,9 @@ impl Bench {
 
     /// Moves the coordinator: everything that was not in the log is lost.
     fn fail_over(&mut self) {
-        let reign = LeaderEpoch(self.machine.reign.1.0 + 1);
+        let leader_epoch = LeaderEpoch(self.machine.leadership.1.0 + 1);
         let (now, next_id) = (self.now, self.next_id);
-        let mut next = Bench::replaying(&self.log, reign);
+        let mut next = Bench::replaying(&self.log, leader_epoch);
         next.now = now;
         next.next_id = next_id;
         *self = next;
@@ -110,7 +110,7 @@ impl Bench {
                 self.markings.push(marking);
             }
         }
-        self.answers.extend(decision.replies);
+        self.responses.extend(decision.replies);
     }
 
     /// Lets time pass, with the ticks that are due.
@@ -130,19 +130,19 @@ impl Bench {
     }
 
     fn ask<B>(&mut self, command: fn(TransactionRequest<B>) -> Command, body: B) -> Answer {
-        self.asked += 1;
-        let request = RequestId(self.asked);
-        self.run(command(TransactionRequest { request, id: TransactionalId::from(ID), body }));
-        self.answers.remove(&request).expect("every request is answered at once")
+        self.last_request_id += 1;
+        let request_id = RequestId(self.last_request_id);
+        self.run(command(TransactionRequest { request_id, id: TransactionalId::from(ID), body }));
+        self.responses.remove(&request_id).expect("every request is answered at once")
     }
 
     /// InitProducerId, with a new id where one is needed.
     fn init(&mut self, known: Option<ProducerIdAndEpoch>) -> Answer {
         let mut body =
             InitProducer { timeout_ms: TIMEOUT_MS, known, fresh: None, client: APP.into() };
-        let answer = self.ask(Command::Init, body.clone());
-        if answer != Answer::NeedsProducerId {
-            return answer;
+        let response = self.ask(Command::Init, body.clone());
+        if response != Answer::NeedsProducerId {
+            return response;
         }
         body.fresh = Some(self.fresh());
         self.ask(Command::Init, body)
@@ -154,21 +154,21 @@ impl Bench {
     }
 
     fn add(&mut self, producer: ProducerIdAndEpoch, partition: i32, raises_epoch: bool) -> Answer {
-        let partitions = [place(partition)].into();
+        let partitions = [topic_partition(partition)].into();
         self.ask(Command::AddPartitions, AddPartitions { producer, partitions, raises_epoch })
     }
 
     fn verify(&mut self, producer: ProducerIdAndEpoch, partition: i32) -> Answer {
-        let partitions = [place(partition)].into();
+        let partitions = [topic_partition(partition)].into();
         self.ask(Command::VerifyPartitions, VerifyPartitions { producer, partitions })
     }
 
     fn end(&mut self, producer: ProducerIdAndEpoch, committed: bool, raises_epoch: bool) -> Answer {
         let mut body =
             EndTransaction { producer, committed, raises_epoch, fresh: None, client: APP.into() };
-        let answer = self.ask(Command::End, body.clone());
-        if answer != Answer::NeedsProducerId {
-            return answer;
+        let response = self.ask(Command::End, body.clone());
+        if response != Answer::NeedsProducerId {
+            return response;
         }
         body.fresh = Some(self.fresh());
         self.ask(Command::End, body)
@@ -187,10 +187,10 @@ impl Bench {
     }
 
     fn note_markers(&mut self, marking: &Marking, partitions: Vec<TopicPartition>) {
-        self.asked += 1;
+        self.last_request_id += 1;
         let (id, producer) = (marking.id.clone(), marking.producer);
-        let request = RequestId(self.asked);
-        self.run(Command::MarkersWritten { request, id, producer, partitions });
+        let request_id = RequestId(self.last_request_id);
+        self.run(Command::MarkersWritten { request_id, id, producer, partitions });
     }
 
     fn transaction(&self) -> &Transaction {

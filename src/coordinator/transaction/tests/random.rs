@@ -15,7 +15,7 @@ struct Client {
 }
 
 #[test]
-fn what_a_client_was_told_stays_true() {
+fn acknowledged_outcomes_hold_under_random_clients_and_failovers() {
     for seed in 0..300 {
         let mut random = StdRng::seed_from_u64(seed);
         let mut bench = Bench::new();
@@ -53,8 +53,8 @@ fn what_a_client_was_told_stays_true() {
                         }
                         _ if client.is_open => {
                             let ended = client.producer;
-                            let answer = bench.end(ended, committed, client.protocol);
-                            if let Answer::Producer(next) = answer {
+                            let response = bench.end(ended, committed, client.protocol);
+                            if let Answer::Producer(next) = response {
                                 let known = outcomes.insert(ended, committed);
                                 let is_new = client.protocol == NEW;
                                 assert!(!is_new || known.is_none_or(|it| it == committed));

@@ -23,7 +23,7 @@ fn in_state(state: State, protocol: bool) -> Bench {
 }
 
 #[test]
-fn the_end_of_an_old_clients_transaction() {
+fn end_txn_of_a_v1_transaction_gets_kafkas_code_in_each_state() {
     use ErrorCode::*;
     let done = Option::None;
     for (state, on_commit, on_abort) in [
@@ -35,15 +35,15 @@ fn the_end_of_an_old_clients_transaction() {
         (State::CompleteAbort, Some(InvalidTxnState), done),
     ] {
         for (committed, expected) in [(true, on_commit), (false, on_abort)] {
-            let answer = in_state(state, OLD).end(producer(101, 0), committed, OLD);
+            let response = in_state(state, OLD).end(producer(101, 0), committed, OLD);
             let expected = expected.map_or(Answer::Producer(producer(101, 0)), refused);
-            assert_eq!(answer, expected, "{state:?}, committed: {committed}");
+            assert_eq!(response, expected, "{state:?}, committed: {committed}");
         }
     }
 }
 
 #[test]
-fn the_end_of_a_new_clients_transaction_asked_for_again() {
+fn retried_end_txn_of_a_v2_transaction_gets_kafkas_code_in_each_state() {
     use ErrorCode::*;
     let done = Option::None;
     for (state, on_commit, on_abort) in [
@@ -53,16 +53,16 @@ fn the_end_of_a_new_clients_transaction_asked_for_again() {
         (State::CompleteAbort, Some(InvalidTxnState), done),
     ] {
         for (committed, expected) in [(true, on_commit), (false, on_abort)] {
-            let answer = in_state(state, NEW).end(producer(101, 0), committed, NEW);
+            let response = in_state(state, NEW).end(producer(101, 0), committed, NEW);
             let expected = expected.map_or(Answer::Producer(producer(101, 1)), refused);
-            assert_eq!(answer, expected, "{state:?}, committed: {committed}");
+            assert_eq!(response, expected, "{state:?}, committed: {committed}");
         }
     }
 }
 
 /// A repeated request must not end the transaction after the one that it was for.
 #[test]
-fn a_late_end_does_not_end_the_next_transaction() {
+fn late_end_txn_is_producer_fenced_and_spares_the_next_transaction() {
     for committed in [true, false] {
         let mut bench = in_state(State::CompleteCommit, NEW);
         bench.add(producer(101, 1), 0, NEW);
@@ -77,38 +77,39 @@ fn a_late_end_does_not_end_the_next_transaction() {
 }
 
 #[test]
-fn whoever_is_not_the_producer_is_refused() {
+fn wrong_producer_is_invalid_producer_id_mapping_or_producer_fenced() {
     use ErrorCode::*;
     for state in [State::Empty, State::Ongoing, State::CompleteAbort] {
-        for (asking, expected) in [
+        for (caller, expected) in [
             (producer(7, 0), InvalidProducerIdMapping),
             (producer(101, 9), ProducerFenced),
             (producer(101, -1), ProducerFenced),
         ] {
             let mut bench = in_state(state, OLD);
-            for answer in [
-                bench.add(asking, 0, OLD),
-                bench.add(asking, 0, NEW),
-                bench.verify(asking, 0),
-                bench.end(asking, true, OLD),
-                bench.end(asking, false, NEW),
+            for response in [
+                bench.add(caller, 0, OLD),
+                bench.add(caller, 0, NEW),
+                bench.verify(caller, 0),
+                bench.end(caller, true, OLD),
+                bench.end(caller, false, NEW),
             ] {
-                assert_eq!(answer, refused(expected), "{state:?} {asking:?}");
+                assert_eq!(response, refused(expected), "{state:?} {caller:?}");
             }
         }
     }
     let mut bench = Bench::new();
     let nobody = producer(101, 0);
-    for answer in [bench.add(nobody, 0, OLD), bench.verify(nobody, 0), bench.end(nobody, true, OLD)]
+    for response in
+        [bench.add(nobody, 0, OLD), bench.verify(nobody, 0), bench.end(nobody, true, OLD)]
     {
-        assert_eq!(answer, refused(InvalidProducerIdMapping), "an id that nobody uses");
+        assert_eq!(response, refused(InvalidProducerIdMapping), "an id that nobody uses");
     }
 }
 
 #[test]
-fn a_partition_must_be_part_of_the_open_transaction() {
+fn partition_verification_succeeds_only_in_an_ongoing_transaction() {
     let first = producer(101, 0);
-    let verified = |error| Answer::Verified(vec![(place(0), error)]);
+    let verified = |error| Answer::Verified(vec![(topic_partition(0), error)]);
     let open = in_state(State::Ongoing, OLD).verify(first, 0);
     assert_eq!(open, verified(ErrorCode::None));
     let ending = in_state(State::PrepareCommit, OLD).verify(first, 0);
@@ -120,17 +121,17 @@ fn a_partition_must_be_part_of_the_open_transaction() {
 }
 
 #[test]
-fn a_time_limit_must_be_one_that_the_broker_allows() {
+fn timeout_out_of_range_is_invalid_transaction_timeout() {
     for (timeout_ms, is_allowed) in
         [(i32::MIN, false), (-1, false), (0, false), (1, true), (900_000, true), (900_001, false)]
     {
         let fresh = Some(ProducerId(5));
         let body = InitProducer { timeout_ms, known: None, fresh, client: APP.into() };
-        let answer = Bench::new().ask(Command::Init, body);
+        let response = Bench::new().ask(Command::Init, body);
         let expected = match is_allowed {
             true => Answer::Producer(producer(5, 0)),
             false => refused(ErrorCode::InvalidTransactionTimeout),
         };
-        assert_eq!(answer, expected, "{timeout_ms}");
+        assert_eq!(response, expected, "{timeout_ms}");
     }
 }

@@ -7,7 +7,7 @@ use crate::coordinator::group::rebalance::RebalanceCause;
 use crate::coordinator::group::record::GroupRecord;
 
 #[test]
-fn a_new_member_is_given_its_id_and_leads_the_group_that_it_makes() {
+fn first_join_group_gets_member_id_required_and_then_leads_the_group() {
     let mut bench = Bench::new();
     let first = bench.join("billing", joining(""));
     let given = bench.joined(first);
@@ -39,7 +39,7 @@ fn a_new_member_is_given_its_id_and_leads_the_group_that_it_makes() {
 }
 
 #[test]
-fn before_version_4_a_member_joins_without_an_id() {
+fn join_group_before_version_4_needs_no_member_id() {
     let mut bench = Bench::with(at_once());
     let join = bench.join_in(3, "old", joining(""));
     bench.pass(Duration::ZERO);
@@ -49,7 +49,7 @@ fn before_version_4_a_member_joins_without_an_id() {
 }
 
 #[test]
-fn a_group_whose_only_member_leaves_before_it_is_assigned_anything_is_empty() {
+fn group_is_empty_when_its_only_member_leaves_before_sync_group() {
     let mut bench = Bench::new();
     let (member, request) = bench.arrive("a");
     bench.pass(Duration::from_secs(6));
@@ -60,7 +60,7 @@ fn a_group_whose_only_member_leaves_before_it_is_assigned_anything_is_empty() {
 }
 
 #[test]
-fn a_group_that_never_began_leaves_nothing_behind() {
+fn group_abandoned_before_its_first_generation_is_tombstoned() {
     let mut bench = Bench::new();
     let (member, _) = bench.arrive("a");
     assert_eq!(bench.leave(&[(&member, None, "")]).members[0].error_code, 0);
@@ -70,7 +70,7 @@ fn a_group_that_never_began_leaves_nothing_behind() {
 }
 
 #[test]
-fn three_members_share_and_when_one_leaves_two_do() {
+fn leave_group_rebalances_partitions_to_the_remaining_members() {
     let mut bench = Bench::new();
     let arrived: Vec<_> = ["a", "b", "c"].iter().map(|client| bench.arrive(client)).collect();
     bench.pass(Duration::from_secs(6));
@@ -147,7 +147,7 @@ fn a_static_member_restarts_without_a_rebalance() {
 }
 
 #[test]
-fn a_static_member_whose_place_is_taken_is_told_wherever_it_waits() {
+fn replaced_static_member_gets_fenced_instance_id_in_join_and_sync() {
     let mut bench = Bench::with(at_once());
     let waiting = bench.join("one", joining_as("", "i1"));
     let again = bench.join("one", joining_as("", "i1"));
@@ -164,7 +164,7 @@ fn a_static_member_whose_place_is_taken_is_told_wherever_it_waits() {
 }
 
 #[test]
-fn a_static_member_stays_while_it_is_away_and_goes_with_its_session() {
+fn silent_static_member_stays_until_its_session_timeout() {
     let mut bench = Bench::with(at_once());
     let first = bench.join("one", joining_as("", "i1"));
     bench.pass(Duration::ZERO);
@@ -180,7 +180,7 @@ fn a_static_member_stays_while_it_is_away_and_goes_with_its_session() {
 }
 
 #[test]
-fn a_cooperative_member_joins_again_to_give_up_what_it_owns() {
+fn cooperative_member_rejoining_to_revoke_partitions_starts_a_rebalance() {
     let mut bench = Bench::with(at_once());
     let members = stable(&mut bench, 2);
     let owning = supporting(joining(&members[1]), &[("range", &["orders"])]);
@@ -207,7 +207,7 @@ fn a_cooperative_member_joins_again_to_give_up_what_it_owns() {
 }
 
 #[test]
-fn who_joins_a_stable_group_again_unchanged_rebalances_it_only_as_its_leader() {
+fn unchanged_rejoin_rebalances_a_stable_group_only_for_the_leader() {
     let mut bench = Bench::with(at_once());
     let members = stable(&mut bench, 2);
     let leader = bench.group().leader.clone().unwrap().to_string();
@@ -233,7 +233,7 @@ fn who_joins_a_stable_group_again_unchanged_rebalances_it_only_as_its_leader() {
 }
 
 #[test]
-fn a_leader_that_does_not_join_again_is_left_behind_and_another_one_leads() {
+fn group_leader_that_does_not_rejoin_is_removed_and_replaced() {
     let mut bench = Bench::with(at_once());
     let members = stable(&mut bench, 2);
     let leader = bench.group().leader.clone().unwrap().to_string();
@@ -250,7 +250,7 @@ fn a_leader_that_does_not_join_again_is_left_behind_and_another_one_leads() {
 }
 
 #[test]
-fn who_joined_and_does_not_sync_is_removed_in_the_rebalance_timeout() {
+fn member_without_sync_group_is_removed_after_the_rebalance_timeout() {
     let mut bench = Bench::with(at_once());
     let (one, _) = bench.arrive("one");
     let (two, _) = bench.arrive("two");
@@ -272,7 +272,7 @@ fn who_joined_and_does_not_sync_is_removed_in_the_rebalance_timeout() {
 }
 
 #[test]
-fn the_assignor_that_most_prefer_of_those_that_all_support_is_chosen() {
+fn protocol_vote_picks_the_most_preferred_assignor_that_all_support() {
     let mut bench = Bench::with(at_once());
     let topics: &[&str] = &["orders"];
     let preferences: [&[(&str, &[&str])]; 3] = [
@@ -288,7 +288,7 @@ fn the_assignor_that_most_prefer_of_those_that_all_support_is_chosen() {
 }
 
 #[test]
-fn the_wait_for_first_members_grows_with_each_up_to_the_rebalance_timeout() {
+fn initial_rebalance_delay_grows_per_member_up_to_the_rebalance_timeout() {
     let mut bench = Bench::new();
     let request = || JoinGroupRequest { rebalance_timeout_ms: 7_000, ..joining("") };
     let (_, first) = bench.arrive_with("c", request());
@@ -303,7 +303,7 @@ fn the_wait_for_first_members_grows_with_each_up_to_the_rebalance_timeout() {
 }
 
 #[test]
-fn a_failover_keeps_stable_groups_and_gives_full_sessions() {
+fn failover_keeps_stable_groups_and_restarts_session_timeouts() {
     let mut bench = Bench::with(at_once());
     let members = stable(&mut bench, 2);
     bench.pass(Duration::from_secs(9));
@@ -319,7 +319,7 @@ fn a_failover_keeps_stable_groups_and_gives_full_sessions() {
 }
 
 #[test]
-fn a_stored_group_that_is_too_large_now_gets_smaller() {
+fn loaded_group_above_group_max_size_rebalances_and_shrinks() {
     let mut bench = Bench::with(at_once());
     let members = stable(&mut bench, 3);
     let config = GroupConfig { max_size: 2, ..at_once() };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::*;
 
 #[test]
-fn a_join_is_refused_with_kafkas_error_code() {
+fn invalid_join_group_is_refused_with_kafkas_error_code() {
     type Change = fn(&mut JoinGroupRequest, &str);
     let table: [(&str, Change, ErrorCode); 12] = [
         ("no group id", |join, _| join.group_id = Str::default(), ErrorCode::InvalidGroupId),
@@ -95,7 +95,7 @@ fn group_of_two() -> (Bench, String) {
 }
 
 #[test]
-fn a_full_group_takes_nobody_but_its_members() {
+fn full_group_refuses_new_members_with_group_max_size_reached() {
     let full = ErrorCode::GroupMaxSizeReached.code();
     let (mut bench, dynamic) = group_of_two();
     let (third, joins) = bench.arrive("third");
@@ -112,7 +112,7 @@ fn a_full_group_takes_nobody_but_its_members() {
 }
 
 #[test]
-fn an_empty_group_wants_a_protocol_type_and_an_assignor() {
+fn join_group_without_protocols_is_inconsistent_group_protocol() {
     let changes: [fn(&mut JoinGroupRequest); 2] =
         [|join| join.protocol_type = Str::default(), |join| join.protocols.clear()];
     for change in changes {
@@ -127,7 +127,7 @@ fn an_empty_group_wants_a_protocol_type_and_an_assignor() {
 }
 
 #[test]
-fn a_subscription_that_cannot_be_read_is_the_members_business() {
+fn unreadable_subscription_is_accepted_and_counts_for_every_topic() {
     let mut bench = Bench::with(at_once());
     let mut request = joining("");
     request.protocols[0].metadata = Bytes::from_static(b"\x00");
@@ -147,7 +147,7 @@ fn a_subscription_that_cannot_be_read_is_the_members_business() {
 }
 
 #[test]
-fn a_sync_is_refused_with_kafkas_error_code() {
+fn invalid_sync_group_is_refused_with_kafkas_error_code() {
     type Change = fn(&mut SyncGroupRequest);
     let table: [(&str, Change, ErrorCode); 9] = [
         ("no group id", |sync| sync.group_id = Str::default(), ErrorCode::InvalidGroupId),
@@ -190,7 +190,7 @@ fn a_sync_is_refused_with_kafkas_error_code() {
 }
 
 #[test]
-fn a_heartbeat_and_a_commit_are_refused_with_kafkas_error_codes() {
+fn invalid_heartbeat_and_offset_commit_get_kafkas_error_codes() {
     let (unknown, fenced) = (ErrorCode::UnknownMemberId, ErrorCode::FencedInstanceId);
     let table = [
         ("x", None, 1, unknown),
@@ -213,7 +213,7 @@ fn a_heartbeat_and_a_commit_are_refused_with_kafkas_error_codes() {
 }
 
 #[test]
-fn commits_are_taken_by_state() {
+fn offset_commit_is_accepted_or_refused_by_group_state() {
     let mut bench = Bench::with(at_once());
     let (member, _) = bench.arrive("c");
     bench.pass(Duration::ZERO);
@@ -234,7 +234,7 @@ fn commits_are_taken_by_state() {
 }
 
 #[test]
-fn who_leaves_is_answered_one_by_one() {
+fn leave_group_returns_an_error_code_for_each_member() {
     let (mut bench, dynamic) = group_of_two();
     let response = bench.leave(&[
         ("x", None, ""),
@@ -254,15 +254,17 @@ fn who_leaves_is_answered_one_by_one() {
     assert_eq!(bench.state(), "Empty");
     let request = LeaveGroupRequest { group_id: "h".into(), ..Default::default() };
     let request = bench.ask("c", 5, request, Command::Leave);
-    assert_eq!(bench.answer(request), Some(Answer::Leave(LeaveGroupResponse::default())));
+    assert_eq!(bench.response(request), Some(GroupResponse::Leave(LeaveGroupResponse::default())));
 }
 
 #[test]
-fn a_deleted_group_knows_none_of_its_members() {
+fn members_of_a_deleted_group_get_unknown_member_id() {
     let (mut bench, dynamic) = group_of_two();
     bench.leave(&[(&dynamic, None, ""), ("", Some("i"), "")]);
     let request = bench.ask("c", 2, vec![Str::from(GROUP)], Command::Delete);
-    assert!(matches!(bench.answer(request), Some(Answer::Deleted(all)) if all[0].error_code == 0));
+    assert!(
+        matches!(bench.response(request), Some(GroupResponse::Deleted(all)) if all[0].error_code == 0)
+    );
     assert!(bench.machine.groups.is_empty() && bench.replayed().groups.is_empty());
     assert_eq!(bench.beat(&dynamic, 1), ErrorCode::UnknownMemberId.code());
     let join = bench.join("c", joining(&dynamic));
@@ -270,7 +272,7 @@ fn a_deleted_group_knows_none_of_its_members() {
 }
 
 #[test]
-fn a_thousand_members_that_join_and_vanish_leave_nothing_behind() {
+fn members_that_join_and_vanish_expire_with_their_group() {
     let mut bench = Bench::new();
     for i in 0..1000 {
         let join = bench.join(&format!("c{i}"), joining(""));

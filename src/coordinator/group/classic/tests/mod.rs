@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::command::{Answer, Command};
+use crate::coordinator::group::command::{Command, GroupResponse};
 use crate::coordinator::group::state::Group;
 use crate::coordinator::group::tests::Bench;
 use crate::coordinator::group::{GroupConfig, classic::ClassicGroup};
@@ -130,10 +130,10 @@ impl Bench {
         self.ask(client, version, request, Command::Join)
     }
 
-    /// The answer to a JoinGroup; `None` while it is parked.
+    /// The response to a JoinGroup; `None` while it is parked.
     pub(super) fn try_joined(&mut self, request: RequestId) -> Option<JoinGroupResponse> {
-        self.answer(request).map(|answer| match answer {
-            Answer::Join(response) => response,
+        self.response(request).map(|response| match response {
+            GroupResponse::Join(response) => response,
             other => panic!("{other:?}"),
         })
     }
@@ -164,8 +164,8 @@ impl Bench {
     }
 
     pub(super) fn try_synced(&mut self, request: RequestId) -> Option<SyncGroupResponse> {
-        self.answer(request).map(|answer| match answer {
-            Answer::Sync(response) => response,
+        self.response(request).map(|response| match response {
+            GroupResponse::Sync(response) => response,
             other => panic!("{other:?}"),
         })
     }
@@ -187,8 +187,8 @@ impl Bench {
             group_instance_id: instance.map(Str::from),
         };
         let request = self.ask("c", 4, request, Command::Heartbeat);
-        match self.answer(request) {
-            Some(Answer::Heartbeat(response)) => response.error_code,
+        match self.response(request) {
+            Some(GroupResponse::Heartbeat(response)) => response.error_code,
             other => panic!("{other:?}"),
         }
     }
@@ -205,8 +205,8 @@ impl Bench {
             ..Default::default()
         };
         let request = self.ask("c", 5, request, Command::Leave);
-        match self.answer(request) {
-            Some(Answer::Leave(response)) => response,
+        match self.response(request) {
+            Some(GroupResponse::Leave(response)) => response,
             other => panic!("{other:?}"),
         }
     }

@@ -51,7 +51,7 @@ impl Someone {
         self.sync = Some(bench.sync(assigning(&self.member, self.generation, &parts)));
     }
 
-    /// Reads the answers that have arrived.
+    /// Reads the responses that have arrived.
     fn listen(&mut self, bench: &mut Bench) {
         if let Some(joined) = self.join.and_then(|join| bench.try_joined(join)) {
             self.join = None;
@@ -80,7 +80,7 @@ impl Someone {
             16 => {
                 bench.leave(&[(&self.member, self.instance.as_deref(), "")]);
             }
-            // It loses its connection, so it never gets the answers.
+            // It loses its connection, so it never gets the responses.
             17 => (self.join, self.sync) = (None, None),
             // It restarts.
             18 => {
@@ -92,7 +92,7 @@ impl Someone {
 }
 
 #[test]
-fn whatever_clients_do_the_group_stays_sound() {
+fn classic_group_invariants_hold_under_random_clients() {
     let mut reached = BTreeSet::new();
     for seed in SEEDS {
         println!("seed {seed}");

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::world::*;
 use crate::coordinator::group::assignor::Partitions;
 use crate::coordinator::group::classic::State;
-use crate::coordinator::group::command::{Answer, Command};
+use crate::coordinator::group::command::{Command, GroupResponse};
 use crate::coordinator::group::consumer::embedded::{by_id, by_name, encoded};
 use crate::coordinator::group::rebalance::RebalanceCause;
 use crate::coordinator::group::state::Group;
@@ -60,20 +60,20 @@ pub fn joining(world: &World, member: &str, owned: &Partitions) -> JoinGroupRequ
     }
 }
 
-pub fn joins(world: &mut World, request: JoinGroupRequest) -> Vec<(RequestId, Answer)> {
-    let asked = world.asked(3, request);
-    world.run(Command::Join(asked))
+pub fn joins(world: &mut World, request: JoinGroupRequest) -> Vec<(RequestId, GroupResponse)> {
+    let request = world.request(3, request);
+    world.run(Command::Join(request))
 }
 
-pub fn joined(replies: Vec<(RequestId, Answer)>) -> Vec<JoinGroupResponse> {
-    let join = |answer| match answer {
-        Answer::Join(response) => response,
+pub fn joined(replies: Vec<(RequestId, GroupResponse)>) -> Vec<JoinGroupResponse> {
+    let join = |response| match response {
+        GroupResponse::Join(response) => response,
         other => panic!("{other:?}"),
     };
-    replies.into_iter().map(|(_, answer)| join(answer)).collect()
+    replies.into_iter().map(|(_, response)| join(response)).collect()
 }
 
-/// Joins without waiting and returns the answer.
+/// Joins without waiting and returns the response.
 pub fn rejoined(world: &mut World, member: &str, owned: &Partitions) -> JoinGroupResponse {
     let request = joining(world, member, owned);
     joined(joins(world, request)).remove(0)
@@ -98,9 +98,9 @@ pub fn sync_with(
         assignments,
         ..SyncGroupRequest::default()
     };
-    let asked = world.asked(5, request);
-    match world.ask(Command::Sync(asked)) {
-        Answer::Sync(response) => response,
+    let request = world.request(5, request);
+    match world.ask(Command::Sync(request)) {
+        GroupResponse::Sync(response) => response,
         other => panic!("{other:?}"),
     }
 }
@@ -112,9 +112,9 @@ pub fn classic_beat(world: &mut World, member: &str, generation_id: i32) -> Erro
         member_id: Str::from(member),
         group_instance_id: None,
     };
-    let asked = world.asked(4, request);
-    match world.ask(Command::Heartbeat(asked)) {
-        Answer::Heartbeat(response) => ErrorCode::from_code(response.error_code).unwrap(),
+    let request = world.request(4, request);
+    match world.ask(Command::Heartbeat(request)) {
+        GroupResponse::Heartbeat(response) => ErrorCode::from_code(response.error_code).unwrap(),
         other => panic!("{other:?}"),
     }
 }
@@ -124,9 +124,11 @@ fn leaves(world: &mut World, member: &str) -> ErrorCode {
         vec![MemberIdentity { member_id: Str::from(member), ..MemberIdentity::default() }];
     let group_id = Str::from(GROUP);
     let request = LeaveGroupRequest { group_id, members, ..LeaveGroupRequest::default() };
-    let asked = world.asked(5, request);
-    match world.ask(Command::Leave(asked)) {
-        Answer::Leave(response) => ErrorCode::from_code(response.members[0].error_code).unwrap(),
+    let request = world.request(5, request);
+    match world.ask(Command::Leave(request)) {
+        GroupResponse::Leave(response) => {
+            ErrorCode::from_code(response.members[0].error_code).unwrap()
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -166,7 +168,7 @@ fn alone(world: &mut World) -> String {
 }
 
 #[test]
-fn a_classic_group_changes_over_member_by_member_and_back() {
+fn classic_group_upgrades_online_and_downgrades_again() {
     let mut world = World::with(config(MigrationPolicy::Bidirectional), &[("t", 4)]);
     let classic = alone(&mut world);
     // A member of the consumer protocol joins, and waits for partitions of the classic one.
@@ -211,17 +213,17 @@ fn a_classic_group_changes_over_member_by_member_and_back() {
 }
 
 #[test]
-fn whoever_waits_is_told_to_join_again_when_the_group_changes_over() {
+fn group_upgrade_makes_parked_classic_members_rejoin() {
     let mut world = World::with(config(MigrationPolicy::Upgrade), &[("t", 2)]);
     let first = alone(&mut world);
     let request = joining(&world, "", &Partitions::default());
     assert_eq!(joins(&mut world, request), Vec::new(), "it waits for the first");
-    let asked = world.asked(1, join("n", &["t"]));
-    let replies = world.run(Command::ConsumerHeartbeat(asked));
+    let request = world.request(1, join("n", &["t"]));
+    let replies = world.run(Command::ConsumerHeartbeat(request));
     let refused: Vec<i16> = replies
         .iter()
-        .filter_map(|(_, answer)| match answer {
-            Answer::Join(response) => Some(response.error_code),
+        .filter_map(|(_, response)| match response {
+            GroupResponse::Join(response) => Some(response.error_code),
             _ => None,
         })
         .collect();
@@ -235,7 +237,7 @@ fn whoever_waits_is_told_to_join_again_when_the_group_changes_over() {
 }
 
 #[test]
-fn groups_change_over_only_where_they_may() {
+fn group_upgrade_is_refused_by_migration_policy_or_protocol_type() {
     for (policy, fault) in [
         (MigrationPolicy::Disabled, "because online upgrade is disabled."),
         (MigrationPolicy::Downgrade, "because online upgrade is disabled."),
@@ -259,7 +261,7 @@ fn groups_change_over_only_where_they_may() {
 }
 
 #[test]
-fn an_empty_group_is_whatever_the_next_member_is() {
+fn empty_group_takes_the_protocol_of_its_next_member() {
     let mut world = World::with(config(MigrationPolicy::Disabled), &[("t", 2)]);
     let classic = alone(&mut world);
     assert_eq!(leaves(&mut world, &classic), ErrorCode::None);
@@ -278,12 +280,12 @@ fn an_empty_group_is_whatever_the_next_member_is() {
 }
 
 #[test]
-fn classic_members_join_consumer_groups_and_are_watched_over() {
+fn classic_member_joins_a_consumer_group_and_is_fenced_on_timeout() {
     let mut world = World::with(config(MigrationPolicy::Bidirectional), &[("t", 2)]);
     world.beat(join("n", &["t"]));
     let request = joining(&world, "", &Partitions::default());
-    let asked = world.asked(4, request);
-    let given = joined(world.run(Command::Join(asked))).remove(0);
+    let request = world.request(4, request);
+    let given = joined(world.run(Command::Join(request))).remove(0);
     assert_eq!(given.error_code, ErrorCode::MemberIdRequired.code());
     let id = given.member_id.to_string();
     assert!(id.starts_with("client-"), "{id}");
@@ -306,8 +308,8 @@ fn classic_members_join_consumer_groups_and_are_watched_over() {
         protocol_type: Str::from("connect"),
         ..joining(&world, "", &Partitions::default())
     };
-    let answer = joined(joins(&mut world, stranger)).remove(0);
-    assert_eq!(answer.error_code, ErrorCode::InconsistentGroupProtocol.code());
+    let refusal = joined(joins(&mut world, stranger)).remove(0);
+    assert_eq!(refusal.error_code, ErrorCode::InconsistentGroupProtocol.code());
 
     // n gives up a partition, so the classic member is told to join, but does not.
     let kept = assignment(&world.beat(plain("n", 2))).unwrap();
@@ -325,7 +327,7 @@ fn classic_members_join_consumer_groups_and_are_watched_over() {
 }
 
 #[test]
-fn what_a_custom_assignor_tells_its_members_is_not_lost() {
+fn group_upgrade_is_refused_if_assignments_have_custom_user_data() {
     let mut world = World::with(config(MigrationPolicy::Bidirectional), &[("t", 2)]);
     let classic = alone(&mut world);
     let again = rejoined(&mut world, &classic, &Partitions::default());
@@ -343,7 +345,7 @@ fn what_a_custom_assignor_tells_its_members_is_not_lost() {
 }
 
 #[test]
-fn the_last_static_member_that_comes_back_as_a_classic_one_makes_the_group_classic() {
+fn last_static_member_returning_as_classic_downgrades_the_group() {
     for (is_settled, state) in [(true, State::Stable), (false, State::PreparingRebalance)] {
         let mut world = World::with(config(MigrationPolicy::Bidirectional), &[("t", 2)]);
         let classic = alone(&mut world);
@@ -356,8 +358,8 @@ fn the_last_static_member_that_comes_back_as_a_classic_one_makes_the_group_class
             // The classic member learns what it keeps, and gives up the rest.
             let all = of(&world, &[0, 1]);
             let generation = rejoined(&mut world, &classic, &all).generation_id;
-            let response = syncs(&mut world, &classic, generation);
-            let kept = has(&world, &response);
+            let synced = syncs(&mut world, &classic, generation);
+            let kept = has(&world, &synced);
             rejoined(&mut world, &classic, &kept);
             world.beat(named(plain("n", 2)));
         }
@@ -366,22 +368,22 @@ fn the_last_static_member_that_comes_back_as_a_classic_one_makes_the_group_class
             group_instance_id: Some(Str::from("i")),
             ..joining(&world, "", &Partitions::default())
         };
-        let answer = joined(joins(&mut world, back)).remove(0);
+        let response = joined(joins(&mut world, back)).remove(0);
         let group = world.machine.groups.get(GROUP).map(|group| (**group).clone());
         let Some(Group::Classic(group)) = group else { panic!("not classic") };
         assert_eq!((group.state(), group.size()), (state, 2));
-        assert_eq!(group.generation(), answer.generation_id);
+        assert_eq!(group.generation(), response.generation_id);
         assert_eq!(world.replayed(), Vec::new());
         if is_settled {
-            let response = syncs(&mut world, &answer.member_id, answer.generation_id);
-            assert_eq!(has(&world, &response).len(), 1, "everybody keeps what it had");
+            let synced = syncs(&mut world, &response.member_id, response.generation_id);
+            assert_eq!(has(&world, &synced).len(), 1, "everybody keeps what it had");
         }
     }
 }
 
 /// Administrators remove members by member id or by instance id.
 #[test]
-fn members_of_either_protocol_are_made_to_leave() {
+fn leave_group_removes_consumer_protocol_members_too() {
     let mut world = World::with(config(MigrationPolicy::Bidirectional), &[("t", 2)]);
     world.beat(join("n", &["t"]));
     let named =
@@ -396,21 +398,23 @@ fn members_of_either_protocol_are_made_to_leave() {
         members: vec![by_name],
         ..Default::default()
     };
-    let asked = world.asked(5, request);
-    let Answer::Leave(left) = world.ask(Command::Leave(asked)) else { panic!("another answer") };
+    let request = world.request(5, request);
+    let GroupResponse::Leave(left) = world.ask(Command::Leave(request)) else {
+        panic!("another answer")
+    };
     assert_eq!(left.members[0].error_code, 0);
     assert!(world.group().is_empty());
     assert_eq!(world.durable(), world.replayed());
 }
 
 #[test]
-fn a_classic_member_has_its_own_session_timeout_and_leaves() {
+fn classic_member_of_a_consumer_group_leaves_or_expires_by_its_own_timeout() {
     let mut world = World::with(config(MigrationPolicy::Upgrade), &[("t", 2)]);
     world.beat(join("n", &["t"]));
     for leaves_by_itself in [true, false] {
-        let answer = rejoined(&mut world, "", &Partitions::default());
-        let id = answer.member_id.to_string();
-        syncs(&mut world, &id, answer.generation_id);
+        let response = rejoined(&mut world, "", &Partitions::default());
+        let id = response.member_id.to_string();
+        syncs(&mut world, &id, response.generation_id);
         if leaves_by_itself {
             assert_eq!(leaves(&mut world, &id), ErrorCode::None);
         } else {
@@ -424,7 +428,7 @@ fn a_classic_member_has_its_own_session_timeout_and_leaves() {
 }
 
 #[test]
-fn what_an_empty_group_committed_stays_a_groups_when_it_makes_place() {
+fn offsets_of_an_empty_consumer_group_still_expire_after_a_refused_join() {
     let mut world = World::new(&[("t", 1)]);
     world.beat(join("a", &["t"]));
     world.beat(plain("a", -1));
@@ -437,8 +441,8 @@ fn what_an_empty_group_committed_stays_a_groups_when_it_makes_place() {
         }],
         ..OffsetCommitRequest::default()
     };
-    let asked = world.asked(9, commit);
-    world.ask(Command::CommitOffsets(asked));
+    let request = world.request(9, commit);
+    world.ask(Command::CommitOffsets(request));
     let too_short =
         JoinGroupRequest { session_timeout_ms: 1, ..joining(&world, "", &Partitions::default()) };
     let refused = joined(joins(&mut world, too_short)).remove(0);

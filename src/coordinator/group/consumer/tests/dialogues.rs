@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::world::*;
 use crate::coordinator::group::GroupMachine;
 use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{Answer, Command};
+use crate::coordinator::group::command::{Command, GroupResponse};
 use crate::coordinator::group::rebalance::RebalanceCause;
 use crate::coordinator::shard::ShardMachine;
 use crate::protocol::Str;
@@ -29,7 +29,7 @@ fn matching(member: &str, regex: &str) -> ConsumerGroupHeartbeatRequest {
 }
 
 #[test]
-fn alone_it_gets_everything_at_once_and_only_hears_of_changes() {
+fn only_member_gets_all_partitions_and_heartbeats_omit_what_is_unchanged() {
     let mut world = World::new(&[("t", 3)]);
     let joined = world.beat(join("a", &["t", "unknown"]));
     assert_eq!((joined.error_code, joined.member_epoch), (0, 2));
@@ -50,7 +50,7 @@ fn alone_it_gets_everything_at_once_and_only_hears_of_changes() {
 }
 
 #[test]
-fn what_is_set_for_the_group_holds_from_the_next_heartbeat_on() {
+fn group_config_change_applies_from_the_next_heartbeat() {
     let mut world = World::new(&[("t", 1)]);
     assert_eq!(world.beat(join("a", &["t"])).heartbeat_interval_ms, 5000);
     world.configure("consumer.heartbeat.interval.ms", "7000");
@@ -63,7 +63,7 @@ fn what_is_set_for_the_group_holds_from_the_next_heartbeat_on() {
 }
 
 #[test]
-fn version_0_is_given_a_member_id() {
+fn consumer_group_heartbeat_v0_is_given_a_member_id() {
     let mut world = World::new(&[("t", 1)]);
     let joined = world.beat_in(0, join("", &["t"]));
     assert_eq!(joined.member_id.as_deref().map(str::len), Some(22));
@@ -71,7 +71,7 @@ fn version_0_is_given_a_member_id() {
 }
 
 #[test]
-fn a_third_gets_what_the_others_have_given_up() {
+fn new_member_gets_partitions_only_after_their_owners_revoke_them() {
     let mut world = World::new(&[("t", 6)]);
     world.beat(join("a", &["t"]));
     // b waits: a still owns all partitions.
@@ -79,9 +79,9 @@ fn a_third_gets_what_the_others_have_given_up() {
     assert_eq!((joined.member_epoch, assignment(&joined)), (3, Some(Partitions::default())));
     assert_eq!(world.group().state_name(), "Reconciling");
     // a is told to give up three partitions, and keeps its epoch.
-    let told = world.beat(plain("a", 2));
-    let kept = assignment(&told).unwrap();
-    assert_eq!((told.member_epoch, kept.len()), (2, 3));
+    let response = world.beat(plain("a", 2));
+    let kept = assignment(&response).unwrap();
+    assert_eq!((response.member_epoch, kept.len()), (2, 3));
     assert_eq!(assignment(&world.beat(plain("b", 3))), None, "not yet");
     // a has given them up, and b gets them.
     let done = world.beat(owning("a", 2, &kept));
@@ -104,7 +104,7 @@ fn a_third_gets_what_the_others_have_given_up() {
 }
 
 #[test]
-fn one_dies_and_the_other_takes_over_after_the_session_timeout() {
+fn partitions_of_a_dead_member_move_after_the_session_timeout() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(join("a", &["t"]));
     world.beat(join("b", &["t"]));
@@ -116,8 +116,8 @@ fn one_dies_and_the_other_takes_over_after_the_session_timeout() {
     assert_eq!(world.group().members.len(), 2);
     world.pass(Duration::from_secs(1));
     assert_eq!(world.group().members.len(), 1);
-    let told = world.beat(plain("b", 3));
-    assert_eq!((told.member_epoch, assignment(&told)), (4, Some(of(&world, "t", &[0, 1]))));
+    let response = world.beat(plain("b", 3));
+    assert_eq!((response.member_epoch, assignment(&response)), (4, Some(of(&world, "t", &[0, 1]))));
     let last = world.rebalances.last().unwrap();
     assert_eq!(last.cause, RebalanceCause::SessionTimedOut);
     assert_eq!(last.member.as_deref(), Some("a"));
@@ -129,7 +129,7 @@ fn one_dies_and_the_other_takes_over_after_the_session_timeout() {
 }
 
 #[test]
-fn who_does_not_give_up_in_its_rebalance_timeout_is_fenced() {
+fn member_that_does_not_revoke_within_the_rebalance_timeout_is_fenced() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(join("a", &["t"]));
     world.beat(join("b", &["t"]));
@@ -141,13 +141,13 @@ fn who_does_not_give_up_in_its_rebalance_timeout_is_fenced() {
     }
     world.pass(Duration::from_secs(1));
     refused(&world.beat(plain("a", 2)), ErrorCode::UnknownMemberId, "Member a");
-    let told = world.beat(plain("b", 3));
-    assert_eq!(assignment(&told), Some(of(&world, "t", &[0, 1])));
+    let response = world.beat(plain("b", 3));
+    assert_eq!(assignment(&response), Some(of(&world, "t", &[0, 1])));
     assert_eq!(world.rebalances.last().unwrap().cause, RebalanceCause::PollTimedOut);
 }
 
 #[test]
-fn who_gives_up_in_time_is_not_fenced() {
+fn member_that_revokes_in_time_is_not_fenced() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(join("a", &["t"]));
     world.beat(join("b", &["t"]));
@@ -159,12 +159,12 @@ fn who_gives_up_in_time_is_not_fenced() {
 }
 
 #[test]
-fn a_lost_answer_does_not_fence() {
+fn lost_heartbeat_response_does_not_fence_the_member() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(join("a", &["t"]));
     world.beat(join("b", &["t"]));
     let kept = assignment(&world.beat(plain("a", 2))).unwrap();
-    // The answer that raises a's epoch is lost, so a sends the same again.
+    // The response that raises a's epoch is lost, so a sends the same again.
     assert_eq!(world.beat(owning("a", 2, &kept)).member_epoch, 3);
     assert_eq!(world.beat(owning("a", 2, &kept)).member_epoch, 3);
     // The old epoch is refused if a reports nothing, or more than it may own.
@@ -178,7 +178,7 @@ fn a_lost_answer_does_not_fence() {
 }
 
 #[test]
-fn a_static_member_is_back_with_what_it_had() {
+fn returning_static_member_keeps_its_assignment() {
     let mut world = World::new(&[("t", 4)]);
     world.beat(statically(join("a", &["t"])));
     world.beat(join("b", &["t"]));
@@ -210,10 +210,10 @@ fn a_static_member_is_back_with_what_it_had() {
 }
 
 #[test]
-fn a_static_member_is_not_kept_out_by_itself() {
+fn repeated_join_of_a_static_member_gets_the_same_epoch_and_assignment() {
     let mut world = World::new(&[("t", 2)]);
     let joined = world.beat(statically(join("a", &["t"])));
-    // The answer is lost, and it asks again.
+    // The response is lost, and it asks again.
     let again = world.beat(statically(join("a", &["t"])));
     assert_eq!((again.error_code, again.member_epoch), (0, joined.member_epoch));
     assert_eq!(assignment(&again), assignment(&joined));
@@ -221,46 +221,50 @@ fn a_static_member_is_not_kept_out_by_itself() {
 }
 
 #[test]
-fn topics_grow_come_and_go() {
+fn assignment_follows_added_partitions_and_created_or_deleted_topics() {
     let mut world = World::new(&[("t", 1)]);
     world.beat(join("a", &["t", "u"]));
     world.topic("t", 2);
     world.topic("other", 1);
     world.publish();
     assert_eq!(world.group().epoch, 2, "a change of the metadata itself decides nothing");
-    let told = world.beat(plain("a", 2));
-    assert_eq!((told.member_epoch, assignment(&told)), (3, Some(of(&world, "t", &[0, 1]))));
+    let response = world.beat(plain("a", 2));
+    assert_eq!((response.member_epoch, assignment(&response)), (3, Some(of(&world, "t", &[0, 1]))));
     world.topic("u", 1);
     world.publish();
     let both = of(&world, "t", &[0, 1]).union(&of(&world, "u", &[0]));
     assert_eq!(assignment(&world.beat(plain("a", 3))), Some(both));
     let u = of(&world, "u", &[0]);
     world.delete_topic("t");
-    let told = world.beat(plain("a", 4));
-    assert_eq!((told.member_epoch, assignment(&told)), (4, Some(u.clone())), "it has to give t up");
+    let response = world.beat(plain("a", 4));
+    assert_eq!(
+        (response.member_epoch, assignment(&response)),
+        (4, Some(u.clone())),
+        "it has to give t up"
+    );
     assert_eq!(world.beat(owning("a", 4, &u)).member_epoch, 5);
     assert!(world.rebalances[1..].iter().all(|one| one.cause == RebalanceCause::PartitionsChanged));
     assert_eq!(world.durable(), world.replayed());
 }
 
 #[test]
-fn a_changed_subscription_takes_partitions_away_at_once() {
+fn subscription_change_revokes_partitions_at_once() {
     let mut world = World::new(&[("t", 1), ("u", 1)]);
     world.beat(join("a", &["t", "u"]));
     let resubscribed = ConsumerGroupHeartbeatRequest {
         subscribed_topic_names: Some(vec![Str::from("u")]),
         ..plain("a", 2)
     };
-    let told = world.beat(resubscribed);
+    let response = world.beat(resubscribed);
     let u = of(&world, "u", &[0]);
-    assert_eq!((told.member_epoch, assignment(&told)), (2, Some(u.clone())));
+    assert_eq!((response.member_epoch, assignment(&response)), (2, Some(u.clone())));
     assert_eq!(world.beat(owning("a", 2, &u)).member_epoch, 3);
     assert_eq!(world.rebalances.last().unwrap().cause, RebalanceCause::SubscriptionChanged);
     assert!(world.group().is_subscribed_to("u") && !world.group().is_subscribed_to("t"));
 }
 
 #[test]
-fn expressions_match_whole_names_and_follow_the_topics() {
+fn regex_subscription_matches_whole_names_and_follows_new_topics() {
     let mut world = World::new(&[("ab", 1), ("abc", 1), ("__consumer_offsets", 1)]);
     let joined = world.beat(matching("a", "ab|__.*"));
     assert_eq!(assignment(&joined), Some(of(&world, "ab", &[0])));
@@ -283,9 +287,9 @@ fn expressions_match_whole_names_and_follow_the_topics() {
     world.publish();
     world.beat(plain("a", 4));
     world.pass(Duration::from_secs(11));
-    let told = world.beat(plain("a", 4));
+    let response = world.beat(plain("a", 4));
     let both = abc.union(&of(&world, "abd", &[0]));
-    assert_eq!((told.member_epoch, assignment(&told)), (5, Some(both)));
+    assert_eq!((response.member_epoch, assignment(&response)), (5, Some(both)));
     assert!(world.group().is_subscribed_to("abd"));
     let none = ConsumerGroupHeartbeatRequest {
         subscribed_topic_regex: Some(Str::from("")),
@@ -297,7 +301,7 @@ fn expressions_match_whole_names_and_follow_the_topics() {
 }
 
 #[test]
-fn the_last_leaves_and_the_group_is_empty() {
+fn consumer_group_is_empty_after_its_last_member_leaves() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(join("a", &["t"]));
     let left = world.beat(plain("a", -1));
@@ -314,7 +318,7 @@ fn the_last_leaves_and_the_group_is_empty() {
 }
 
 #[test]
-fn after_a_failover_all_go_on_with_full_sessions() {
+fn failover_keeps_members_and_restarts_session_timeouts() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(join("a", &["t"]));
     world.beat(join("b", &["t"]));
@@ -325,8 +329,8 @@ fn after_a_failover_all_go_on_with_full_sessions() {
     assert_eq!(world.group().state_name(), "Assigning");
     world.pass(Duration::from_secs(9));
     // a had two partitions and was told to give up one: it gets that back.
-    let told = world.beat(owning("a", 2, &world.member("a").current.assigned));
-    assert_eq!((told.member_epoch, assignment(&told)), (4, Some(of(&world, "t", &[0, 1]))));
+    let response = world.beat(owning("a", 2, &world.member("a").current.assigned));
+    assert_eq!((response.member_epoch, assignment(&response)), (4, Some(of(&world, "t", &[0, 1]))));
     assert_eq!(world.rebalances.last().unwrap().cause, RebalanceCause::CoordinatorMoved);
     world.failover();
     world.pass(Duration::from_secs(44));
@@ -336,7 +340,7 @@ fn after_a_failover_all_go_on_with_full_sessions() {
 }
 
 #[test]
-fn the_assignor_that_most_ask_for_is_used() {
+fn server_assignor_that_most_members_request_is_used() {
     let mut world = World::new(&[("t", 3), ("u", 3)]);
     let range = ConsumerGroupHeartbeatRequest {
         server_assignor: Some(Str::from("range")),
@@ -349,11 +353,11 @@ fn the_assignor_that_most_ask_for_is_used() {
 }
 
 #[test]
-fn groups_describe_themselves() {
+fn consumer_group_describe_returns_members_or_group_id_not_found() {
     let mut world = World::new(&[("t", 2)]);
     world.beat(statically(join("a", &["t"])));
-    let asked = world.asked(1, vec![Str::from(GROUP), Str::from("h")]);
-    let Answer::Described(snapshot) = world.ask(Command::Describe(asked)) else {
+    let request = world.request(1, vec![Str::from(GROUP), Str::from("h")]);
+    let GroupResponse::Described(snapshot) = world.ask(Command::Describe(request)) else {
         panic!("another answer");
     };
     // What happens after the snapshot does not show.
@@ -374,7 +378,7 @@ fn groups_describe_themselves() {
 /// The records of a tick are one batch. If the log refused it, the timeouts of all groups would
 /// stop.
 #[test]
-fn of_many_that_go_at_once_each_tick_takes_as_many_as_a_batch_has_room_for() {
+fn mass_expiry_of_members_is_split_into_small_batches() {
     let mut world = World::new(&[("t", 1)]);
     for index in 0..200 {
         world.beat(join(&format!("{index:02000}"), &["t"]));

@@ -29,7 +29,7 @@ struct Consumer {
     /// The partitions that it reads.
     owned: Partitions,
     /// The last assignment that it got.
-    told: Partitions,
+    assigned: Partitions,
     /// True if its next heartbeat reports the partitions that it owns.
     says: bool,
 }
@@ -79,7 +79,7 @@ impl Play {
         self.consumers.push(consumer);
     }
 
-    /// Sends one heartbeat. Its answer may be lost on the way.
+    /// Sends one heartbeat. Its response may be lost on the way.
     fn beat(&mut self, at: usize, lost: bool) {
         let consumer = &self.consumers[at];
         let request = request(consumer);
@@ -123,27 +123,28 @@ impl Play {
             one.owned = Partitions::default();
         }
         if one.rejoins {
-            let answer = rejoined(world, &one.id, &one.owned);
-            match ErrorCode::from_code(answer.error_code) {
+            let response = rejoined(world, &one.id, &one.owned);
+            match ErrorCode::from_code(response.error_code) {
                 Some(ErrorCode::None) => {
-                    (one.id, one.generation) = (answer.member_id.to_string(), answer.generation_id);
+                    (one.id, one.generation) =
+                        (response.member_id.to_string(), response.generation_id);
                     (one.rejoins, one.syncs) = (false, true);
                 }
                 Some(ErrorCode::UnknownMemberId) => one = Classic::lost(),
                 other => panic!("{other:?}"),
             }
         } else if one.syncs {
-            let answer = syncs(world, &one.id, one.generation);
-            match ErrorCode::from_code(answer.error_code) {
+            let response = syncs(world, &one.id, one.generation);
+            match ErrorCode::from_code(response.error_code) {
                 Some(ErrorCode::None) => {
-                    let told = has(world, &answer);
+                    let assigned = has(world, &response);
                     // KIP-429: it gives up revoked partitions at once, and joins again.
-                    one.rejoins = !one.owned.is_subset(&told);
-                    (one.syncs, one.owned) = (false, told);
+                    one.rejoins = !one.owned.is_subset(&assigned);
+                    (one.syncs, one.owned) = (false, assigned);
                 }
                 Some(ErrorCode::RebalanceInProgress) => one.rejoins = true,
                 Some(_) => one = Classic::lost(),
-                None => panic!("{answer:?}"),
+                None => panic!("{response:?}"),
             }
         } else {
             match classic_beat(world, &one.id, one.generation) {
@@ -311,7 +312,7 @@ impl Consumer {
         match ErrorCode::from_code(response.error_code) {
             None => {}
             Some(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch) => {
-                (self.epoch, self.owned, self.told) =
+                (self.epoch, self.owned, self.assigned) =
                     (0, Partitions::default(), Partitions::default());
                 return true;
             }
@@ -320,10 +321,10 @@ impl Consumer {
             Some(other) => panic!("{other:?} {:?}", response.error_message),
         }
         (self.epoch, self.says) = (response.member_epoch, false);
-        if let Some(told) = assignment(response) {
+        if let Some(assigned) = assignment(response) {
             // It gives up revoked partitions at once and reports that; then it takes the new ones.
-            self.says = told != self.owned;
-            (self.owned, self.told) = (told.clone(), told);
+            self.says = assigned != self.owned;
+            (self.owned, self.assigned) = (assigned.clone(), assigned);
         }
         true
     }
@@ -356,11 +357,11 @@ fn plays(seeds: std::ops::Range<u64>, with_classics: bool) {
 }
 
 #[test]
-fn whatever_happens_nobody_owns_what_another_owns() {
+fn random_members_never_own_the_same_partition() {
     plays(0..60, false);
 }
 
 #[test]
-fn with_classic_members_among_them_too() {
+fn random_members_of_both_protocols_never_own_the_same_partition() {
     plays(0..60, true);
 }

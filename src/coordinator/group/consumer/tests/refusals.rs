@@ -17,7 +17,7 @@ type Change = fn(&mut Request);
 type Row = (ErrorCode, &'static str, fn() -> Request, Change);
 
 #[test]
-fn malformed_requests() {
+fn malformed_consumer_group_heartbeat_gets_kafkas_error_and_message() {
     let joins = || join("b", &["t"]);
     let beats = || plain("a", 1);
     let rows: &[Row] = &[
@@ -81,7 +81,7 @@ fn malformed_requests() {
 }
 
 #[test]
-fn a_group_has_a_greatest_size() {
+fn full_consumer_group_refuses_new_members_with_group_max_size_reached() {
     let config = GroupConfig { consumer_max_size: 1, ..at_once() };
     let mut world = World::with(config, &[("t", 3)]);
     world.beat(join("a", &["t"]));
@@ -91,7 +91,7 @@ fn a_group_has_a_greatest_size() {
 }
 
 #[test]
-fn commits_and_fetches_need_the_members_epoch() {
+fn offset_commit_and_offset_fetch_check_the_member_epoch() {
     let mut world = World::new(&[("t", 3)]);
     world.beat(join("a", &["t"]));
     let group = world.group();
@@ -122,7 +122,7 @@ fn commits_and_fetches_need_the_members_epoch() {
 
 /// KIP-1251: a commit was on the way while the member's epoch rose.
 #[test]
-fn an_epoch_that_was_left_is_good_for_what_the_member_has_had_since() {
+fn older_member_epoch_may_commit_partitions_owned_ever_since() {
     let mut world = World::new(&[("t", 4)]);
     world.beat(join("a", &["t"]));
     world.beat(join("b", &["t"]));
@@ -161,7 +161,7 @@ fn an_epoch_that_was_left_is_good_for_what_the_member_has_had_since() {
 }
 
 #[test]
-fn what_a_static_member_took_over_counts_from_its_joining_on() {
+fn partitions_taken_over_by_a_static_member_get_assignment_epoch_0() {
     let mut world = World::new(&[("t", 2)]);
     let named = |request| Request { instance_id: Some(Str::from("i")), ..request };
     world.beat(named(join("a", &["t"])));
@@ -177,7 +177,7 @@ fn what_a_static_member_took_over_counts_from_its_joining_on() {
 }
 
 #[test]
-fn what_a_key_has_no_room_for_is_refused() {
+fn member_id_or_regex_too_long_for_a_record_key_is_invalid_request() {
     let mut world = World::new(&[("t", 1)]);
     let long = "m".repeat(32_768);
     let response = world.beat(join(&long, &["t"]));

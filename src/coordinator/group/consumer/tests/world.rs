@@ -6,7 +6,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{Answer, Client, Command, Effect, GroupRequest};
+use crate::coordinator::group::command::{Client, Command, Effect, GroupRequest, GroupResponse};
 use crate::coordinator::group::consumer::member::{Current, Member, Metadata};
 use crate::coordinator::group::consumer::state::{ConsumerGroup, Resolved};
 use crate::coordinator::group::ids::{GroupId, MemberId};
@@ -106,7 +106,7 @@ impl World {
         self.image.topic(topic).unwrap().id
     }
 
-    pub fn run(&mut self, command: Command) -> Vec<(RequestId, Answer)> {
+    pub fn run(&mut self, command: Command) -> Vec<(RequestId, GroupResponse)> {
         let now = Now {
             monotonic: Monotonic(self.now),
             wall: TimestampMs(self.now.as_millis() as i64 + 1_000_000),
@@ -126,10 +126,10 @@ impl World {
         decision.replies
     }
 
-    pub fn asked<R>(&mut self, version: i16, body: R) -> GroupRequest<R> {
+    pub fn request<R>(&mut self, version: i16, body: R) -> GroupRequest<R> {
         self.requests += 1;
         GroupRequest {
-            request: RequestId(self.requests),
+            request_id: RequestId(self.requests),
             client: Client { id: Arc::from("client"), host: Arc::from("/127.0.0.1") },
             version,
             fresh: Uuid::from_u128(u128::from(self.requests)),
@@ -137,8 +137,8 @@ impl World {
         }
     }
 
-    /// Runs a request and returns its only answer.
-    pub fn ask(&mut self, command: Command) -> Answer {
+    /// Runs a request and returns its only response.
+    pub fn ask(&mut self, command: Command) -> GroupResponse {
         let mut replies = self.run(command);
         assert_eq!(replies.len(), 1, "{replies:?}");
         replies.remove(0).1
@@ -156,9 +156,9 @@ impl World {
         version: i16,
         request: ConsumerGroupHeartbeatRequest,
     ) -> ConsumerGroupHeartbeatResponse {
-        let asked = self.asked(version, request);
-        match self.ask(Command::ConsumerHeartbeat(asked)) {
-            Answer::ConsumerHeartbeat(response) => response,
+        let request = self.request(version, request);
+        match self.ask(Command::ConsumerHeartbeat(request)) {
+            GroupResponse::ConsumerHeartbeat(response) => response,
             other => panic!("{other:?}"),
         }
     }

@@ -51,7 +51,7 @@ fn an_offset_expires_as_kip_211_says() {
 }
 
 #[test]
-fn times_at_the_ends_of_their_range_do_not_overflow() {
+fn extreme_timestamps_and_retentions_do_not_overflow() {
     for at in [i64::MIN, -1, 0, i64::MAX] {
         for now in [i64::MIN, 0, i64::MAX] {
             let value = OffsetCommitValue { commit_timestamp: at, ..Default::default() };
@@ -87,7 +87,7 @@ fn offsets_of_simple_consumers_expire_by_the_time_of_their_commit() {
 }
 
 #[test]
-fn an_old_request_says_itself_when_its_offset_expires() {
+fn retention_time_ms_of_old_offset_commit_sets_the_expiry() {
     let mut bench = Bench::new(GroupConfig::default());
     let mut body = commit("g", "t", &[0], 5);
     body.retention_time_ms = 1_500_000;
@@ -102,7 +102,7 @@ fn an_old_request_says_itself_when_its_offset_expires() {
 }
 
 #[test]
-fn many_groups_are_looked_through_in_parts() {
+fn offset_expiry_of_many_groups_is_split_over_ticks() {
     let mut bench = Bench::new(GroupConfig::default());
     for group in 0..1_200 {
         bench.commit(9, commit(&format!("g{group}"), "t", &[0], 5));
@@ -117,7 +117,7 @@ fn many_groups_are_looked_through_in_parts() {
 }
 
 #[test]
-fn a_large_group_expires_in_parts() {
+fn offset_expiry_of_a_large_group_is_split_over_ticks() {
     let mut bench = Bench::new(GroupConfig::default());
     let indexes: Vec<i32> = (0..2_500).collect();
     bench.commit(9, commit("a", "t", &[0], 5));
@@ -136,7 +136,7 @@ fn a_large_group_expires_in_parts() {
 }
 
 #[test]
-fn a_decision_stays_a_small_batch_whatever_the_names() {
+fn offset_expiry_writes_small_batches_for_long_group_ids() {
     let mut bench = Bench::new(GroupConfig::default());
     let indexes: Vec<i32> = (0..20).collect();
     bench.commit(9, commit(&"g".repeat(30_000), "t", &indexes, 5));
@@ -147,7 +147,7 @@ fn a_decision_stays_a_small_batch_whatever_the_names() {
 }
 
 #[test]
-fn offsets_go_with_their_topic() {
+fn topic_deletion_removes_its_committed_offsets() {
     let mut bench = Bench::new(GroupConfig::default());
     let (a, b) = (topic_id("a"), topic_id("b"));
     bench.run(image(&[("a", a), ("b", b)]));
@@ -176,7 +176,7 @@ fn offsets_go_with_their_topic() {
 }
 
 #[test]
-fn the_first_metadata_after_loading_deletes_nothing() {
+fn first_metadata_after_loading_deletes_no_offsets() {
     let mut bench = Bench::new(GroupConfig::default());
     bench.commit(9, commit("g", "a", &[0], 5));
     bench.run(image(&[("b", topic_id("b"))]));
@@ -184,7 +184,7 @@ fn the_first_metadata_after_loading_deletes_nothing() {
 }
 
 #[test]
-fn the_offsets_of_a_large_topic_go_in_parts() {
+fn offsets_of_a_large_deleted_topic_are_removed_in_parts() {
     let mut bench = Bench::new(GroupConfig::default());
     bench.run(image(&[("t", topic_id("t")), ("u", topic_id("u"))]));
     let indexes: Vec<i32> = (0..500).collect();
@@ -201,7 +201,7 @@ fn the_offsets_of_a_large_topic_go_in_parts() {
 
 /// If the log refused a batch that is too large, it would be tried again forever.
 #[test]
-fn groups_with_long_names_go_a_few_at_a_time() {
+fn empty_groups_with_long_ids_are_removed_in_small_batches() {
     let mut bench = Bench::new(GroupConfig::default());
     for index in 0..60 {
         let group = format!("{index:030000}");

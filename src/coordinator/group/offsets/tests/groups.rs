@@ -50,7 +50,7 @@ fn left(bench: &Bench) -> Vec<String> {
 }
 
 #[test]
-fn the_group_says_who_may_commit() {
+fn offset_commit_checks_member_id_and_generation() {
     let table = [
         ("m", 4, ErrorCode::None),
         ("m", 3, ErrorCode::IllegalGeneration),
@@ -71,7 +71,7 @@ fn the_group_says_who_may_commit() {
 }
 
 #[test]
-fn a_group_of_consumers_keeps_what_it_subscribes_to_while_it_lives() {
+fn offsets_of_subscribed_topics_neither_expire_nor_can_be_deleted() {
     let mut bench = Bench::new(GroupConfig::default());
     store(&mut bench, "consumer", true);
     bench.commit(9, by_member("t", &[0]));
@@ -94,7 +94,7 @@ fn a_group_of_consumers_keeps_what_it_subscribes_to_while_it_lives() {
 }
 
 #[test]
-fn a_living_group_of_others_keeps_everything() {
+fn active_non_consumer_group_keeps_all_offsets() {
     let mut bench = Bench::new(GroupConfig::default());
     store(&mut bench, "connect", true);
     bench.commit(9, by_member("u", &[0]));
@@ -108,7 +108,7 @@ fn a_living_group_of_others_keeps_everything() {
 }
 
 #[test]
-fn an_empty_group_loses_everything_at_once_and_goes() {
+fn empty_group_expires_with_all_its_offsets_at_once() {
     let mut bench = Bench::new(GroupConfig::default());
     store(&mut bench, "consumer", false);
     bench.commit(9, commit("g", "t", &[0], 5));
@@ -126,7 +126,7 @@ fn an_empty_group_loses_everything_at_once_and_goes() {
 }
 
 #[test]
-fn an_empty_group_without_offsets_goes_with_the_next_walk() {
+fn empty_group_without_offsets_is_removed_by_the_next_retention_check() {
     let mut bench = Bench::new(GroupConfig::default());
     store(&mut bench, "consumer", false);
     bench.commit(9, commit("simple", "t", &[0], 5));
@@ -140,7 +140,7 @@ fn an_empty_group_without_offsets_goes_with_the_next_walk() {
 
 /// A group that only ever gave out a member id still holds offsets.
 #[test]
-fn a_group_of_which_nothing_but_offsets_is_kept_does_not_go_with_a_commit() {
+fn group_with_only_offsets_survives_offset_delete_and_a_new_commit() {
     let mut bench = Bench::new(GroupConfig::default());
     let join = JoinGroupRequest {
         group_id: "g".into(),

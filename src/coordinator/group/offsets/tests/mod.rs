@@ -12,7 +12,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::coordinator::group::command::{Answer, Client, Command, GroupRequest, RequireStable};
+use crate::coordinator::group::command::{
+    Client, Command, GroupRequest, GroupResponse, RequireStable,
+};
 use crate::coordinator::group::{GroupConfig, GroupMachine};
 use crate::coordinator::shard::{RequestId, ShardMachine};
 use crate::metadata::{Image, MetadataRecord};
@@ -48,7 +50,7 @@ impl Bench {
     }
 
     /// Runs a command and returns its replies. Its records are added to the log.
-    pub fn run(&mut self, command: Command) -> Vec<(RequestId, Answer)> {
+    pub fn run(&mut self, command: Command) -> Vec<(RequestId, GroupResponse)> {
         let decision = self.machine.decide(self.now, command);
         for record in &decision.records {
             let (key, value) = GroupMachine::encode(record);
@@ -83,20 +85,20 @@ impl Bench {
         version: i16,
         body: R,
         command: impl Fn(GroupRequest<R>) -> Command,
-    ) -> Answer {
+    ) -> GroupResponse {
         let client = Client { id: Arc::from("client"), host: Arc::from("/127.0.0.1") };
-        let request = RequestId(7);
-        let asked = GroupRequest { request, client, version, fresh: Uuid::nil(), body };
-        let mut replies = self.run(command(asked));
+        let request_id = RequestId(7);
+        let request = GroupRequest { request_id, client, version, fresh: Uuid::nil(), body };
+        let mut replies = self.run(command(request));
         assert_eq!(replies.len(), 1);
-        let (answered, answer) = replies.remove(0);
-        assert_eq!(answered, request);
-        answer
+        let (replied_to, response) = replies.remove(0);
+        assert_eq!(replied_to, request_id);
+        response
     }
 
     pub fn commit(&mut self, version: i16, body: OffsetCommitRequest) -> OffsetCommitResponse {
         match self.ask(version, body, Command::CommitOffsets) {
-            Answer::OffsetsCommitted(response) => response,
+            GroupResponse::OffsetsCommitted(response) => response,
             other => panic!("{other:?}"),
         }
     }
@@ -106,16 +108,16 @@ impl Bench {
         version: i16,
         body: OffsetFetchRequestGroup,
     ) -> OffsetFetchResponseGroup {
-        let command = |asked| Command::FetchOffsets(asked, RequireStable(true));
+        let command = |request| Command::FetchOffsets(request, RequireStable(true));
         match self.ask(version, body, command) {
-            Answer::OffsetsFetched(response) => response,
+            GroupResponse::OffsetsFetched(response) => response,
             other => panic!("{other:?}"),
         }
     }
 
     pub fn delete(&mut self, body: OffsetDeleteRequest) -> OffsetDeleteResponse {
         match self.ask(0, body, Command::DeleteOffsets) {
-            Answer::OffsetsDeleted(response) => response,
+            GroupResponse::OffsetsDeleted(response) => response,
             other => panic!("{other:?}"),
         }
     }

@@ -24,12 +24,12 @@ enum Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let place = (0..3_u8, 0..TOPICS.len(), 0..4_i32);
+    let key = (0..3_u8, 0..TOPICS.len(), 0..4_i32);
     prop_oneof![
-        6 => (place.clone(), 0..100_i64).prop_map(|((group, topic, partition), offset)| {
+        6 => (key.clone(), 0..100_i64).prop_map(|((group, topic, partition), offset)| {
             Step::Commit { group, topic, partition, offset }
         }),
-        2 => place.prop_map(|(group, topic, partition)| Step::Delete { group, topic, partition }),
+        2 => key.prop_map(|(group, topic, partition)| Step::Delete { group, topic, partition }),
         1 => (0..TOPICS.len()).prop_map(|topic| Step::DeleteTopic { topic }),
         2 => (0..40_u64).prop_map(|minutes| Step::Pass { minutes }),
     ]
@@ -74,7 +74,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn offsets_are_the_models_and_the_logs(steps in prop::collection::vec(step(), 1..60)) {
+    fn committed_offsets_match_the_model_and_the_replayed_log(steps in prop::collection::vec(step(), 1..60)) {
         let mut bench = Bench::new(GroupConfig {
             offsets_retention: RETENTION,
             ..GroupConfig::default()
@@ -113,7 +113,7 @@ fn an_idle_group_with_ten_offsets_takes_little_memory() {
 
 /// Stored names are copies of their own, so they keep no request frame or log segment alive.
 #[test]
-fn names_are_kept_once() {
+fn committed_offsets_share_one_copy_of_a_topic_name() {
     let mut bench = Bench::new(GroupConfig::default());
     for group in ["g", "h"] {
         for index in 0..3 {

@@ -1,4 +1,4 @@
-//! Answers to OffsetCommit, OffsetFetch and OffsetDelete.
+//! Responses to OffsetCommit, OffsetFetch and OffsetDelete.
 
 use uuid::Uuid;
 
@@ -28,7 +28,7 @@ fn fetched(response: &OffsetFetchResponseGroup) -> Vec<(i32, i64, i32, String, E
 }
 
 #[test]
-fn a_group_that_does_not_exist_takes_commits_without_membership_only() {
+fn offset_commit_to_an_unknown_group_succeeds_only_without_a_generation() {
     let table = [
         (2, -1, ErrorCode::None),
         (9, -1, ErrorCode::None),
@@ -57,7 +57,7 @@ fn a_group_that_does_not_exist_takes_commits_without_membership_only() {
 }
 
 #[test]
-fn metadata_is_measured_as_kafka_measures_it_and_refused_by_partition() {
+fn offset_metadata_too_large_is_measured_as_in_kafka_per_partition() {
     let config = GroupConfig { offset_metadata_max_bytes: 4, ..GroupConfig::default() };
     let mut bench = Bench::new(config);
     let (fits, too_large) = (ErrorCode::None, ErrorCode::OffsetMetadataTooLarge);
@@ -82,7 +82,7 @@ fn metadata_is_measured_as_kafka_measures_it_and_refused_by_partition() {
 }
 
 #[test]
-fn what_was_committed_last_is_fetched() {
+fn offset_fetch_returns_the_last_committed_offset() {
     let mut bench = Bench::new(GroupConfig::default());
     bench.commit(9, commit("g", "t", &[0, 1], 5));
     bench.commit(9, commit("g", "t", &[1], 8));
@@ -102,7 +102,7 @@ fn what_was_committed_last_is_fetched() {
 }
 
 #[test]
-fn a_group_that_does_not_exist_has_committed_nothing() {
+fn offset_fetch_of_an_unknown_group_returns_no_offsets() {
     let mut bench = Bench::new(GroupConfig::default());
     for version in [1, 9] {
         let response = bench.fetch(version, fetch("g", Some(&[("t", &[0])])));
@@ -114,7 +114,7 @@ fn a_group_that_does_not_exist_has_committed_nothing() {
 }
 
 #[test]
-fn offsets_of_a_topic_that_was_made_again_are_not_fetched() {
+fn offset_fetch_omits_offsets_of_a_recreated_topic() {
     let mut bench = Bench::new(GroupConfig::default());
     bench.commit(9, commit("g", "t", &[0], 5));
     let table = [(topic_id("t"), 5), (Uuid::nil(), 5), (topic_id("other"), -1)];
@@ -134,7 +134,7 @@ fn offsets_of_a_topic_that_was_made_again_are_not_fetched() {
 }
 
 #[test]
-fn all_offsets_have_the_topics_ids() {
+fn offset_fetch_of_all_topics_fills_in_topic_ids() {
     let mut bench = Bench::new(GroupConfig::default());
     bench.run(image(&[("t", topic_id("t"))]));
     for topic in ["t", "gone"] {
@@ -148,7 +148,7 @@ fn all_offsets_have_the_topics_ids() {
 }
 
 #[test]
-fn deleting_offsets() {
+fn offset_delete_removes_offsets_and_refuses_unknown_groups() {
     let mut bench = Bench::new(GroupConfig::default());
     let code = |error: ErrorCode| error.code();
     let response = bench.delete(delete("g", "t", &[0]));
@@ -175,7 +175,7 @@ fn deleting_offsets() {
 }
 
 #[test]
-fn lag_is_what_lies_between() {
+fn lag_is_end_minus_committed_and_never_negative() {
     use crate::coordinator::group::lag;
     use crate::types::Offset;
     for (committed, end, expected) in
@@ -187,7 +187,7 @@ fn lag_is_what_lies_between() {
 
 /// They are read in portions, and may change in between.
 #[test]
-fn committed_offsets_go_on_after_any_place() {
+fn iteration_of_committed_offsets_resumes_after_any_key() {
     let mut bench = Bench::new(GroupConfig::default());
     for group in ["g", "h", "i"] {
         for topic in ["t", "u"] {

@@ -11,7 +11,7 @@ use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatR
 use crate::types::NodeId;
 
 #[test]
-fn newcomers_share_the_next_assignment() {
+fn members_joining_within_the_assignment_interval_share_one_assignment() {
     let mut world = World::with(GroupConfig::default(), &[("t", 6)]);
     let all = Partitions::of([(world.id("t"), (0..6).collect())]);
     assert_eq!(assignment(&world.beat(join("a", &["t"]))), Some(all), "the first waits for nobody");
@@ -31,7 +31,7 @@ fn newcomers_share_the_next_assignment() {
 }
 
 #[test]
-fn partitions_of_members_that_have_gone_never_wait() {
+fn leaving_member_bypasses_the_assignment_interval() {
     let mut world = World::with(GroupConfig::default(), &[("t", 2)]);
     world.beat(join("a", &["t"]));
     world.beat(join("b", &["t"]));
@@ -41,12 +41,12 @@ fn partitions_of_members_that_have_gone_never_wait() {
     world.beat(join("c", &["t"]));
     assert_eq!(world.group().state_name(), "Assigning");
     world.beat(plain("a", -1));
-    let told = assignment(&world.beat(plain("b", 2))).unwrap();
-    assert_eq!((told.len(), world.group().state_name()), (1, "Reconciling"));
+    let assigned = assignment(&world.beat(plain("b", 2))).unwrap();
+    assert_eq!((assigned.len(), world.group().state_name()), (1, "Reconciling"));
 }
 
 #[test]
-fn the_groups_own_interval_counts() {
+fn group_config_overrides_the_assignment_interval() {
     let mut world = World::with(GroupConfig::default(), &[("t", 2)]);
     world.configure("consumer.assignment.interval.ms", "0");
     world.beat(join("a", &["t"]));
@@ -54,25 +54,25 @@ fn the_groups_own_interval_counts() {
 }
 
 #[test]
-fn an_interval_that_is_set_while_the_broker_runs_counts_at_once() {
+fn dynamic_broker_config_changes_the_assignment_interval_at_once() {
     let key = "group.consumer.assignment.interval.ms";
     let config = GroupConfig { node_id: NodeId(1), ..GroupConfig::default() };
-    for (places, epoch) in [
+    for (settings, epoch) in [
         (&[(ConfigResource::DefaultBroker, "0")][..], 3),
         (&[(ConfigResource::Broker(NodeId(1)), "0"), (ConfigResource::DefaultBroker, "9000")], 3),
         (&[(ConfigResource::Broker(NodeId(2)), "0")], 2),
     ] {
         let mut world = World::with(config.clone(), &[("t", 2)]);
-        for (place, value) in places {
-            world.configure_at(place.clone(), key, value);
+        for (resource, value) in settings {
+            world.configure_at(resource.clone(), key, value);
         }
         world.beat(join("a", &["t"]));
-        assert_eq!(world.beat(join("b", &["t"])).member_epoch, epoch, "{places:?}");
+        assert_eq!(world.beat(join("b", &["t"])).member_epoch, epoch, "{settings:?}");
     }
 }
 
 #[test]
-fn an_expression_that_matches_nothing_changes_nothing_yet() {
+fn regex_without_matches_raises_no_epoch_until_a_topic_matches() {
     let mut world = World::new(&[("other", 1)]);
     let matching = ConsumerGroupHeartbeatRequest {
         subscribed_topic_names: None,
@@ -84,8 +84,8 @@ fn an_expression_that_matches_nothing_changes_nothing_yet() {
     world.topic("foo", 1);
     world.publish();
     world.pass(Duration::from_secs(11));
-    let told = world.beat(plain("a", 1));
+    let response = world.beat(plain("a", 1));
     let foo = Partitions::of([(world.id("foo"), vec![0])]);
-    assert_eq!((told.member_epoch, assignment(&told)), (2, Some(foo)));
+    assert_eq!((response.member_epoch, assignment(&response)), (2, Some(foo)));
     assert_eq!(world.durable(), world.replayed());
 }

@@ -1,4 +1,4 @@
-//! Answers that are held, released, refused or given up.
+//! Responses that are held, released, refused or given up.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::replication::TopicSettings;
 use crate::types::{ErrorCode, Offset};
 
 #[tokio::test(start_paused = true)]
-async fn answers_are_held_until_all_that_they_are_based_on_is_committed() {
+async fn responses_and_effects_wait_for_the_high_watermark() {
     let world = World::loaded(&[1, 2]).await;
     let submit = |amount| world.coordinator.submit("any", move |id| Command::Add(id, amount));
     let mut first = submit(5);
@@ -41,7 +41,7 @@ async fn a_parked_request_is_answered_by_a_later_decision() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_log_refuses_has_not_happened() {
+async fn refused_append_changes_nothing_and_is_coordinator_not_available() {
     let world = World::loaded(&[1]).await;
     let mut parked = world.coordinator.submit("any", Command::Park);
     assert_eq!(world.add(5).await, Err(ErrorCode::CoordinatorNotAvailable));
@@ -53,7 +53,7 @@ async fn what_the_log_refuses_has_not_happened() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_is_held_too_long_is_given_up() {
+async fn commit_timeout_gives_coordinator_not_available_and_keeps_the_records() {
     let world = World::loaded(&[1, 2]).await;
     let before = world.clock.monotonic();
     let parked = world.coordinator.submit("any", Command::Park);
@@ -70,7 +70,7 @@ async fn an_answer_that_is_held_too_long_is_given_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_nobody_waits_for_leaves_nothing_behind() {
+async fn dropped_submission_leaks_no_waiting_request() {
     let world = World::loaded(&[1, 2]).await;
     let parked = world.coordinator.submit("any", Command::Park);
     let added = world.coordinator.submit("any", |id| Command::Add(id, 5));
@@ -87,7 +87,7 @@ async fn a_request_that_nobody_waits_for_leaves_nothing_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broker_whose_session_has_run_out_answers_nobody() {
+async fn broker_with_an_expired_session_responds_not_coordinator() {
     let world = World::loaded(&[1, 2]).await;
     let added = world.coordinator.submit("any", |id| Command::Add(id, 5));
     world.set_live(false);
@@ -96,12 +96,16 @@ async fn a_broker_whose_session_has_run_out_answers_nobody() {
     world.set_live(true);
     let read = world.coordinator.submit("any", Command::Get);
     world.follower_catches_up().await;
-    assert_eq!((added.await, read.await), (Ok(5), Ok(5)), "it lives again, in the same reign");
+    assert_eq!(
+        (added.await, read.await),
+        (Ok(5), Ok(5)),
+        "it lives again, in the same leader epoch"
+    );
     world.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_must_be_synced_is_not_told_before() {
+async fn response_waits_for_the_flush_if_the_topic_flushes_before_ack() {
     let settings = TopicSettings { min_isr: 1, flush_before_ack: true, ..TopicSettings::default() };
     let world = World::start_with(1, &[1], settings).await;
     world.until_loaded().await;
@@ -116,7 +120,7 @@ async fn what_must_be_synced_is_not_told_before() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_panic_shows_nothing_half_done() {
+async fn machine_panic_fails_the_shard_until_the_next_leader_epoch() {
     let world = World::loaded(&[1, 2]).await;
     let parked = world.coordinator.submit("any", Command::Park);
     let panics = || drop(world.coordinator.submit("any", |_| Command::Panic));
@@ -130,16 +134,16 @@ async fn a_panic_shows_nothing_half_done() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn many_that_wait_are_answered_in_their_order() {
+async fn held_responses_are_released_in_order() {
     let world = World::loaded(&[1, 2]).await;
     let submitted: Vec<_> =
         (0..500).map(|_| world.coordinator.submit("any", |id| Command::Add(id, 1))).collect();
     let order = tokio::spawn(async move {
-        let mut answered = Vec::new();
+        let mut responded = Vec::new();
         for added in submitted {
-            answered.push(added.await.unwrap());
+            responded.push(added.await.unwrap());
         }
-        answered
+        responded
     });
     for offset in [1, 2, 100, 101, 499, 500] {
         world.follower_has(Offset(offset)).await;

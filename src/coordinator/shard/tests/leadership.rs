@@ -1,10 +1,10 @@
-//! Loading, lost reigns, ticks, metadata.
+//! Loading, lost leadership, ticks, metadata.
 
 use std::time::Duration;
 
 use super::world::{Command, Counter, TOPIC, World};
 use crate::coordinator::shard::ShardMachine;
-use crate::coordinator::shards::all_answers;
+use crate::coordinator::shards::all_responses;
 use crate::log::AppendOrigin;
 use crate::record::{BatchBuilder, EndTransactionMarker};
 use crate::types::random::SeededRandom;
@@ -19,7 +19,7 @@ async fn add_committed(world: &World, amount: i64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_reign_replays_the_log_and_waits_until_it_is_committed() {
+async fn new_leader_epoch_replays_the_log_and_waits_until_it_is_committed() {
     let world = World::loaded(&[1, 2]).await;
     for amount in 1..=20 {
         add_committed(&world, amount).await;
@@ -27,12 +27,12 @@ async fn a_new_reign_replays_the_log_and_waits_until_it_is_committed() {
     // Broker 2 does not have this one.
     let lost = world.coordinator.submit("any", |id| Command::Add(id, 90));
     world.elect(1, &[1, 2]);
-    assert_eq!(lost.await, Err(ErrorCode::NotCoordinator), "its reign is over");
-    let loading = |answer| answer == Err(ErrorCode::CoordinatorLoadInProgress);
-    world.until_answer("loading", loading).await;
+    assert_eq!(lost.await, Err(ErrorCode::NotCoordinator), "its leader epoch is over");
+    let loading = |response| response == Err(ErrorCode::CoordinatorLoadInProgress);
+    world.until_response("loading", loading).await;
     tokio::time::sleep(Duration::from_secs(60)).await;
-    let answer = world.get().await;
-    assert_eq!(answer, Err(ErrorCode::CoordinatorLoadInProgress), "the last is not committed");
+    let response = world.get().await;
+    assert_eq!(response, Err(ErrorCode::CoordinatorLoadInProgress), "the last is not committed");
     world.follower_catches_up().await;
     world.until_loaded().await;
     assert_eq!(world.get().await, Ok(300), "though its client was not told, it was written");
@@ -41,15 +41,15 @@ async fn a_new_reign_replays_the_log_and_waits_until_it_is_committed() {
 
 /// A client may arrive before the metadata does, or before the replica is made.
 #[tokio::test(start_paused = true)]
-async fn before_its_reign_a_leader_says_that_it_is_loading() {
+async fn leader_without_a_shard_yet_responds_coordinator_load_in_progress() {
     for partitions in [0, 1] {
         let world = World::start(partitions, &[1]).await;
-        let answer = world.get().await;
-        assert_eq!(answer, Err(ErrorCode::CoordinatorLoadInProgress), "{partitions} partitions");
+        let response = world.get().await;
+        assert_eq!(response, Err(ErrorCode::CoordinatorLoadInProgress), "{partitions} partitions");
         if partitions == 1 {
             world
-                .until_answer("loading", |answer| {
-                    answer != Err(ErrorCode::CoordinatorLoadInProgress)
+                .until_response("loading", |response| {
+                    response != Err(ErrorCode::CoordinatorLoadInProgress)
                 })
                 .await;
             assert_eq!(world.get().await, Ok(0));
@@ -59,7 +59,7 @@ async fn before_its_reign_a_leader_says_that_it_is_loading() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_leader_ends_everything() {
+async fn leader_change_fails_held_and_parked_requests_with_not_coordinator() {
     let world = World::loaded(&[1, 2]).await;
     add_committed(&world, 5).await;
     let held = world.coordinator.submit("any", |id| Command::Add(id, 1));
@@ -74,7 +74,7 @@ async fn another_leader_ends_everything() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shard_never_writes_into_a_later_reign() {
+async fn append_with_a_stale_leader_epoch_is_not_leader_or_follower() {
     let world = World::loaded(&[1, 2]).await;
     let partition = world.partition();
     let stale = partition.reign().unwrap();
@@ -94,7 +94,7 @@ async fn a_shard_never_writes_into_a_later_reign() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ticks_come_when_they_are_due_and_again_if_they_were_refused() {
+async fn ticks_fire_when_due_and_are_retried_after_a_refused_append() {
     let world = World::loaded(&[1, 2]).await;
     let started = world.clock.monotonic();
     let later = |seconds| {
@@ -127,7 +127,7 @@ async fn ticks_come_when_they_are_due_and_again_if_they_were_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_machine_knows_that_it_is_loaded_and_what_the_metadata_is() {
+async fn machine_receives_loaded_and_metadata_changed_commands() {
     let world = World::loaded(&[1, 2]).await;
     let machine = world.machine();
     assert!(machine.was_loaded);
@@ -149,7 +149,7 @@ async fn plant(world: &World, fill: impl FnOnce(&mut BatchBuilder)) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_for_this_version_is_left_out() {
+async fn replay_skips_unknown_and_keyless_records_and_markers() {
     let world = World::loaded(&[1, 2]).await;
     add_committed(&world, 5).await;
     plant(&world, |batch| {
@@ -167,17 +167,21 @@ async fn what_is_not_for_this_version_is_left_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_damaged_record_is_not_passed_over() {
+async fn corrupt_record_fails_the_load_with_not_coordinator() {
     let world = World::loaded(&[1, 2]).await;
     plant(&world, |batch| {
         batch.push(TimestampMs(1), Some(b"add"), Some(b"short"), &[]).unwrap();
     })
     .await;
     world.elect(1, &[1, 2]);
-    let failed = |answer| answer == Err(ErrorCode::NotCoordinator);
-    world.until_answer("the load to fail", failed).await;
+    let failed = |response| response == Err(ErrorCode::NotCoordinator);
+    world.until_response("the load to fail", failed).await;
     tokio::time::sleep(Duration::from_secs(60)).await;
-    assert_eq!(world.get().await, Err(ErrorCode::NotCoordinator), "it stays so in this reign");
+    assert_eq!(
+        world.get().await,
+        Err(ErrorCode::NotCoordinator),
+        "it stays so in this leader epoch"
+    );
     world.stop().await;
 }
 
@@ -213,14 +217,14 @@ async fn replaying_the_records_alone_gives_the_same_state() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_shard_of_a_broker_is_asked_or_none() {
+async fn submit_to_all_collects_responses_from_the_shards_that_the_broker_leads() {
     let world = World::start(3, &[1]).await;
-    let all = || all_answers(world.coordinator.submit_to_all(Command::Get));
+    let all = || all_responses(world.coordinator.submit_to_all(Command::Get));
     while all().await != Ok(vec![0, 0, 0]) {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     world.elect(2, &[1, 2]);
-    world.until_answer("nothing", |answer| answer.is_ok()).await;
+    world.until_response("nothing", |response| response.is_ok()).await;
     while all().await != Ok(vec![0, 0]) {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }

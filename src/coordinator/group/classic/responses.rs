@@ -1,8 +1,8 @@
-//! Answers to classic members.
+//! Responses to classic members.
 
 use crate::coordinator::group::classic::group::ClassicGroup;
 use crate::coordinator::group::classic::member::Member;
-use crate::coordinator::group::command::Answer;
+use crate::coordinator::group::command::GroupResponse;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::shard::RequestId;
 use crate::protocol::Str;
@@ -17,12 +17,12 @@ pub(super) fn refuse_join(draft: &mut Draft<'_>, join: RequestId, member: &str, 
         member_id: Str::from(member),
         ..JoinGroupResponse::default()
     };
-    draft.reply(join, Answer::Join(response));
+    draft.reply(join, GroupResponse::Join(response));
 }
 
-pub(super) fn refuse_sync(draft: &mut Draft<'_>, request: RequestId, error: ErrorCode) {
+pub(super) fn refuse_sync(draft: &mut Draft<'_>, request_id: RequestId, error: ErrorCode) {
     let response = SyncGroupResponse { error_code: error.code(), ..SyncGroupResponse::default() };
-    draft.reply(request, Answer::Sync(response));
+    draft.reply(request_id, GroupResponse::Sync(response));
 }
 
 /// Refuses the requests that a member has parked. `member` is the member id for its next JoinGroup.
@@ -41,17 +41,17 @@ pub(super) fn refuse_parked(
 }
 
 impl ClassicGroup {
-    /// The answer to a member that has joined. Only the leader's lists all members.
-    pub(super) fn joined_answer(&self, member: &str) -> JoinGroupResponse {
+    /// The response to a member that has joined. Only the leader's lists all members.
+    pub(super) fn joined_response(&self, member: &str) -> JoinGroupResponse {
         let is_leader = self.leader.as_deref() == Some(member);
         JoinGroupResponse {
             members: if is_leader { self.members_for_leader() } else { Vec::new() },
-            ..self.generation_answer(member)
+            ..self.generation_response(member)
         }
     }
 
-    /// The answer about the generation, without the members.
-    pub(super) fn generation_answer(&self, member: &str) -> JoinGroupResponse {
+    /// The response about the generation, without the members.
+    pub(super) fn generation_response(&self, member: &str) -> JoinGroupResponse {
         JoinGroupResponse {
             generation_id: self.generation,
             protocol_type: self.protocol_type().map(Str::from),
@@ -71,8 +71,8 @@ impl ClassicGroup {
         members.collect()
     }
 
-    /// The answer to a member that has synced.
-    pub(super) fn synced_answer(&self, member: &Member) -> SyncGroupResponse {
+    /// The response to a member that has synced.
+    pub(super) fn synced_response(&self, member: &Member) -> SyncGroupResponse {
         SyncGroupResponse {
             protocol_type: self.protocol_type().map(Str::from),
             protocol_name: self.protocol().map(Str::from),
