@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn hardly_more_is_copied_than_the_new_broker_gets() {
+    fn balancing_copies_little_more_than_the_new_brokers_share() {
         let all = brokers(4, 0);
         let random = SeededRandom::new(1);
         let random: &dyn Random = &random;
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_even_stays_as_it_is() {
+    fn balancing_a_balanced_cluster_moves_nothing() {
         for seed in 0..50 {
             let random = SeededRandom::new(seed);
             let random: &dyn Random = &random;
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_stay_in_different_racks() {
+    fn balancing_keeps_replicas_in_different_racks() {
         let all = brokers(9, 3);
         // The first brokers of each rack have everything.
         let before = placed(&all[..3], &[(60, 3), (20, 2)]);
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_and_traffic_count_as_well() {
+    fn balancing_weighs_partition_size_and_traffic() {
         let sized = |bytes| (bytes, Bandwidth::default());
         let written = |written| (0, Bandwidth { written, read: 0 });
         let read = |read| (0, Bandwidth { written: 0, read });
@@ -447,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_little_traffic_moves_nothing() {
+    fn balancing_ignores_small_differences_in_traffic() {
         let all = brokers(3, 0);
         let mut partitions = placed(&all, &[(30, 2)]);
         for (index, partition) in partitions.values_mut().enumerate() {
@@ -457,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_of_brokers_that_are_away_stay_there() {
+    fn balancing_leaves_replicas_on_absent_brokers() {
         let all = brokers(3, 0);
         let before = placed(&all, &[(30, 2)]);
         let new = balance(&all[..2], before.clone());

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::metadata::features::{
-    BALANCE_IS_STORED, FULL_DISKS_ARE_TOLD, MOVES_ARE_TOLD, OLDEST_METADATA_LEVEL,
+    BALANCE_IS_STORED, DISK_FULL_CAUSE_IS_STORED, OLDEST_METADATA_LEVEL, REASSIGNED_CAUSE_IS_STORED,
 };
 use crate::types::NodeId;
 
@@ -61,12 +61,16 @@ impl Cause {
     /// The cause for a full disk on `node`, as nodes at that metadata level know it.
     pub(crate) fn disk_full(node: NodeId, level: i16) -> Self {
         let cause = Self::DiskFull(node);
-        if level < FULL_DISKS_ARE_TOLD { cause.as_first_known() } else { cause }
+        if level < DISK_FULL_CAUSE_IS_STORED { cause.as_first_known() } else { cause }
     }
 
     /// The cause for moved replicas, as nodes at that metadata level know it.
     pub(crate) fn reassigned(level: i16) -> Self {
-        if level < MOVES_ARE_TOLD { Self::Reassigned.as_first_known() } else { Self::Reassigned }
+        if level < REASSIGNED_CAUSE_IS_STORED {
+            Self::Reassigned.as_first_known()
+        } else {
+            Self::Reassigned
+        }
     }
 
     /// The nearest cause that the first release knows. Nodes of that release may read records that
@@ -82,8 +86,8 @@ impl Cause {
     /// The first metadata level at which nodes know the cause.
     pub(crate) fn since_level(self) -> i16 {
         match self {
-            Self::DiskFull(_) => FULL_DISKS_ARE_TOLD,
-            Self::Reassigned => MOVES_ARE_TOLD,
+            Self::DiskFull(_) => DISK_FULL_CAUSE_IS_STORED,
+            Self::Reassigned => REASSIGNED_CAUSE_IS_STORED,
             Self::Balanced | Self::Healed(_) => BALANCE_IS_STORED,
             Self::Created
             | Self::Snapshot

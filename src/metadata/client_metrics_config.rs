@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_judged_in_kafkas_words() {
+    fn invalid_client_metrics_configs_get_kafkas_errors_and_messages() {
         use ErrorCode::{InvalidConfig, InvalidRequest};
         for (name, key, value, expected) in [
             ("", "metrics", "a", Err((InvalidRequest, "Subscription name can't be empty"))),

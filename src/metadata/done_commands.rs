@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_make_room() {
+    fn oldest_done_command_is_evicted_at_the_limit() {
         let mut kept = DoneCommands::default();
         for id in 0..=KEPT as u128 {
             kept.add(&Arc::new(DoneCommand { id: Uuid::from_u128(id), results: Vec::new() }));

@@ -14,13 +14,13 @@ pub const METADATA_VERSION: &str = "metadata.version";
 pub const OLDEST_METADATA_LEVEL: i16 = 30;
 
 /// The first level at which the timeline has events about features: Kafka's 4.4-IV0.
-pub const FEATURES_ARE_TOLD: i16 = 31;
+pub const FEATURE_EVENTS_ARE_STORED: i16 = 31;
 
 /// The first level that has a cause for full disks: Kafka's 4.4-IV2.
-pub const FULL_DISKS_ARE_TOLD: i16 = 33;
+pub const DISK_FULL_CAUSE_IS_STORED: i16 = 33;
 
 /// The first level that has a cause for moved replicas: Kafka's 4.4-IV2.
-pub const MOVES_ARE_TOLD: i16 = 33;
+pub const REASSIGNED_CAUSE_IS_STORED: i16 = 33;
 
 /// The first level with access rules, credentials and quotas: Kafka's 4.4-IV2.
 pub const ACCESS_IS_STORED: i16 = 33;
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_have_kafkas_names() {
+    fn metadata_version_levels_have_kafkas_names() {
         for (name, level) in [
             ("4.3", Some(30)),
             ("4.3-IV0", Some(30)),
@@ -191,7 +191,7 @@ mod tests {
 
     /// A cluster may be at any level of an earlier release when its first node is upgraded.
     #[test]
-    fn what_releases_support_stays_supported_and_means_the_same() {
+    fn released_feature_levels_stay_supported_and_unchanged() {
         let second_release = vec![
             feature(ELIGIBLE_LEADER_REPLICAS, 0, 1),
             feature(GROUP_VERSION, 0, 1),
@@ -204,13 +204,14 @@ mod tests {
         }
         let levels = [(30, "4.3-IV0"), (31, "4.4-IV0"), (32, "4.4-IV1"), (33, "4.4-IV2")];
         assert_eq!(METADATA_LEVELS[..4], levels);
-        let told = [FEATURES_ARE_TOLD, FULL_DISKS_ARE_TOLD, MOVES_ARE_TOLD];
-        assert_eq!(told, [31, 33, 33]);
+        let first_levels =
+            [FEATURE_EVENTS_ARE_STORED, DISK_FULL_CAUSE_IS_STORED, REASSIGNED_CAUSE_IS_STORED];
+        assert_eq!(first_levels, [31, 33, 33]);
         assert_eq!([ACCESS_IS_STORED, CORDONS_ARE_STORED, BALANCE_IS_STORED], [33, 33, 33]);
     }
 
     #[test]
-    fn a_new_cluster_begins_with_what_all_know() {
+    fn initial_feature_levels_are_the_highest_that_all_nodes_support() {
         let (new, old) = (supported(), of_first_release());
         let level = |nodes: &[&[FeatureRange]]| {
             initial(nodes.iter().copied()).find(|(name, _)| name == METADATA_VERSION)
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_keeps_a_node_out_is_said() {
+    fn unsupported_feature_level_is_named_in_the_message() {
         let levels = OrdMap::from_iter([(METADATA_VERSION.to_owned(), 33_i16)]);
         assert_eq!(first_unknown(&supported(), &levels), None);
         let old = of_first_release();

@@ -387,7 +387,7 @@ fn every_record_has_the_bytes_that_it_was_released_with() {
 }
 
 #[test]
-fn every_cause_comes_back_from_its_number() {
+fn every_cause_round_trips_through_its_code() {
     let known = (0..i16::MAX).map_while(|code| Cause::from_parts(code, NodeId(3)));
     let codes: Vec<i16> = known.map(|cause| cause.to_parts().0).collect();
     assert_eq!(codes, (0..21).collect::<Vec<_>>());
@@ -420,7 +420,7 @@ fn records_and_causes_wait_for_the_level_that_they_were_released_with() {
 }
 
 #[test]
-fn what_is_not_known_is_an_error_that_says_so() {
+fn unknown_record_type_or_version_is_a_descriptive_error() {
     for (stored, message) in [
         ("020500", "metadata record with frame version 2"),
         ("011100", "metadata record of unknown type 17: this node is too old"),
@@ -435,7 +435,7 @@ fn what_is_not_known_is_an_error_that_says_so() {
 }
 
 #[test]
-fn a_tagged_field_of_a_later_node_is_passed_over() {
+fn unknown_tagged_field_of_a_record_is_skipped() {
     // Type 10 with tag 9, which holds one byte.
     let record = MetadataRecord::decode(bytes("010a00026600020109010a")).unwrap();
     assert_eq!(record, MetadataRecord::Feature { name: "f".into(), level: 2 });

@@ -198,14 +198,14 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_sorted_and_its_defaults_are_valid() {
+    fn group_config_keys_are_sorted_and_their_defaults_valid() {
         assert!(KEYS.windows(2).all(|pair| pair[0].name < pair[1].name));
         let defaults: Vec<_> = KEYS.iter().map(|key| (key.name, key.default)).collect();
         assert_eq!(validate(&map(&defaults), &map(&[])), Ok(()));
     }
 
     #[test]
-    fn a_share_group_may_begin_some_time_back() {
+    fn share_auto_offset_reset_accepts_by_duration() {
         for (value, fits) in [
             ("earliest", true),
             ("by_duration:PT1H", true),
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_judged_in_kafkas_words() {
+    fn invalid_group_configs_get_kafkas_messages() {
         for (set, broker, fault) in [
             (&[("retention.ms", "1")][..], &[][..], "Unknown group config name: retention.ms"),
             (

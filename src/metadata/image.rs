@@ -267,7 +267,7 @@ impl Image {
             self.apply(record)?;
         }
         observed.limit_to(self.metadata_level());
-        let is_news = self.timeline.tell(observed, occasion, term);
+        let is_news = self.timeline.add_events(observed, occasion, term);
         self.version += u64::from(is_news || !records.is_empty());
         self.offset = offset;
         Ok(())

@@ -1,9 +1,13 @@
 //! The state that the whole cluster agrees on. Pure: no I/O, no clock, no randomness.
 //!
 //! - `image`: [`Image`], the state, and `apply`, which applies one record to it
-//! - `broker`, `topic`, `partition`, `config`: the parts of the image
+//! - `broker`, `topic`, `partition`, `config`: the parts of the image; `access`: its ACLs, SCRAM
+//!   credentials, quotas and delegation tokens
+//! - [`features`]: the feature levels that this build supports, and what each `metadata.version` allows
 //! - `record`, `cause`: the facts that change an image, and their causes
-//! - `stored`, `stored_access`, `stored_balancing`, `stored_messages`: records as bytes; `snapshot`: an image as records; `check`: an image's invariants
+//! - `stored`, `stored_access`, `stored_balancing`, `stored_messages`: records as bytes; `golden`: tests
+//!   of the bytes that were released
+//! - `snapshot`: an image as records; `check`: an image's invariants
 //! - [`timeline`]: the events of the cluster, in order, with their causes
 //! - `done_commands`: the client commands that were carried out
 //! - `delta`: the changes for one broker between two images

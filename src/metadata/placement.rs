@@ -153,7 +153,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn equal_racks_are_balanced(
+        fn placement_over_equal_racks_balances_leaders_and_replicas(
             racks in 1usize..5, each in 1usize..4, factor in 1i16..6, partitions in 1usize..40, seed: u64,
         ) {
             let nodes = racks * each;

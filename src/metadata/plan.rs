@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_broker_has_is_moved() {
+    fn broker_removal_plan_moves_only_that_brokers_replicas() {
         let mut layout = Layout::with(
             &[1, 2, 3, 4],
             &[],
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_lose_records_or_replicas_is_refused() {
+    fn broker_removal_plan_that_loses_records_or_replicas_is_refused() {
         let layout = Layout::with(
             &[1, 2],
             &[3],
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn only_partitions_with_another_number_are_changed() {
+    fn replication_factor_plan_changes_only_partitions_that_differ() {
         let layout = Layout::with(
             &[1, 2, 3],
             &[],
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cost_counts_what_is_copied_and_the_busiest_broker() {
+    fn plan_cost_counts_copied_bytes_and_the_busiest_broker() {
         let layout = Layout::with(
             &[1, 2, 3],
             &[],
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_that_come_to_share_a_rack_are_noticed() {
+    fn plan_reports_replicas_that_come_to_share_a_rack() {
         let mut layout = Layout::with(
             &[1, 2, 3, 4, 5],
             &[],

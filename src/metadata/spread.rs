@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_leaving_broker_has_is_spread_over_the_others() {
+    fn replicas_of_a_leaving_broker_are_spread_over_the_others() {
         let partitions: Vec<_> = (0..12).map(|_| nodes(&[4, 1])).collect();
         let left = brokers(&[(1, None), (2, None), (3, None)]);
         let mut spread = Spread::new(&left, partitions.iter().map(Vec::as_slice));
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_stay_in_different_racks() {
+    fn replacing_and_resizing_keep_replicas_in_different_racks() {
         let there = [(1, Some("a")), (2, Some("a")), (3, Some("b")), (4, Some("c"))];
         let all = brokers(&there);
         let replicas = nodes(&[1, 3]);
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn fewer_replicas_are_those_on_brokers_that_live() {
+    fn lower_replication_factor_keeps_replicas_on_live_brokers() {
         let left = brokers(&[(1, None), (3, None)]);
         let replicas = nodes(&[1, 2, 3]);
         let mut spread = Spread::new(&left, [replicas.as_slice()]);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn too_few_brokers_are_none() {
+    fn replacing_and_resizing_fail_with_too_few_brokers() {
         let all = brokers(&[(1, None), (2, None)]);
         let replicas = nodes(&[1, 2]);
         let mut spread = Spread::new(&all, [replicas.as_slice()]);

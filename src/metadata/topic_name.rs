@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_judged_as_kafka_does() {
+    fn topic_names_are_validated_as_in_kafka() {
         let long = "x".repeat(250);
         for (name, fault) in [
             ("", Some("the empty string is not allowed")),
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn dots_and_underscores_collide() {
+    fn topic_names_collide_on_dots_and_underscores() {
         assert!(collide("a.b", "a_b") && !collide("a.b", "a-b"));
     }
 }

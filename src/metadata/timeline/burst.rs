@@ -73,7 +73,7 @@ impl Burst {
         if self.names.len() < NAMED && !self.names.contains(&name) {
             self.names.push(name);
         }
-        if self.is_told() {
+        if self.is_collapsed() {
             self.first_ids.clear();
         } else {
             self.first_ids.push(event.id);
@@ -87,7 +87,7 @@ impl Burst {
     }
 
     /// True if there are so many events that one line stands for all.
-    pub fn is_told(&self) -> bool {
+    pub fn is_collapsed(&self) -> bool {
         usize::try_from(self.events).is_ok_and(|events| events > FEW)
     }
 }
@@ -96,7 +96,7 @@ impl Event {
     /// The burst to show in the event's place, if there is one.
     pub fn told_burst(&self) -> Option<&Burst> {
         match &self.burst {
-            InBurst::Last(burst) if burst.is_told() => Some(burst),
+            InBurst::Last(burst) if burst.is_collapsed() => Some(burst),
             _ => None,
         }
     }
@@ -133,9 +133,9 @@ impl Timeline {
         }
         let first = burst.first_ids.clone();
         let burst = burst.with(event);
-        let is_told = burst.is_told();
+        let is_collapsed = burst.is_collapsed();
         event.burst = InBurst::Last(Box::new(burst));
-        if is_told {
+        if is_collapsed {
             // If each event was shown by itself until now, `first` already ends with `id`.
             let counted = first.into_iter().chain([id]);
             counted.for_each(|id| self.change(id, |event| event.burst = InBurst::Counted));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::metadata::features::{
-    ACCESS_IS_STORED, BALANCE_IS_STORED, FEATURES_ARE_TOLD, OLDEST_METADATA_LEVEL,
+    ACCESS_IS_STORED, BALANCE_IS_STORED, FEATURE_EVENTS_ARE_STORED, OLDEST_METADATA_LEVEL,
 };
 use crate::metadata::timeline::InBurst;
 use crate::metadata::{Cause, ConfigResource};
@@ -151,7 +151,7 @@ impl Fact {
             | Self::Leaders { .. }
             | Self::Isr { .. }
             | Self::Config { .. } => OLDEST_METADATA_LEVEL,
-            Self::Feature { .. } => FEATURES_ARE_TOLD,
+            Self::Feature { .. } => FEATURE_EVENTS_ARE_STORED,
             Self::Access { .. } => ACCESS_IS_STORED,
             Self::Replicas { .. } | Self::Balance { .. } => BALANCE_IS_STORED,
         }

@@ -22,8 +22,8 @@ impl World {
     }
 
     fn sentences(&self, topic: Option<&str>, in_bursts: bool) -> Vec<String> {
-        let question = Question { before: None, after: None, topic, in_bursts, limit: usize::MAX };
-        let mut events = self.image.events(&question).events;
+        let query = Question { before: None, after: None, topic, in_bursts, limit: usize::MAX };
+        let mut events = self.image.events(&query).events;
         events.reverse();
         events.iter().map(|event| event.sentence(in_bursts)).collect()
     }
@@ -64,7 +64,7 @@ fn eventful() -> (World, Vec<String>) {
 type Routine = fn(&mut World, i64);
 
 #[test]
-fn whatever_happens_by_the_thousand_what_matters_is_kept() {
+fn thousands_of_routine_events_do_not_evict_important_ones() {
     let routines: [(&str, Routine); 6] = [
         ("topics of one client", |world, round| {
             world.ask(CLIENT, 10 + round / 50, creation(&format!("t-{round}"), 1));
@@ -109,7 +109,7 @@ fn whatever_happens_by_the_thousand_what_matters_is_kept() {
 }
 
 #[test]
-fn who_was_sent_a_snapshot_forgets_the_same() {
+fn node_restored_from_a_snapshot_evicts_the_same_events() {
     let (mut world, _) = eventful();
     let mut other = World::new();
     for round in 0..5_000 {
@@ -127,7 +127,7 @@ fn who_was_sent_a_snapshot_forgets_the_same() {
 }
 
 #[test]
-fn what_one_client_does_in_a_burst_is_one_line() {
+fn burst_of_one_client_is_collapsed_into_one_event() {
     let mut world = World::new();
     for round in 0..2_000 {
         world.ask(CLIENT, round / 100, creation(&format!("t-{round}"), 2));
@@ -167,14 +167,14 @@ fn what_one_client_does_in_a_burst_is_one_line() {
 }
 
 #[test]
-fn a_burst_is_asked_for_in_parts_and_followed() {
+fn paging_before_and_after_counts_a_burst_as_one_event() {
     let mut world = World::new();
     for round in 0..30 {
         world.ask(CLIENT, 0, creation(&format!("t-{round}"), 1));
     }
     let ids = |before, after, limit| {
-        let question = Question { before, after, topic: None, in_bursts: true, limit };
-        let Part { events, has_more } = world.image.events(&question);
+        let query = Question { before, after, topic: None, in_bursts: true, limit };
+        let Part { events, has_more } = world.image.events(&query);
         (events.iter().map(|event| event.id).collect::<Vec<_>>(), has_more)
     };
     assert_eq!(ids(None, None, 2), (vec![34, 4], true));
@@ -204,7 +204,7 @@ const BROKE: &str =
     "because broker 1's connection broke at 12:03:04.120 and did not come back in 410 ms";
 
 #[test]
-fn an_event_about_many_topics_is_told_in_terms_of_one() {
+fn topic_query_narrows_an_event_about_many_topics() {
     let world = failover();
     let all = world.sentences(None, false);
     let many =
@@ -225,7 +225,7 @@ fn an_event_about_many_topics_is_told_in_terms_of_one() {
 }
 
 #[test]
-fn who_leads_a_topic_now_is_told_with_the_reason() {
+fn current_leaders_of_a_topic_come_with_time_and_cause() {
     let mut world = failover();
     let date = TimestampMs(NOON).date();
     let created = format!("since {date} 12:03:04.530, when the topic was created");
@@ -254,7 +254,7 @@ fn who_leads_a_topic_now_is_told_with_the_reason() {
 }
 
 #[test]
-fn a_topic_that_was_made_again_had_another_before() {
+fn deleted_topic_name_is_known_from_the_timeline() {
     let mut world = World::new();
     world.fold(creation("orders", 1));
     assert!(!world.image.had_another("orders"));
@@ -263,7 +263,7 @@ fn a_topic_that_was_made_again_had_another_before() {
 }
 
 #[test]
-fn partitions_that_are_forgotten_may_be_those_of_any_topic_that_was_there() {
+fn event_without_partition_list_matches_every_topic_that_existed_then() {
     let mut world = failover();
     world.ask(CLIENT, 9, creation("younger", 1));
     world.ask(CLIENT, 9, removal("t03"));
@@ -283,7 +283,7 @@ fn partitions_that_are_forgotten_may_be_those_of_any_topic_that_was_there() {
 }
 
 #[test]
-fn the_partitions_of_old_events_are_forgotten_before_a_snapshot_grows_too_large() {
+fn partition_lists_of_old_events_are_dropped_to_bound_the_snapshot() {
     let mut world = World::new();
     let name = |topic: usize| format!("{topic:0>200}");
     (0..1_000).for_each(|topic| world.fold(creation(&name(topic), 1)));

@@ -6,11 +6,10 @@
 //! - `observe`: finds the events in an entry's records; `burst`: joins the many like changes of one
 //!   client
 //! - `keep`: drops old events
-//! - `answer`: queries, and the present leaders of a topic
+//! - `query`: queries, and the present leaders of a topic
 //! - `stored`: the form of events in snapshots and in the protocol
 
 mod access;
-mod answer;
 mod balance;
 mod burst;
 mod event;
@@ -18,6 +17,7 @@ mod keep;
 #[cfg(test)]
 mod kept_tests;
 mod observe;
+mod query;
 #[cfg(test)]
 mod released_tests;
 mod sentence;
@@ -30,10 +30,10 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
-pub use answer::{Existence, Part, Question};
 pub use burst::{Burst, InBurst};
 pub use event::{BrokerChange, Event, Fact, Touched, Whose};
 pub(super) use observe::Observed;
+pub use query::{Existence, Part, Question};
 
 use crate::metadata::Cause;
 use crate::types::{NodeId, TimestampMs, TopicName};
@@ -110,7 +110,12 @@ impl Timeline {
     }
 
     /// Adds the events of an entry that was decided in `term`. Returns true if there are any.
-    pub(super) fn tell(&mut self, observed: Observed, occasion: &Occasion, term: u64) -> bool {
+    pub(super) fn add_events(
+        &mut self,
+        observed: Observed,
+        occasion: &Occasion,
+        term: u64,
+    ) -> bool {
         let mut news = Vec::new();
         let before = self.controller.replace((occasion.controller, term));
         if before.is_none_or(|(_, known)| known != term) {
@@ -130,8 +135,8 @@ impl Timeline {
             let (id, since) = (newest.saturating_add(1), sign.map(|sign| sign.at));
             // A change with a cause of its own only happened to be decided together with a client's
             // request.
-            let is_asked_for = cause.is_none() && !matches!(fact, Fact::Controller { .. });
-            let asked_by = occasion.asked_by.clone().filter(|_| is_asked_for);
+            let is_requested = cause.is_none() && !matches!(fact, Fact::Controller { .. });
+            let asked_by = occasion.asked_by.clone().filter(|_| is_requested);
             let (at, burst) = (occasion.at, InBurst::No);
             let mut event = Event { id, at, cause, since, asked_by, fact, touched, burst };
             self.join_burst(&mut event);

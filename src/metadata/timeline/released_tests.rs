@@ -56,7 +56,7 @@ fn bytes(hex: &str) -> Bytes {
 }
 
 #[test]
-fn a_snapshot_of_the_release_before_is_read_and_gone_on_with() {
+fn snapshot_of_the_previous_release_loads_and_takes_new_events() {
     let records = SNAPSHOT.lines().map(|line| MetadataRecord::decode(bytes(line)).unwrap());
     let mut image = Image::from_records(&records.collect::<Vec<_>>()).unwrap();
     let sentences: Vec<String> = image.timeline.after(0).map(|event| event.to_string()).collect();
@@ -80,7 +80,7 @@ fn a_snapshot_of_the_release_before_is_read_and_gone_on_with() {
 }
 
 #[test]
-fn the_release_before_reads_todays_snapshots() {
+fn previous_release_reads_todays_snapshots() {
     let mut world = World::new();
     let names: Vec<String> = (0..30).map(|topic| format!("t-{topic}")).collect();
     world.occasion.asked_by = Some("admin at 10.0.0.5".to_owned());
@@ -99,9 +99,9 @@ fn the_release_before_reads_todays_snapshots() {
     assert_eq!((read.controller, read.controller_term), (1, 1));
     assert_eq!(read.events.len(), events.len());
     for (read, event) in read.events.iter().zip(events) {
-        let told = event.to_facts();
-        assert_eq!((read.id, read.at_ms, read.kind), (event.id, NOON, told.kind));
-        assert_eq!((&read.topic, read.partitions), (&told.topic, told.partitions));
+        let current = event.to_facts();
+        assert_eq!((read.id, read.at_ms, read.kind), (event.id, NOON, current.kind));
+        assert_eq!((&read.topic, read.partitions), (&current.topic, current.partitions));
         // That release stops at an unknown kind or cause.
         assert!((1..=13).contains(&read.kind) && (-1..=16).contains(&read.cause), "{read:?}");
     }

@@ -13,7 +13,7 @@ const NAMED_RANGES: usize = 10;
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.tell(f)?;
+        self.describe(f)?;
         f.write_str(&self.by())
     }
 }
@@ -53,7 +53,7 @@ impl Event {
         format!("{events} {what}, within {span}: {names}{more}")
     }
 
-    fn tell(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.fact {
             Fact::Controller { from, to, term } => self.controller(f, *from, *to, *term),
             Fact::Broker { node_id, change } => self.broker(f, *node_id, *change),

@@ -23,7 +23,7 @@ pub(super) struct World {
     pub(super) image: Image,
     pub(super) occasion: Occasion,
     pub(super) term: u64,
-    told: i64,
+    last_seen_id: i64,
 }
 
 impl World {
@@ -34,7 +34,7 @@ impl World {
             last_signs: Vec::new(),
             asked_by: None,
         };
-        let mut world = World { image: Image::default(), occasion, term: 1, told: 0 };
+        let mut world = World { image: Image::default(), occasion, term: 1, last_seen_id: 0 };
         world.apply((1..=3).map(|node| broker(node, false, Cause::Unfenced(NodeId(node)))));
         world.news();
         world
@@ -56,8 +56,8 @@ impl World {
 
     /// The events since the last call, in words.
     pub(super) fn news(&mut self) -> Vec<String> {
-        let events: Vec<_> = self.image.timeline.after(self.told).cloned().collect();
-        self.told = events.last().map_or(self.told, |event| event.id);
+        let events: Vec<_> = self.image.timeline.after(self.last_seen_id).cloned().collect();
+        self.last_seen_id = events.last().map_or(self.last_seen_id, |event| event.id);
         events.iter().map(ToString::to_string).collect()
     }
 
@@ -146,7 +146,7 @@ pub(super) fn config(resource: ConfigResource, key: &str, value: Option<&str>) -
 }
 
 #[test]
-fn a_death_is_told_with_its_cause_and_what_it_moved() {
+fn broker_death_events_name_the_cause_and_the_leader_changes() {
     let mut world = World::new();
     world.create("orders", 2);
     let (dead, leads) = (Cause::ProcessDied(NodeId(1)), NodeId(1));
@@ -176,7 +176,7 @@ fn a_death_is_told_with_its_cause_and_what_it_moved() {
 }
 
 #[test]
-fn who_asked_for_something_is_told_where_somebody_did() {
+fn only_events_that_a_client_requested_name_the_client() {
     let mut world = World::new();
     world.create("orders", 1);
     world.occasion.asked_by = Some("adminclient-1 at 10.0.0.5".to_owned());
@@ -197,7 +197,7 @@ fn who_asked_for_something_is_told_where_somebody_did() {
 }
 
 #[test]
-fn many_partitions_that_one_cause_moves_are_told_of_together() {
+fn many_leader_changes_with_one_cause_are_summed_up() {
     let silent = Cause::SessionExpired(NodeId(1));
     let cause = "because broker 1 fell silent";
     for (topics, partitions, expected) in
@@ -224,7 +224,7 @@ fn many_partitions_that_one_cause_moves_are_told_of_together() {
 }
 
 #[test]
-fn topics_and_configurations_are_told_of_once_and_without_secrets() {
+fn topic_and_config_events_appear_once_and_without_secrets() {
     let mut world = World::new();
     let topic = || ConfigResource::Topic("t".into());
     let created = MetadataRecord::Topic { name: "t".into(), topic_id: topic_id("t") };
@@ -259,7 +259,7 @@ fn topics_and_configurations_are_told_of_once_and_without_secrets() {
 }
 
 #[test]
-fn every_kind_of_event_is_a_sentence() {
+fn every_kind_of_event_has_a_sentence_and_round_trips() {
     let event = |cause, since: Option<i64>, fact| Event {
         id: 1,
         at: TimestampMs(NOON),
@@ -346,7 +346,7 @@ fn every_kind_of_event_is_a_sentence() {
 }
 
 #[test]
-fn an_entry_that_changes_nothing_tells_of_a_new_term_alone() {
+fn empty_entry_adds_an_event_only_for_a_new_controller_term() {
     let mut world = World::new();
     let version = world.image.version();
     world.apply([]);

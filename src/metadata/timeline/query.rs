@@ -47,8 +47,8 @@ pub enum Existence {
 
 impl Image {
     /// Finds the events that match a query.
-    pub fn events(&self, question: &Question<'_>) -> Part {
-        let Question { before, after, topic, in_bursts, limit } = *question;
+    pub fn events(&self, query: &Question<'_>) -> Part {
+        let Question { before, after, topic, in_bursts, limit } = *query;
         let is_meant = |event: &Arc<Event>| {
             before.is_none_or(|id| event.id < id) && after.is_none_or(|id| event.id > id)
         };
@@ -57,8 +57,8 @@ impl Image {
         };
         let is_shown = |event: &&Arc<Event>| !in_bursts || event.burst != InBurst::Counted;
         let mut events: Vec<Arc<Event>> = match (topic, after) {
-            (Some(topic), None) => take(&mut self.story(topic).into_iter()),
-            (Some(topic), Some(_)) => take(&mut self.story(topic).into_iter().rev()),
+            (Some(topic), None) => take(&mut self.topic_events(topic).into_iter()),
+            (Some(topic), Some(_)) => take(&mut self.topic_events(topic).into_iter().rev()),
             (None, None) => {
                 let events = self.timeline.before(before.unwrap_or(i64::MAX));
                 take(&mut events.filter(is_shown).cloned())
@@ -74,7 +74,7 @@ impl Image {
     pub fn existence(&self, topic: &str) -> Existence {
         if self.topic(topic).is_some() {
             Existence::Exists
-        } else if self.story(topic).is_empty() {
+        } else if self.topic_events(topic).is_empty() {
             Existence::Unheard
         } else {
             Existence::WasDeleted
@@ -88,9 +88,9 @@ impl Image {
 
     /// The events of a topic, the newest first, reduced to it. An event whose partitions are no
     /// longer known may have concerned the topic while it existed, and is included.
-    fn story(&self, topic: &str) -> Vec<Arc<Event>> {
+    fn topic_events(&self, topic: &str) -> Vec<Arc<Event>> {
         let mut is_there = self.topic(topic).is_some();
-        let mut story = Vec::new();
+        let mut events = Vec::new();
         for event in self.timeline.newest_first() {
             if event.is_vague() && !is_there {
                 continue;
@@ -101,9 +101,9 @@ impl Image {
                 Fact::TopicDeleted { .. } => is_there = true,
                 _ => {}
             }
-            story.push(Arc::new(event));
+            events.push(Arc::new(event));
         }
-        story
+        events
     }
 
     /// Describes the present leaders of a topic's partitions, since when they lead and why.
@@ -136,7 +136,7 @@ impl Image {
     /// For each partition the event that gave it its present leader, if that event is kept.
     fn reasons(&self, topic: &Topic) -> BTreeMap<PartitionId, Option<Arc<Event>>> {
         let mut reasons = BTreeMap::new();
-        for event in self.story(&topic.name) {
+        for event in self.topic_events(&topic.name) {
             let those: Vec<PartitionId> = match &event.fact {
                 Fact::Leaders { whose: Whose::Partition(place), .. } => vec![place.partition],
                 // The partitions of this event are no longer known, so older events may not be the
