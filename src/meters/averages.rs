@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn an_average_is_known_after_the_first_minute_and_forgets_slowly() {
+    fn average_bandwidth_is_known_after_a_minute_and_decays_slowly() {
         let mut node = Node::new();
         let replica = node.traffic.of(&TopicPartition::new("t", 0));
         replica.pass(Flow::Produced, 1_000_000);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_weighs_the_same_while_its_leader_changes() {
+    fn average_bandwidth_summed_over_nodes_survives_a_leader_change() {
         let mut nodes = [Node::new(), Node::new()];
         let mut replicas = Vec::new();
         for minute in 0..120 {

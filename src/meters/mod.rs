@@ -1,5 +1,6 @@
 //! Counters, kept where things happen: plain atomics, a set for each node. Counting takes no
-//! lock, allocates nothing and gets the time from the caller. Reading adds the counters up.
+//! lock and gets the time from the caller. It allocates nothing, except at an API's first request.
+//! Reading adds the counters up.
 //!
 //! - [`averages`]: [`Averages`], the throughput of each partition over a long time
 //! - [`histogram`]: [`Histogram`], durations in buckets

@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_api_and_every_error_has_a_place_of_its_own() {
+    fn every_api_key_and_error_code_has_its_own_counter_slot() {
         let slots: BTreeSet<u16> =
             ApiKey::ALL.iter().map(|api| ApiSlot::of(api.code()).unwrap().0).collect();
         assert_eq!(slots.len(), ApiKey::ALL.len());
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_connections_count_is_added_up() {
+    fn request_counts_are_summed_over_connections() {
         let requests = Requests::default();
         let fetch = ApiSlot::of(ApiKey::Fetch.code()).unwrap();
         for connection in 0..9 {

@@ -108,7 +108,7 @@ pub struct TopicTraffic {
     topic: TopicName,
     is_named: bool,
     partitions: Mutex<Partitions>,
-    board: Arc<Mutex<Board>>,
+    registry: Arc<Mutex<TopicRegistry>>,
 }
 
 /// The partitions that have a replica here, and the totals of those that are gone.
@@ -120,7 +120,7 @@ struct Partitions {
 
 /// The topics with counters, and the totals of topics that are gone.
 #[derive(Debug, Default)]
-struct Board {
+struct TopicRegistry {
     topics: BTreeMap<TopicName, Weak<TopicTraffic>>,
     named: usize,
     gone: Totals,
@@ -157,15 +157,15 @@ impl TopicTraffic {
 impl Drop for TopicTraffic {
     fn drop(&mut self) {
         let totals = self.totals();
-        let mut board = self.board.lock();
-        board.gone.add(&totals);
+        let mut registry = self.registry.lock();
+        registry.gone.add(&totals);
         match self.is_named {
-            true => board.named -= 1,
-            false => board.gone_unnamed.add(&totals),
+            true => registry.named -= 1,
+            false => registry.gone_unnamed.add(&totals),
         }
         // A new replica of the topic may have begun to count meanwhile.
-        if board.topics.get(&self.topic).is_some_and(|known| known.strong_count() == 0) {
-            board.topics.remove(&self.topic);
+        if registry.topics.get(&self.topic).is_some_and(|known| known.strong_count() == 0) {
+            registry.topics.remove(&self.topic);
         }
     }
 }
@@ -174,7 +174,7 @@ impl Drop for TopicTraffic {
 #[derive(Debug)]
 pub struct Traffic {
     max_named: usize,
-    board: Arc<Mutex<Board>>,
+    registry: Arc<Mutex<TopicRegistry>>,
 }
 
 impl Default for Traffic {
@@ -187,7 +187,7 @@ impl Traffic {
     /// Metrics name the first `max_named` topics. A topic that has a name keeps it, so that no
     /// count ever moves from one name to another.
     pub fn new(max_named: usize) -> Traffic {
-        Traffic { max_named, board: Arc::default() }
+        Traffic { max_named, registry: Arc::default() }
     }
 
     /// The counters for a new replica.
@@ -198,30 +198,30 @@ impl Traffic {
     }
 
     fn of_topic(&self, topic: &TopicName) -> Arc<TopicTraffic> {
-        let mut board = self.board.lock();
-        if let Some(known) = board.topics.get(topic).and_then(Weak::upgrade) {
+        let mut registry = self.registry.lock();
+        if let Some(known) = registry.topics.get(topic).and_then(Weak::upgrade) {
             return known;
         }
-        let is_named = board.named < self.max_named;
-        board.named += usize::from(is_named);
+        let is_named = registry.named < self.max_named;
+        registry.named += usize::from(is_named);
         let made = Arc::new(TopicTraffic {
             topic: topic.clone(),
             is_named,
             partitions: Mutex::default(),
-            board: Arc::clone(&self.board),
+            registry: Arc::clone(&self.registry),
         });
-        board.topics.insert(topic.clone(), Arc::downgrade(&made));
+        registry.topics.insert(topic.clone(), Arc::downgrade(&made));
         made
     }
 
     /// The counts of all topics.
     pub fn counted(&self) -> Counted {
-        let board = self.board.lock();
-        let topics: Vec<_> = board.topics.values().filter_map(Weak::upgrade).collect();
-        let (mut all, mut unnamed) = (board.gone, board.gone_unnamed);
+        let registry = self.registry.lock();
+        let topics: Vec<_> = registry.topics.values().filter_map(Weak::upgrade).collect();
+        let (mut all, mut unnamed) = (registry.gone, registry.gone_unnamed);
         // This list may hold the last reference to a topic's counters, and dropping that takes the
         // lock.
-        drop(board);
+        drop(registry);
         let topics: Vec<_> = topics.into_iter().map(|it| (it.totals(), it)).collect();
         for (totals, topic) in &topics {
             all.add(totals);
@@ -250,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn totals_never_fall_when_replicas_go() {
+    fn traffic_totals_never_fall_when_replicas_are_removed() {
         let traffic = Traffic::new(1);
         let replica = |topic, partition| traffic.of(&TopicPartition::new(topic, partition));
         let mut named: Vec<_> = (0..6).map(|index| replica("b", index)).collect();
