@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_are_read_as_kafkas_tools_read_them() {
+    fn iso_8601_datetimes_parse_as_in_kafkas_tools() {
         for (text, expected) in [
             ("1970-01-01T00:00:00.000", Some(0)),
             ("1970-01-01T00:00:00", Some(0)),

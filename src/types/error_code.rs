@@ -246,7 +246,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_code_comes_back_from_its_number() {
+    fn every_error_code_round_trips_through_its_number() {
         for &error in ErrorCode::ALL {
             assert_eq!(ErrorCode::from_code(error.code()), Some(error));
         }
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn exceptions_are_called_as_in_java() {
+    fn error_codes_have_javas_exception_names() {
         for (code, exception) in [
             (ErrorCode::TopicAlreadyExists, "TopicExistsException"),
             (ErrorCode::UnknownTopicOrPartition, "UnknownTopicOrPartitionException"),

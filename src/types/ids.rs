@@ -44,7 +44,7 @@ number! {
     Offset(i64)
 }
 number! {
-    /// The number of a partition leader's reign (KIP-101). Rises when the leader changes or a
+    /// The number of a period of a partition's leadership (KIP-101). Rises when the leader changes or a
     /// replica is removed, never when the ISR shrinks (rule `epochs`). -1 means "not known" on the
     /// wire.
     LeaderEpoch(i32)
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_reads_as_kafka_names_its_directory() {
+    fn topic_partition_displays_as_kafkas_directory_name() {
         assert_eq!(TopicPartition::new("orders", 3).to_string(), "orders-3");
     }
 }

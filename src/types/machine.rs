@@ -13,18 +13,24 @@ pub struct Now {
     pub wall: TimestampMs,
 }
 
-/// A machine's answer to one command. Nothing has happened yet: the shell appends the records. Only
-/// once they are durable does it apply them, take the notes, send the replies and perform the
-/// effects. If the append is refused, nothing has changed.
+/// What follows from one command. Nothing has happened yet. The shell (`coordinator::shard`)
+///
+/// 1. appends the records to the leader's log; if that is refused, nothing has changed;
+/// 2. applies them and takes the notes at once, so the next decision sees uncommitted state;
+/// 3. sends the replies and performs the effects once the log is committed up to its end at the time
+///    of the decision. A decision without records waits too: it may have read uncommitted state.
+///
+/// Nothing is ever undone: a reply that times out leaves its records applied. When the leadership is
+/// lost, the machine is dropped, and the next leader replays what the log has kept.
 #[derive(Debug)]
 pub struct Decision<Record, Note, Reply, Effect> {
-    /// Durable facts, in order.
+    /// Facts for the log, in order.
     pub records: Vec<Record>,
     /// Soft facts that a failover loses by design.
     pub notes: Vec<Note>,
     /// Replies, with the requests they answer.
     pub replies: Vec<Reply>,
-    /// Work for the shell: start a timer, close a connection, wake someone.
+    /// Work for the shell: write transaction markers, record a rebalance, wake someone.
     pub effects: Vec<Effect>,
 }
 
@@ -39,7 +45,7 @@ impl<Record, Note, Reply, Effect> Default for Decision<Record, Note, Reply, Effe
 pub trait Machine {
     /// A request to the machine.
     type Command;
-    /// A durable fact, never a command.
+    /// A fact for the log, never a command.
     type Record;
     /// A soft fact, which a failover loses.
     type Note;
@@ -53,7 +59,8 @@ pub trait Machine {
         command: Self::Command,
     ) -> Decision<Self::Record, Self::Note, Self::Reply, Self::Effect>;
 
-    /// Applies a durable fact to the state.
+    /// Applies a record to the state: right after its append, when it may not be committed yet, or
+    /// during a replay.
     fn apply(&mut self, record: &Self::Record);
 
     /// Applies a soft fact to the state.

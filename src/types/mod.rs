@@ -1,6 +1,11 @@
-//! The lowest layer: identifiers, offsets, epochs, error codes, the sources of time and randomness,
-//! dates as text ([`datetime`]), [`text`] in any encoding, Java's [`properties`] files, [`watch`],
-//! a value that changes, and [`unread`] bytes. Imports nothing of Ottla; every other module may import it.
+//! The lowest layer. It imports nothing of Ottla; every other module may import it.
+//!
+//! - [`ids`]: identifiers, offsets and epochs; [`error_code`]: Kafka's error codes
+//! - [`clock`], [`random`]: the sources of time and randomness
+//! - [`machine`]: the trait of a coordinator's state machine
+//! - [`watch`]: a value that changes; [`unread`]: bytes that are read when there is room for them
+//! - [`bandwidth`]: how busy a partition is
+//! - [`datetime`]: dates as text; [`text`]: text in any encoding; [`properties`]: Java's properties files
 
 pub mod bandwidth;
 pub mod clock;

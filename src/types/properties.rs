@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_read_as_java_reads_them() {
+    fn properties_lines_parse_as_in_java() {
         // The expected values are those of java.util.Properties.
         for (text, key, value) in [
             ("a=b", "a", "b"),
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_escaped_reads_back() {
+    fn escaped_property_values_round_trip() {
         for value in
             ["", " a ", "C:\\users\\u00fc", "#!=:", "a\nb\r\tc\x0c", "Müller/Straße 😀", "\\"]
         {
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn comments_empty_and_continued_lines_count() {
+    fn line_numbers_count_comments_empty_and_continued_lines() {
         let text = "# C:\\users\\u\n\n  ! b\\\na=1\\\n  2\nc=3";
         for end in ["\n", "\r\n", "\r"] {
             let pairs = pairs(&text.replace('\n', end));
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_escape_is_named_and_the_other_lines_are_read() {
+    fn bad_unicode_escape_is_reported_and_other_lines_still_parse() {
         for (text, escape) in [
             ("a=C:\\users\\me\nb=1", "\\users"),
             ("a=\\u12\nb=1", "\\u12"),

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_the_same_however_it_was_saved() {
+    fn text_decodes_the_same_from_every_encoding() {
         let text = "log.dirs=/home/Jürgen/Straße\r\n";
         let marked = |mark: &[u8], rest: Vec<u8>| [mark.to_vec(), rest].concat();
         for (saved_as, bytes) in [
@@ -136,20 +136,20 @@ mod tests {
     }
 
     #[test]
-    fn each_line_is_read_by_itself() {
+    fn mixed_encodings_are_detected_line_by_line() {
         let mixed = b"# K\xf6ln, 5 \x80\nname=K\xc3\xb6ln\n";
         assert_eq!(decode(mixed).unwrap(), "# Köln, 5 €\nname=Köln\n");
     }
 
     #[test]
-    fn short_and_empty_texts_are_texts() {
+    fn short_and_empty_texts_decode_unchanged() {
         for text in ["", "a", "ab", "\n"] {
             assert_eq!(decode(text.as_bytes()).as_deref(), Ok(text));
         }
     }
 
     #[test]
-    fn what_is_no_text_is_named() {
+    fn binary_utf32_and_broken_utf16_are_refused_as_not_text() {
         for (bytes, what) in [
             (&b"\xff\xfe\0\0a\0\0\0"[..], NotText::Utf32),
             (b"\xff\xfea\0\0\xd8b\0", NotText::BrokenUtf16(4)),
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_terminal_would_obey_is_not_printed() {
+    fn printable_replaces_terminal_control_characters() {
         for (text, shown) in [
             ("Grüße, 世界 👋", "Grüße, 世界 👋"),
             ("g\n\x1b[2J", "g\u{fffd}\u{fffd}[2J"),

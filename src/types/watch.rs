@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn whoever_waited_first_wakes_first() {
+    async fn receivers_wake_in_the_order_in_which_they_waited() {
         let (sender, receiver) = channel(0);
         let woken = Arc::new(Mutex::new(Vec::new()));
         let mut tasks = tokio::task::JoinSet::new();
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_change_is_seen_once_by_each() {
+    async fn each_receiver_sees_a_change_once() {
         let (sender, mut one) = channel('a');
         let mut other = one.clone();
         assert_eq!(sender.send_replace('b'), 'a');
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_wanted_value_is_waited_for() {
+    async fn wait_for_returns_once_the_value_matches() {
         let (sender, receiver) = channel(0);
         let mut waiting = receiver.clone();
         let waiting = tokio::spawn(async move { waiting.wait_for(|v| *v > 1).await.map(|v| *v) });
