@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 
 use super::review::Review;
-use super::security;
+use super::security::lookup::of_listener;
 use crate::net::HostPort;
 use crate::security::tls::TlsSettings;
 
@@ -72,7 +72,7 @@ pub(super) fn read(review: &mut Review<'_>, has_authorizer: bool) -> HttpConfig 
 
 /// Reads the key store: `listener.name.http.ssl.keystore.location`, or that of all listeners.
 fn tls(review: &mut Review<'_>) -> Option<TlsSettings> {
-    match TlsSettings::read(&security::of_listener(review.values, "http")) {
+    match TlsSettings::read(&of_listener(review.values, "http")) {
         Ok(tls) if tls.key_store.is_some() => Some(tls),
         Ok(_) => {
             review.wrong(&[LISTENERS], format!("{LISTENERS}: https needs ssl.keystore.location"));

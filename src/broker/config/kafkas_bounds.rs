@@ -2,11 +2,13 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::keys::{self, Known, Update};
 use super::*;
 use crate::metadata::{ConfigResource, Image, group_config, topic_config};
 use crate::storage::is_about_providers;
+use crate::types::NodeId;
 
 const LIST: &str = include_str!("../../../tests/kafka/configs.txt");
 

@@ -1,6 +1,7 @@
 //! Finds configuration keys by name, and tells those that mean something from those that do not.
 
-use crate::broker::config::{ignored, security};
+use crate::broker::config::ignored;
+use crate::broker::config::security::keys as security_keys;
 use crate::metadata::topic_config;
 
 pub use crate::broker::config::key::{Key, Update};
@@ -22,7 +23,7 @@ pub fn find(name: &str) -> Option<Known> {
     if let Ok(index) = KEYS.binary_search_by(|key| key.name.cmp(name)) {
         return Some(Known::Broker(&KEYS[index]));
     }
-    if let Some(key) = security::keys::find(name) {
+    if let Some(key) = security_keys::find(name) {
         return Some(Known::Broker(key));
     }
     let mut topic_keys = topic_config::KEYS.iter();
@@ -57,7 +58,7 @@ pub fn update_mode(name: &str) -> Option<Update> {
 pub fn names() -> impl Iterator<Item = &'static str> {
     let synonyms = topic_config::KEYS.iter().flat_map(|key| key.synonyms);
     KEYS.iter()
-        .chain(security::keys::KEYS)
+        .chain(security_keys::KEYS)
         .map(|key| key.name)
         .chain(synonyms.map(|synonym| synonym.name))
         .chain(ignored::names())

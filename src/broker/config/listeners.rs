@@ -1,14 +1,15 @@
 //! The listener keys: the addresses that this node binds and advertises, and who uses which
 //! listener.
 
-use crate::broker::config::Values;
-use crate::broker::config::quorum::{CONTROLLER_LISTENERS, ROLES, Roles};
 use crate::broker::config::review::Review;
+use crate::broker::config::roles::{ROLES, Roles};
+use crate::broker::config::values::Values;
 use crate::net::HostPort;
 use crate::security::SecurityProtocol;
 
 const LISTENERS: &str = "listeners";
 const ADVERTISED: &str = "advertised.listeners";
+const CONTROLLER_LISTENERS: &str = "controller.listener.names";
 const INTER_BROKER: &str = "inter.broker.listener.name";
 const INTER_BROKER_PROTOCOL: &str = "security.inter.broker.protocol";
 const PROTOCOLS: &str = "listener.security.protocol.map";

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
+use super::broker_config::BrokerConfig;
 use super::ignored::{why_ignored, why_too_late};
 use super::keys::{self, Known};
-use super::{BrokerConfig, listeners, precedence};
+use super::{listeners, precedence};
 use crate::metadata::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, Image, MetadataSource};
 use crate::types::watch;
 

@@ -4,16 +4,15 @@
 use std::path::{Path, PathBuf};
 
 use super::review::Review;
-use super::{BrokerConfig, Origin};
 use crate::log::META_PROPERTIES;
 use crate::metadata::CORDONED_LOG_DIRS;
 use crate::types::text::windows_1252;
 
-const LOG_DIRS: &str = "log.dirs";
+pub(super) const LOG_DIRS: &str = "log.dirs";
 const LOG_DIR: &str = "log.dir";
 
 /// The value of `cordoned.log.dirs` that stands for all directories.
-const ALL: &str = "*";
+pub(super) const ALL: &str = "*";
 
 /// Stands for an escaped comma while a list is split; no directory's name contains it.
 const ESCAPED_COMMA: &str = "\0";
@@ -40,43 +39,6 @@ pub fn lies_at(directory: &Path) -> PathBuf {
     misread
         .filter(|misread| !holds_data(directory) && holds_data(misread))
         .unwrap_or_else(|| directory.to_owned())
-}
-
-impl BrokerConfig {
-    /// Uses data under a misread name, if there is any ([`lies_at`]). Returns a line about each
-    /// such directory.
-    pub fn use_misread_directories(&mut self) -> Vec<String> {
-        let mut told: Vec<String> = Vec::new();
-        let all = self.log_dirs.iter_mut().chain([&mut self.metadata_log_dir]);
-        for directory in all.chain(&mut self.cordoned_log_dirs) {
-            let found = lies_at(directory);
-            if found != *directory {
-                told.push(format!(
-                    "the data of {} is used in {}, as an earlier build misread that name: stop the node and \
-                     rename the directory to mend that",
-                    directory.display(),
-                    found.display()
-                ));
-                *directory = found;
-            }
-        }
-        if !told.is_empty() {
-            let list = |directories: &[PathBuf]| {
-                let escaped = directories.iter().map(|it| escape(&it.display().to_string()));
-                escaped.collect::<Vec<_>>().join(",")
-            };
-            let metadata = self.metadata_log_dir.display().to_string();
-            self.values.replace(LOG_DIRS, &list(&self.log_dirs), Origin::Override);
-            self.values.replace("metadata.log.dir", &metadata, Origin::Override);
-            if self.values.explicit(CORDONED_LOG_DIRS).is_some_and(|it| it != ALL) {
-                let cordoned = list(&self.cordoned_log_dirs);
-                self.values.replace(CORDONED_LOG_DIRS, &cordoned, Origin::Override);
-            }
-        }
-        told.sort_unstable();
-        told.dedup();
-        told
-    }
 }
 
 /// Reads the data directories: always at least one.
@@ -146,30 +108,6 @@ mod tests {
         for name in ["/plain", "/a,b", "/a\\,b", "/a\\", "/,", "/a, b ,c/d", "/Müller/Straße"] {
             assert_eq!(split(&escape(name)), [PathBuf::from(name)], "{name}");
         }
-    }
-
-    #[test]
-    fn data_under_a_misread_name_is_found() {
-        let root = tempfile::tempdir().unwrap();
-        let [right, misread] = ["Jürgen €/data", "JÃ¼rgen â‚¬/data"].map(|it| root.path().join(it));
-        assert_eq!(lies_at(&right), right, "nothing is there");
-        std::fs::create_dir_all(&misread).unwrap();
-        std::fs::write(misread.join(META_PROPERTIES), "").unwrap();
-        assert_eq!(lies_at(&right), misread);
-        let text = format!(
-            "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@a:9093\n\
-             listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\n\
-             controller.listener.names=CONTROLLER\nlog.dirs={}\n",
-            right.display()
-        );
-        let mut config = BrokerConfig::load(&text, &[], |_| None).unwrap();
-        assert_eq!(config.use_misread_directories().len(), 1);
-        assert_eq!(config.log_dirs, std::slice::from_ref(&misread));
-        assert_eq!(config.metadata_log_dir, misread);
-        assert_eq!(config.values.get("log.dirs"), misread.to_str());
-        std::fs::create_dir_all(&right).unwrap();
-        std::fs::write(right.join(META_PROPERTIES), "").unwrap();
-        assert_eq!(lies_at(&right), right, "it holds data of its own");
     }
 
     #[test]

@@ -1,19 +1,22 @@
 //! The configuration of one node: Kafka's `server.properties`, checked and typed.
 //!
-//! - [`keys`]: the table of keys
-//! - [`fault`]: faults, all reported at once
-//! - [`ignored`]: Kafka's keys that have no effect here or are refused, with the reasons
-//! - [`cleaner`]: the keys of compaction
-//! - [`values`]: the values that were set, each checked by itself, with their origins
-//! - `quorum`: this node's roles, and the controllers
-//! - [`listeners`]: the listener keys
-//! - [`log_dirs`]: the data directories
-//! - [`groups`]: the keys of groups and committed offsets; [`transactions`]: those of transactions
-//! - [`http`]: the keys of the HTTP listeners
-//! - [`scrub`]: the keys of the scrubber; [`balance`]: those of a cluster that balances itself
-//! - [`security`]: the keys of TLS, sign-ins and access
-//! - [`live`]: the configuration as it changes while the node runs
-//! - `precedence`: the order in which values win
+//! Each step uses only those before it.
+//!
+//! 1. The keys. `key`: what is known of one; `key_table`: the table of those that are used;
+//!    [`ignored`]: Kafka's keys that have no effect here or are refused, with the reasons; [`keys`]:
+//!    finds a name in all tables.
+//! 2. The values. [`values`]: those that were set, each checked by itself; [`origin`]: where one was
+//!    set; `review`: checks them together; [`fault`]: what is wrong.
+//! 3. The typed parts, a file for each family of keys. `roles`, [`listeners`], `quorum`,
+//!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`transactions`],
+//!    `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`].
+//! 4. The whole. `broker_config`: [`BrokerConfig`]; `misread_directories`: finds data that earlier
+//!    builds kept under a misread name.
+//! 5. Changes while the node runs. `precedence`: the order in which values win; [`live`]: the
+//!    present configuration.
+//!
+//! Tests: `kafkas_bounds` holds all keys against Kafka's; `foreign_files` loads the files that
+//! people bring.
 //!
 //! Unknown keys and bad values are faults. All are reported at once, a line each, with the origin
 //! of the value and, if that is the file, the line number. Kafka's keys without effect here are
@@ -21,6 +24,7 @@
 //! file.
 
 pub mod balance;
+mod broker_config;
 pub mod cleaner;
 mod connections;
 pub mod fault;
@@ -33,24 +37,21 @@ pub mod keys;
 pub mod listeners;
 pub mod live;
 pub mod log_dirs;
+mod misread_directories;
 pub mod origin;
 mod precedence;
 mod quorum;
-mod retention;
+mod replica;
 mod review;
+mod roles;
 pub mod scrub;
 pub mod security;
+mod topic_defaults;
 pub mod transactions;
 pub mod values;
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::net::IpAddr;
-use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
-
 pub use balance::{BalanceConfig, BalanceMode};
+pub use broker_config::BrokerConfig;
 pub use cleaner::CleanerConfig;
 pub use fault::{ConfigError, Fault};
 pub use groups::GroupsConfig;
@@ -59,330 +60,11 @@ pub use listeners::{ListenerConfig, Listeners};
 pub use live::LiveConfig;
 pub use origin::{Origin, environment_name};
 pub use quorum::Voter;
+pub use replica::ReplicaConfig;
 pub use scrub::ScrubConfig;
 pub use security::SecurityConfig;
 pub use transactions::TransactionsConfig;
 pub use values::{Values, misspelt};
-
-use crate::broker::config::review::Review;
-use crate::net::HostPort;
-use crate::net::server::ServerLimits;
-use crate::types::NodeId;
-
-/// A node's configuration. Times are durations, sizes bytes.
-#[derive(Debug, Clone, PartialEq)]
-pub struct BrokerConfig {
-    /// `node.id`
-    pub node_id: NodeId,
-    /// True if `process.roles` has `broker`.
-    pub is_broker: bool,
-    /// True if `process.roles` has `controller`.
-    pub is_controller: bool,
-    /// `controller.quorum.voters`; empty if only bootstrap servers are known.
-    pub voters: Vec<Voter>,
-    /// `controller.quorum.bootstrap.servers`, if no voters are listed.
-    pub bootstrap_servers: Vec<HostPort>,
-    /// The address at which others reach this controller; none for a node that is only a broker.
-    pub controller_address: Option<HostPort>,
-    /// `controller.quorum.auto.join.enable`
-    pub joins_voters: bool,
-    /// The listener keys.
-    pub listeners: Listeners,
-    /// `log.dirs`
-    pub log_dirs: Vec<PathBuf>,
-    /// The directories of `log.dirs` that `cordoned.log.dirs` names.
-    pub cordoned_log_dirs: Vec<PathBuf>,
-    /// `metadata.log.dir`
-    pub metadata_log_dir: PathBuf,
-    /// `num.recovery.threads.per.data.dir`; none: one for each core.
-    pub recovery_threads: Option<usize>,
-    /// `broker.rack`
-    pub rack: Option<String>,
-    /// `num.partitions`
-    pub num_partitions: i32,
-    /// `default.replication.factor`
-    pub default_replication_factor: i16,
-    /// `auto.create.topics.enable`
-    pub auto_create_topics: bool,
-    /// `auto.leader.rebalance.enable`
-    pub auto_leader_rebalance: bool,
-    /// `controlled.shutdown.enable`
-    pub controlled_shutdown: bool,
-    /// `delete.topic.enable`
-    pub delete_topics: bool,
-    /// `leader.imbalance.check.interval.seconds`
-    pub preferred_leader_delay: Duration,
-    /// `broker.heartbeat.interval.ms`
-    pub heartbeat_interval: Duration,
-    /// `broker.session.timeout.ms`
-    pub session_timeout: Duration,
-    /// `controller.quorum.election.timeout.ms`
-    pub election_timeout: Duration,
-    /// `ottla.quorum.replace.after.ms`
-    pub replace_voter_after: Duration,
-    /// `ottla.quorum.snapshot.entries`
-    pub snapshot_entries: u64,
-    /// `producer.id.expiration.ms`
-    pub producer_id_expiration: Duration,
-    /// `log.initial.task.delay.ms`
-    pub initial_task_delay: Duration,
-    /// `log.retention.check.interval.ms`
-    pub retention_check_interval: Duration,
-    /// The `log.cleaner.*` keys.
-    pub cleaner: CleanerConfig,
-    /// `fetch.max.bytes`
-    pub fetch_max_bytes: usize,
-    /// `max.incremental.fetch.session.cache.slots`
-    pub fetch_session_slots: usize,
-    /// `socket.request.max.bytes`
-    pub socket_request_max_bytes: usize,
-    /// `queued.max.request.bytes`; none: no bound.
-    pub queued_max_request_bytes: Option<usize>,
-    /// `ottla.queued.max.response.bytes`
-    pub queued_max_response_bytes: usize,
-    /// `max.connections`
-    pub max_connections: usize,
-    /// `max.connection.creation.rate`
-    pub max_connection_creation_rate: usize,
-    /// `max.connections.per.ip`
-    pub max_connections_per_ip: usize,
-    /// `max.connections.per.ip.overrides`
-    pub max_connections_per_ip_overrides: BTreeMap<IpAddr, usize>,
-    /// `connections.max.idle.ms`; none: never.
-    pub connections_max_idle: Option<Duration>,
-    /// The `replica.*` keys.
-    pub replica: ReplicaConfig,
-    /// `leader.replication.throttled.rate`, in bytes a second.
-    pub leader_replication_rate: u64,
-    /// `follower.replication.throttled.rate`, in bytes a second.
-    pub follower_replication_rate: u64,
-    /// `replica.alter.log.dirs.io.max.bytes.per.second`.
-    pub moving_rate: u64,
-    /// The `group.*` and `offsets.*` keys.
-    pub groups: GroupsConfig,
-    pub transactions: TransactionsConfig,
-    /// The broker-wide defaults of topic configurations that were set, by their broker-level names.
-    pub topic_defaults: Arc<BTreeMap<String, String>>,
-    /// The `ottla.balance*` keys.
-    pub balance: BalanceConfig,
-    /// The `ottla.scrub.*` keys.
-    pub scrub: ScrubConfig,
-    /// The `ottla.http.*` keys.
-    pub http: HttpConfig,
-    pub security: SecurityConfig,
-    /// All values that were set, for the defaults of topics and for DescribeConfigs.
-    pub values: Values,
-    /// A line for each value that is not used as it was set.
-    pub remarks: Vec<String>,
-}
-
-/// The settings of this node's followers.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicaConfig {
-    /// `replica.lag.time.max.ms`
-    pub lag_time_max: Duration,
-    /// `replica.fetch.wait.max.ms`
-    pub fetch_wait_max: Duration,
-    /// `replica.fetch.min.bytes`
-    pub fetch_min_bytes: i32,
-    /// `replica.fetch.max.bytes`
-    pub fetch_max_bytes: i32,
-    /// `replica.fetch.response.max.bytes`
-    pub fetch_response_max_bytes: i32,
-    /// `replica.socket.timeout.ms`
-    pub socket_timeout: Duration,
-    /// True if `replica.selector.class` is the rack-aware one.
-    pub rack_aware_reads: bool,
-}
-
-const RECOVERY_THREADS: &str = "num.recovery.threads.per.data.dir";
-
-/// The only replica selector besides the leader.
-const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
-const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
-
-impl BrokerConfig {
-    /// Builds a configuration from a properties text, `key=value` overrides, and the variables that
-    /// `environment` returns.
-    ///
-    /// # Errors
-    /// All faults.
-    pub fn load(
-        text: &str,
-        overrides: &[(String, String)],
-        environment: impl Fn(&str) -> Option<OsString>,
-    ) -> Result<BrokerConfig, ConfigError> {
-        let (values, faults) = Values::read(text, overrides, environment);
-        BrokerConfig::from_values(values, faults)
-    }
-
-    /// Checks values together, after `faults` were found in single ones.
-    ///
-    /// # Errors
-    /// All faults.
-    fn from_values(values: Values, faults: Vec<Fault>) -> Result<BrokerConfig, ConfigError> {
-        let mut review = Review::new(&values, faults);
-        retention::check(&mut review);
-        let roles = quorum::roles(&mut review);
-        let node_id = quorum::node_id(&mut review);
-        let listeners = listeners::read(&mut review, roles);
-        let quorum = quorum::read(&mut review, node_id, roles, &listeners);
-        let log_dirs = log_dirs::read(&mut review);
-        let metadata_log_dir = match values.explicit("metadata.log.dir") {
-            Some(directory) => PathBuf::from(directory),
-            None => log_dirs[0].clone(),
-        };
-        let (heartbeat_interval, session_timeout) = liveness(&mut review);
-        let election = review.millis("controller.quorum.election.timeout.ms");
-        let fetch_timeout = review.millis("controller.quorum.fetch.timeout.ms");
-        let security = security::read(&mut review, &listeners);
-        let config = BrokerConfig {
-            node_id,
-            is_broker: roles.is_broker,
-            is_controller: roles.is_controller,
-            voters: quorum.voters,
-            bootstrap_servers: quorum.servers,
-            controller_address: quorum.own,
-            joins_voters: roles.is_controller
-                && values.is_true("controller.quorum.auto.join.enable"),
-            listeners,
-            cordoned_log_dirs: log_dirs::cordoned(&mut review, &log_dirs),
-            log_dirs,
-            metadata_log_dir,
-            recovery_threads: values
-                .explicit(RECOVERY_THREADS)
-                .map(|_| review.number(RECOVERY_THREADS)),
-            rack: values.explicit("broker.rack").map(str::to_owned),
-            num_partitions: review.number("num.partitions"),
-            default_replication_factor: review.number("default.replication.factor"),
-            auto_create_topics: values.is_true("auto.create.topics.enable"),
-            auto_leader_rebalance: values.is_true("auto.leader.rebalance.enable"),
-            controlled_shutdown: values.is_true("controlled.shutdown.enable"),
-            delete_topics: values.is_true("delete.topic.enable"),
-            preferred_leader_delay: Duration::from_secs(
-                review.number("leader.imbalance.check.interval.seconds"),
-            ),
-            heartbeat_interval,
-            session_timeout,
-            election_timeout: election.max(fetch_timeout),
-            replace_voter_after: review.millis("ottla.quorum.replace.after.ms"),
-            snapshot_entries: review.number("ottla.quorum.snapshot.entries"),
-            producer_id_expiration: review.millis("producer.id.expiration.ms"),
-            initial_task_delay: review.millis("log.initial.task.delay.ms"),
-            retention_check_interval: review.millis("log.retention.check.interval.ms"),
-            cleaner: cleaner::read(&mut review),
-            fetch_max_bytes: review.number("fetch.max.bytes"),
-            fetch_session_slots: review.number("max.incremental.fetch.session.cache.slots"),
-            socket_request_max_bytes: review.number("socket.request.max.bytes"),
-            queued_max_request_bytes: connections::queued_bytes(&mut review),
-            queued_max_response_bytes: review.number("ottla.queued.max.response.bytes"),
-            max_connections: review.number("max.connections"),
-            max_connection_creation_rate: review.number("max.connection.creation.rate"),
-            max_connections_per_ip: connections::per_ip(&mut review),
-            max_connections_per_ip_overrides: connections::per_ip_overrides(&mut review),
-            connections_max_idle: connections::max_idle(&mut review),
-            replica: replica(&mut review),
-            leader_replication_rate: review.number("leader.replication.throttled.rate"),
-            follower_replication_rate: review.number("follower.replication.throttled.rate"),
-            moving_rate: review.number("replica.alter.log.dirs.io.max.bytes.per.second"),
-            groups: groups::read(&mut review),
-            transactions: transactions::read(&mut review),
-            topic_defaults: Arc::new(topic_defaults(&values)),
-            balance: balance::read(&mut review),
-            scrub: scrub::read(&mut review),
-            http: http::read(&mut review, security.access.is_some()),
-            security,
-            values: Values::default(),
-            remarks: Vec::new(),
-        };
-        let remarks = review.finish()?;
-        Ok(BrokerConfig { values, remarks, ..config })
-    }
-
-    /// Returns the limits that all of this node's listeners share.
-    pub fn server_limits(&self) -> ServerLimits {
-        ServerLimits {
-            socket_request_max_bytes: self.socket_request_max_bytes,
-            queued_max_request_bytes: self.queued_max_request_bytes,
-            queued_max_response_bytes: self.queued_max_response_bytes,
-            connections_max_idle: self.connections_max_idle,
-            max_connections: self.max_connections,
-            max_connection_creation_rate: self.max_connection_creation_rate,
-            max_connections_per_ip: self.max_connections_per_ip,
-            max_connections_per_ip_overrides: self.max_connections_per_ip_overrides.clone(),
-        }
-    }
-
-    /// Returns the values that topics and groups inherit, or are bounded by, under their
-    /// broker-level names. Defaults are left out.
-    pub fn inherited(&self) -> BTreeMap<String, String> {
-        let of_groups = self.values.iter().filter(|(name, _)| name.starts_with("group."));
-        let of_groups = of_groups.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        self.topic_defaults
-            .iter()
-            .map(|(name, value)| (name.clone(), value.clone()))
-            .chain(of_groups)
-            .collect()
-    }
-}
-
-fn topic_defaults(values: &Values) -> BTreeMap<String, String> {
-    let is_default = |name: &str| matches!(keys::find(name), Some(keys::Known::TopicDefault(_)));
-    let set = values.iter().filter(|(name, _)| is_default(name));
-    set.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
-}
-
-/// Reads the heartbeat interval and the session timeout.
-fn liveness(review: &mut Review<'_>) -> (Duration, Duration) {
-    let keys = ["broker.session.timeout.ms", "broker.heartbeat.interval.ms"];
-    let [session_timeout, heartbeat_interval] = keys.map(|key| review.millis(key));
-    if session_timeout < heartbeat_interval * 2 {
-        review.wrong(
-            &keys,
-            "broker.session.timeout.ms must be at least twice broker.heartbeat.interval.ms",
-        );
-    }
-    (heartbeat_interval, session_timeout)
-}
-
-fn replica(review: &mut Review<'_>) -> ReplicaConfig {
-    let selector = review.values.explicit("replica.selector.class");
-    if let Some(other) = selector.filter(|it| ![LEADER_SELECTOR, RACK_AWARE_SELECTOR].contains(it))
-    {
-        let message =
-            format!("replica.selector.class={other}: only {RACK_AWARE_SELECTOR} is there");
-        review.wrong(&["replica.selector.class"], message);
-    }
-    let keys = ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"];
-    let [fetch_wait_max, lag_time_max] = keys.map(|key| review.millis(key));
-    if fetch_wait_max > lag_time_max {
-        review.wrong(
-            &keys,
-            "replica.fetch.wait.max.ms must not exceed replica.lag.time.max.ms, or \
-             idle followers leave the ISR",
-        );
-    }
-    let mut socket_timeout = review.millis("replica.socket.timeout.ms");
-    if socket_timeout < fetch_wait_max {
-        let (set, used) = (socket_timeout.as_millis(), fetch_wait_max.as_millis());
-        let keys = ["replica.socket.timeout.ms", "replica.fetch.wait.max.ms"];
-        let message = format!(
-            "replica.socket.timeout.ms={set}: a fetch that waits for records takes longer; \
-             replica.fetch.wait.max.ms ({used}) is used instead"
-        );
-        review.out_of_bounds(&keys, message);
-        socket_timeout = fetch_wait_max;
-    }
-    ReplicaConfig {
-        lag_time_max,
-        fetch_wait_max,
-        fetch_min_bytes: review.number("replica.fetch.min.bytes"),
-        fetch_max_bytes: review.number("replica.fetch.max.bytes"),
-        fetch_response_max_bytes: review.number("replica.fetch.response.max.bytes"),
-        socket_timeout,
-        rack_aware_reads: selector == Some(RACK_AWARE_SELECTOR),
-    }
-}
 
 #[cfg(test)]
 mod foreign_files;

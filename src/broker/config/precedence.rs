@@ -4,8 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use super::broker_config::BrokerConfig;
+use super::fault::ConfigError;
+use super::ignored;
 use super::keys::{self, Known, Update};
-use super::{BrokerConfig, ConfigError, Origin, Values, ignored};
+use super::origin::Origin;
+use super::values::Values;
 
 /// Values that were set while brokers run, by key.
 pub(super) type Dynamic = BTreeMap<String, String>;

@@ -1,4 +1,4 @@
-//! This node's roles, and the controllers.
+//! This node's id, and the controllers.
 //!
 //! `controller.quorum.voters` lists the controllers that form the cluster, with their ids.
 //! `controller.quorum.bootstrap.servers` has only addresses: the nodes ask there who the controllers are.
@@ -6,11 +6,10 @@
 use super::http::is_loopback;
 use super::listeners::{ListenerConfig, Listeners, host_name};
 use super::review::Review;
+use super::roles::{ROLES, Roles};
 use crate::net::HostPort;
 use crate::types::NodeId;
 
-pub(super) const ROLES: &str = "process.roles";
-pub(super) const CONTROLLER_LISTENERS: &str = "controller.listener.names";
 const NODE_ID: &str = "node.id";
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
@@ -32,27 +31,6 @@ pub(super) struct Quorum {
     pub(super) servers: Vec<HostPort>,
     /// The address at which others reach this controller; none for a node that is only a broker.
     pub(super) own: Option<HostPort>,
-}
-
-/// `process.roles`
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Roles {
-    pub(super) is_broker: bool,
-    pub(super) is_controller: bool,
-}
-
-/// Reads `process.roles`. If it is not set, the node is checked as if it had both roles.
-pub(super) fn roles(review: &mut Review<'_>) -> Roles {
-    let roles = review.values.list(ROLES);
-    if roles.is_empty() {
-        review.wrong(
-            &[ROLES],
-            "process.roles is not set; say broker, controller, or, for a node that is both, \
-             process.roles=broker,controller",
-        );
-    }
-    let has = |role| roles.is_empty() || roles.contains(&role);
-    Roles { is_broker: has("broker"), is_controller: has("controller") }
 }
 
 /// Reads `node.id`, which `broker.id` may have set.

@@ -1,7 +1,14 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
 use super::*;
 use crate::net::HostPort;
+use crate::net::server::ServerLimits;
+use crate::types::NodeId;
 
 const GOOD: &str = "process.roles=broker,controller\nnode.id=1\n\
     controller.quorum.voters=1@a:9093,2@b:9093\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n\

@@ -8,7 +8,7 @@ use crate::broker::config::fault::Fault;
 use crate::broker::config::ignored::why_refused;
 use crate::broker::config::keys::{Known, find, names, nearest};
 use crate::broker::config::origin::{Origin, environment_name};
-use crate::broker::config::security;
+use crate::broker::config::security::keys::of_listener;
 use crate::storage::{ConfigProviders, is_about_providers};
 use crate::types::properties::{self, Property};
 
@@ -155,7 +155,7 @@ impl Values {
         let listeners = self.list("listeners").into_iter();
         let listeners =
             listeners.filter_map(|it| it.split_once("://")).map(|(name, _)| name.trim());
-        listeners.chain(["http"]).flat_map(security::keys::of_listener).collect()
+        listeners.chain(["http"]).flat_map(of_listener).collect()
     }
 
     /// Takes `broker.id` for `node.id`, which is its name since Kafka has no ZooKeeper.

@@ -1,7 +1,7 @@
 //! How this node makes itself known to the others: by the same protocol, key store and login module
 //! that its listener has for them.
 
-use super::{of_listener, of_mechanism, wrong};
+use super::lookup::{of_listener, of_mechanism, wrong};
 use crate::broker::config::listeners::{Listeners, protocol};
 use crate::broker::config::review::Review;
 use crate::net::secure::ClientSecurity;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::keys::UNSECURED;
-use super::of_mechanism;
+use super::lookup::of_mechanism;
 use crate::security::jaas::JaasConfig;
 use crate::security::sasl::Mechanism;
 use crate::security::sasl::client::Credential;

@@ -3,17 +3,19 @@
 //! - [`keys`]: the table of their keys
 //! - [`listener`]: how one listener lets clients in
 //! - `between`: how this node makes itself known to the others
+//! - `lookup`: which value holds for one listener, or for one mechanism
 
 mod between;
 pub mod keys;
 pub mod listener;
+pub(super) mod lookup;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub use listener::{BearerConfig, KeySource, ListenerSecurity, SaslConfig};
+use lookup::{of_listener, wrong};
 
-use super::Values;
 use super::listeners::{Listeners, protocol};
 use super::origin::Origin;
 use super::review::Review;
@@ -21,7 +23,7 @@ use crate::net::secure::ClientSecurity;
 use crate::security::sasl::client::Credential;
 use crate::security::sasl::settings::SignIn;
 use crate::security::tls::Secret;
-use crate::security::{ANONYMOUS, SecurityProtocol, SettingFault, Settings};
+use crate::security::{ANONYMOUS, SecurityProtocol};
 
 const AUTHORIZER: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
@@ -162,32 +164,4 @@ fn tokens(review: &mut Review<'_>) -> Option<TokenConfig> {
         lasts: review.millis("delegation.token.expiry.time.ms"),
         lasts_at_most: review.millis("delegation.token.max.lifetime.ms"),
     })
-}
-
-/// Reads the settings of one listener: its own first, then those for all.
-pub(super) fn of_listener<'a>(
-    values: &'a Values,
-    listener: &str,
-) -> impl Fn(&str) -> Option<String> + use<'a> {
-    let prefix = prefix(listener);
-    move |key| {
-        values.given(&format!("{prefix}{key}")).or_else(|| values.given(key)).map(str::to_owned)
-    }
-}
-
-fn prefix(listener: &str) -> String {
-    format!("listener.name.{}.", listener.to_lowercase())
-}
-
-/// Reads the settings of one mechanism: its own first, then those of all.
-fn of_mechanism(settings: Settings<'_>, mechanism: &str, key: &str) -> Option<String> {
-    settings(&format!("{}.{key}", mechanism.to_lowercase())).or_else(|| settings(key))
-}
-
-fn wrong(review: &mut Review<'_>, listener: &str, fault: &SettingFault) {
-    let (prefix, message) = (prefix(listener), format!("listener {listener}: {fault}"));
-    // Between the two there may be a mechanism.
-    let is_own = |key: &&str| key.starts_with(&prefix) && key.ends_with(&fault.key);
-    let own = review.values.iter().map(|(key, _)| key).find(is_own).unwrap_or(&fault.key);
-    review.wrong(&[own, &fault.key, "listener.security.protocol.map", "listeners"], message);
 }

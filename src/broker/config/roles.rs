@@ -1,0 +1,26 @@
+//! Whether this node is a broker, a controller, or both.
+
+use super::review::Review;
+
+pub(super) const ROLES: &str = "process.roles";
+
+/// `process.roles`
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Roles {
+    pub(super) is_broker: bool,
+    pub(super) is_controller: bool,
+}
+
+/// Reads `process.roles`. If it is not set, the node is checked as if it had both roles.
+pub(super) fn read(review: &mut Review<'_>) -> Roles {
+    let roles = review.values.list(ROLES);
+    if roles.is_empty() {
+        review.wrong(
+            &[ROLES],
+            "process.roles is not set; say broker, controller, or, for a node that is both, \
+             process.roles=broker,controller",
+        );
+    }
+    let has = |role| roles.is_empty() || roles.contains(&role);
+    Roles { is_broker: has("broker"), is_controller: has("controller") }
+}
