@@ -5,17 +5,23 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use crate::broker::activity::{Activity, Sampler};
 use crate::broker::background::cleaner::Cleaner;
 use crate::broker::background::failed_directories::FailedDirectories;
 use crate::broker::background::full_directories::{FullDirectories, Fullness};
+use crate::broker::background::group_lag::FarEnds;
 use crate::broker::background::housekeeping;
 use crate::broker::background::log_ends::LogEndReports;
+use crate::broker::background::mending::Mender;
+use crate::broker::background::scrubber::Scrubber;
+use crate::broker::background::verification::Verifications;
 use crate::broker::config::{BrokerConfig, LiveConfig};
 use crate::broker::connections::BrokerConnections;
 use crate::broker::health::watch_catching_up;
 use crate::broker::history::group_history::GroupHistory;
 use crate::broker::metrics::Rebalances;
 use crate::broker::start::directories::Directories;
+use crate::broker::start::open_files;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::this_broker::{IsrLink, ThisBroker};
 use crate::broker::transactions::Transacting;
@@ -31,11 +37,23 @@ use crate::coordinator::groups::Groups;
 use crate::coordinator::shard::ShardSeams;
 use crate::coordinator::transactions::Transactions;
 use crate::metadata::Endpoint;
+use crate::net::HostPort;
+use crate::net::server::Server as NetServer;
 use crate::replication::{ReplicaOptions, Replicas, ReplicasParts};
 use crate::types::watch;
 
+/// The parts that only a broker has.
+pub(super) struct Broker {
+    pub lifecycle: Arc<BrokerLifecycle>,
+    pub replicas: Arc<Replicas>,
+    pub groups: Arc<Groups>,
+    pub transacting: Transacting,
+    pub rebalances: Arc<Rebalances>,
+    pub caught_up: watch::Receiver<bool>,
+}
+
 /// The parts of the node that a broker is built on.
-pub(in crate::broker) struct BrokerParts<'a> {
+pub(super) struct BrokerParts<'a> {
     pub config: &'a BrokerConfig,
     pub live: &'a LiveConfig,
     pub controller: &'a Arc<Controller>,
@@ -44,8 +62,90 @@ pub(in crate::broker) struct BrokerParts<'a> {
 }
 
 impl BrokerParts<'_> {
+    /// Starts the broker's registration, its replicas, its coordinators and their work in the
+    /// background. `failure` learns if the node cannot go on.
+    pub fn start(
+        &self,
+        endpoints: Vec<Endpoint>,
+        history: GroupHistory,
+        net: &Arc<NetServer>,
+        failure: &watch::Sender<Option<String>>,
+        tasks: &mut JoinSet<()>,
+    ) -> Broker {
+        let lifecycle = self.lifecycle(endpoints);
+        let replicas = self.replicas(&lifecycle);
+        self.work_in_background(&lifecycle, &replicas, tasks);
+        tasks.spawn(self.watch_for_failed_directories(failure.clone()));
+        tasks.spawn(open_files::share(
+            self.seams.most_open_files,
+            Arc::clone(&self.seams.disk),
+            Arc::clone(&self.seams.offload),
+            Arc::clone(net),
+        ));
+        let caught_up = self.follow_catching_up(&lifecycle, tasks);
+        let rebalances = Arc::new(Rebalances::default());
+        let groups = self.groups(&replicas, history, Arc::clone(&rebalances));
+        let transacting = self.transactions(&replicas, &groups, tasks);
+        Broker { lifecycle, replicas, groups, transacting, rebalances, caught_up }
+    }
+
+    /// Starts to record the broker's traffic for the console.
+    pub fn start_sampling(&self, broker: &Broker, tasks: &mut JoinSet<()>) -> Arc<Activity> {
+        let activity = Arc::<Activity>::default();
+        let sampler = Sampler {
+            activity: Arc::clone(&activity),
+            replicas: Arc::clone(&broker.replicas),
+            groups: Arc::clone(&broker.groups),
+            clock: Arc::clone(&self.seams.clock),
+            offload: Arc::clone(&self.seams.offload),
+        };
+        tasks.spawn(sampler.run());
+        activity
+    }
+
+    /// Starts to ask for the log ends of partitions that groups read and that are only on other
+    /// brokers.
+    pub fn start_fetching_far_ends(
+        &self,
+        broker: &Broker,
+        itself: &HostPort,
+        tasks: &mut JoinSet<()>,
+    ) {
+        let far_ends = FarEnds::new(
+            Arc::clone(&broker.groups),
+            (self.config.node_id, itself.clone()),
+            Arc::clone(&self.seams.network),
+            Arc::clone(&self.seams.clock),
+            Arc::clone(&self.seams.offload),
+        );
+        tasks.spawn(far_ends.run());
+    }
+
+    /// Starts to verify segments, in the background and on demand.
+    pub fn start_verifying(
+        &self,
+        replicas: &Arc<Replicas>,
+        tasks: &mut JoinSet<()>,
+    ) -> Arc<Verifications> {
+        let directories = self.directories.data.clone();
+        let mender: Arc<dyn Mender> = Arc::clone(replicas) as _;
+        let scrubber = Scrubber {
+            directories: directories.clone(),
+            mender: Arc::clone(&mender),
+            offload: Arc::clone(&self.seams.offload),
+            clock: Arc::clone(&self.seams.clock),
+            live: self.live.clone(),
+        };
+        tasks.spawn(scrubber.run());
+        let first_id = i64::try_from(self.seams.random.below(1 << 40)).unwrap_or(1);
+        let offload = Arc::clone(&self.seams.offload);
+        let verifications = Verifications::new(directories, mender, offload, first_id);
+        tasks.spawn(Arc::clone(&verifications).run());
+        verifications
+    }
+
     /// Begins to register the broker, with these endpoints.
-    pub fn lifecycle(&self, endpoints: Vec<Endpoint>) -> Arc<BrokerLifecycle> {
+    fn lifecycle(&self, endpoints: Vec<Endpoint>) -> Arc<BrokerLifecycle> {
         let Self { config, controller, directories, seams, .. } = self;
         let registration = RegisterBroker {
             node_id: config.node_id,
@@ -68,7 +168,7 @@ impl BrokerParts<'_> {
         Arc::new(BrokerLifecycle::start(options, Arc::clone(controller), clock))
     }
 
-    pub fn replicas(&self, lifecycle: &Arc<BrokerLifecycle>) -> Arc<Replicas> {
+    fn replicas(&self, lifecycle: &Arc<BrokerLifecycle>) -> Arc<Replicas> {
         let Self { config, live, controller, directories, seams } = self;
         Replicas::new(ReplicasParts {
             node: config.node_id,
@@ -94,7 +194,7 @@ impl BrokerParts<'_> {
     }
 
     /// Starts the coordinators of groups. They tell `history` and `rebalances` of each rebalance.
-    pub fn groups(
+    fn groups(
         &self,
         replicas: &Arc<Replicas>,
         history: GroupHistory,
@@ -120,7 +220,7 @@ impl BrokerParts<'_> {
     }
 
     /// Starts the coordinators of transactions, and to send the markers that end these.
-    pub fn transactions(
+    fn transactions(
         &self,
         replicas: &Arc<Replicas>,
         groups: &Arc<Groups>,
@@ -168,7 +268,7 @@ impl BrokerParts<'_> {
     }
 
     /// Starts to trim, compact and flush logs, and to report their ends and full disks.
-    pub fn work_in_background(
+    fn work_in_background(
         &self,
         lifecycle: &Arc<BrokerLifecycle>,
         replicas: &Arc<Replicas>,
@@ -207,7 +307,7 @@ impl BrokerParts<'_> {
 
     /// Tells the controller of directories that have failed. `failure` learns if the node cannot go
     /// on without them.
-    pub fn watch_for_failed_directories(
+    fn watch_for_failed_directories(
         &self,
         failure: watch::Sender<Option<String>>,
     ) -> impl Future<Output = ()> + Send + use<> {
@@ -224,7 +324,7 @@ impl BrokerParts<'_> {
     }
 
     /// Returns a receiver that is true once all replicas of this broker are in sync.
-    pub fn follow_catching_up(
+    fn follow_catching_up(
         &self,
         lifecycle: &BrokerLifecycle,
         tasks: &mut JoinSet<()>,

@@ -11,51 +11,30 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use crate::broker::activity::{Activity, Sampler};
 use crate::broker::background::balancer::Balancer;
-use crate::broker::background::cordons::Cordons;
-use crate::broker::background::group_lag::FarEnds;
-use crate::broker::background::lost_brokers::LostBrokers;
-use crate::broker::background::mending::Mender;
-use crate::broker::background::scrubber::Scrubber;
-use crate::broker::background::verification::Verifications;
-use crate::broker::config::ignored;
-use crate::broker::config::{BrokerConfig, ListenerConfig, LiveConfig};
-use crate::broker::connections::BrokerConnections;
-use crate::broker::handlers::large::LargeResponses;
-use crate::broker::handlers::{BrokerWork, Parts};
+use crate::broker::config::{BrokerConfig, LiveConfig, ignored};
 use crate::broker::health::{BrokerProbe, HealthProbe};
-use crate::broker::history::group_history::{ADMIN_CLIENT, GroupHistory, Writer as HistoryWriter};
-use crate::broker::metrics::{self, MetricsProbe, Rebalances};
+use crate::broker::metrics::{self, MetricsProbe};
 use crate::broker::own_client::OwnClient;
 use crate::broker::schemas::Schemas;
-use crate::broker::search::Searches;
 use crate::broker::security::entrances::{self, EntranceParts};
 use crate::broker::security::visitors::Visitors;
-use crate::broker::security::{Authority, Dialers, Entrances, Limits, Notices};
-use crate::broker::start::broker_parts::BrokerParts;
-use crate::broker::start::controller_link::ControllerLink;
+use crate::broker::security::{Dialers, Entrances, Notices};
+use crate::broker::start::binding::{Bound, bind};
+use crate::broker::start::broker_parts::Broker;
 use crate::broker::start::directories::{self, Directories};
-use crate::broker::start::dynamic_listeners::{DynamicListeners, endpoint};
-use crate::broker::start::entry::IntoService;
 use crate::broker::start::open_files;
+use crate::broker::start::quorum::start_controller;
 use crate::broker::start::seams::Seams;
-use crate::broker::start::service::{Gate, NodeService};
+use crate::broker::start::serving::{Serving, Started};
 use crate::broker::start::start_error::StartError;
-use crate::broker::transactions::Transacting;
-use crate::controller::lifecycle::{BrokerLifecycle, BrokerState};
-use crate::controller::liveness::LivenessOptions;
-use crate::controller::machine;
-use crate::controller::membership::MembershipOptions;
-use crate::controller::{
-    Bootstrap, Controller, ControllerOptions, Environment, MemberNode, RaftTimings,
-};
-use crate::coordinator::groups::Groups;
-use crate::net::server::{Class, Server as NetServer};
-use crate::net::{HostPort, Listener, Network};
+use crate::controller::Controller;
+use crate::controller::lifecycle::BrokerState;
+use crate::net::server::Server as NetServer;
+use crate::net::{HostPort, Network};
 use crate::replication::Replicas;
 use crate::storage::Offload;
-use crate::types::{Clock, Random, watch};
+use crate::types::{Clock, watch};
 
 /// The longest wait for leaders to move away from a broker that stops.
 const CONTROLLED_SHUTDOWN_PATIENCE: Duration = Duration::from_secs(20);
@@ -80,22 +59,6 @@ pub struct Server {
     offload: Arc<dyn Offload>,
     failure: watch::Sender<Option<String>>,
     tasks: JoinSet<()>,
-}
-
-/// The parts that only a broker has.
-struct Broker {
-    lifecycle: Arc<BrokerLifecycle>,
-    replicas: Arc<Replicas>,
-    groups: Arc<Groups>,
-    transacting: Transacting,
-    rebalances: Arc<Rebalances>,
-    caught_up: watch::Receiver<bool>,
-}
-
-/// A listener that is bound but not served yet.
-struct Bound {
-    config: ListenerConfig,
-    listener: Box<dyn Listener>,
 }
 
 impl Server {
@@ -211,230 +174,26 @@ impl Server {
         self.tasks.spawn(balancer.run());
     }
 
+    /// Starts the broker, if this node is one, and serves the listeners.
     fn serve(&mut self, bound: Vec<Bound>, seams: &Seams) -> Result<(), StartError> {
-        let metadata = self.controller.metadata();
-        let node_id = self.config.node_id;
-        let link =
-            ControllerLink::new(node_id, Arc::clone(&self.controller), Arc::clone(&seams.clock));
-        let authority = self.authority();
-        let random = || Arc::clone(&seams.random);
-        self.visitors = authority.clone().map(|authority| self.visitors_of(authority, random()));
-        let cordons = Arc::new(Cordons {
-            node_id,
-            live: self.live.clone(),
-            directories: self.directories.data.clone(),
-            metadata: Arc::clone(&metadata),
-            controller: Arc::clone(&self.controller),
-            clock: Arc::clone(&seams.clock),
-        });
-        let parts = Parts {
-            config: Arc::clone(&self.config),
-            live: self.live.clone(),
-            controller: Arc::clone(&self.controller),
-            link: Arc::new(link),
-            metadata,
-            clock: Arc::clone(&seams.clock),
-            random: Arc::clone(&seams.random),
-            loggers: Arc::clone(&seams.loggers),
-            lost_brokers: Arc::new(LostBrokers::new(Arc::clone(&seams.clock))),
-            authority: authority.clone(),
-            delegation: self.entrances.delegation(),
-            limits: self.limits(),
-            large: LargeResponses::new(
-                Arc::clone(self.net.response_budget()),
-                Arc::clone(&seams.response_offload),
-                Arc::clone(&seams.clock),
-            ),
-            cordons: self.config.is_broker.then(|| Arc::clone(&cordons)),
-        };
-        let controller_service = Arc::new(NodeService::new(
-            parts.controller_service(),
-            Gate::open(),
-            Some(Arc::clone(&self.controller)),
-        ));
-        let broker_service = self.config.is_broker.then(|| {
-            let metadata = Arc::clone(&parts.metadata);
-            self.tasks.spawn(Arc::clone(&parts.lost_brokers).watch(metadata));
-            let (history, rebalances) = GroupHistory::new();
-            let writer = HistoryWriter {
-                rebalances,
-                metadata: Arc::clone(&parts.metadata),
-                auto_create: parts.auto_create(),
-                listener: self.config.listeners.inter_broker.clone(),
-                clock: Arc::clone(&seams.clock),
-                connections: BrokerConnections::new(
-                    Arc::clone(&parts.metadata),
-                    Arc::clone(&seams.network),
-                    self.config.listeners.inter_broker.clone(),
-                    ADMIN_CLIENT.to_owned(),
-                ),
-            };
-            self.tasks.spawn(writer.run());
-            let broker = self.start_broker(&bound, seams, history);
-            let gate = Gate::closed();
-            let verifications = self.start_verifying(&broker.replicas, seams);
-            let activity = self.start_sampling(&broker, seams);
-            self.start_asking_for_far_ends(&broker, seams);
-            let searches = Searches::new(Arc::clone(&seams.offload), Arc::clone(&seams.clock));
-            let work = BrokerWork {
-                lifecycle: &broker.lifecycle,
-                replicas: &broker.replicas,
-                groups: &broker.groups,
-                transacting: &broker.transacting,
-                verifications: &verifications,
-                activity: &activity,
-                schemas: &self.schemas,
-            };
-            let service = parts.broker_service(&work, searches);
-            // Other members of the quorum reach a pure broker at the listener that brokers use.
-            let peers = (!self.config.is_controller).then(|| Arc::clone(&self.controller));
-            let entry = IntoService {
-                node_id: self.config.node_id,
-                lifecycle: Arc::clone(&broker.lifecycle),
-                replicas: Arc::clone(&broker.replicas),
-                controller: Arc::clone(&self.controller),
-                cordons: Arc::clone(&cordons),
-                directories: self.directories.data.clone(),
-                failure: self.failure.clone(),
-                offload: Arc::clone(&seams.offload),
-                gate: gate.clone(),
-            };
-            self.tasks.spawn(entry.run());
-            self.tasks.spawn(cordons.run());
-            self.tasks.spawn(Arc::clone(&self.schemas).follow(gate.clone()));
-            self.broker = Some(broker);
-            Arc::new(NodeService::new(service, gate, peers))
-        });
-        if !self.config.is_broker {
-            self.tasks.spawn(Arc::clone(&self.schemas).follow(Gate::open()));
-        }
-        let open: Vec<ListenerConfig> = of_brokers(&bound).cloned().collect();
-        for Bound { config, listener } in bound {
-            // As in Kafka, clients cannot keep out brokers that have a listener of their own, and
-            // controllers are counted separately.
-            let is_inter_broker = config.name == self.config.listeners.inter_broker;
-            let class = match config.is_controller {
-                true => Class::Apart,
-                false if is_inter_broker && open.len() > 1 => Class::Exempt,
-                false => Class::Limited,
-            };
-            let service = match (&broker_service, config.is_controller) {
-                (Some(service), false) => Arc::clone(service),
-                _ => Arc::clone(&controller_service),
-            };
-            let entrance = self.entrances.of(&self.config.security, &config.name);
-            let entrance = entrance.map_err(|error| StartError::Listener(error.to_string()))?;
-            self.net.listen(&config.name, class, listener, entrance, service);
-        }
-        if let (Some(broker), Some(service)) = (&self.broker, broker_service) {
-            let listeners = DynamicListeners {
-                live: self.live.clone(),
-                server: Arc::clone(&self.net),
-                service,
-                network: Arc::clone(&seams.network),
-                lifecycle: Arc::clone(&broker.lifecycle),
-                entrances: Arc::clone(&self.entrances),
-                open,
-            };
-            self.tasks.spawn(listeners.run());
-        }
-        Ok(())
-    }
-
-    /// Returns what keeps clients to their quotas.
-    fn limits(&mut self) -> Arc<Limits> {
-        let metadata = self.controller.metadata();
-        let limits = Arc::new(Limits::new(Arc::clone(&self.clock), metadata));
-        let net = Arc::clone(&self.net);
-        let follow = Arc::clone(&limits).follow(move |quotas| net.set_quotas(quotas));
-        self.tasks.spawn(follow);
-        limits
-    }
-
-    fn visitors_of(&mut self, authority: Arc<Authority>, random: Arc<dyn Random>) -> Arc<Visitors> {
-        let (accounts, mut keeping) = self.entrances.accounts(&self.config.security);
-        self.tasks.spawn(async move { while keeping.join_next().await.is_some() {} });
-        let (clock, offload) = (Arc::clone(&self.clock), Arc::clone(&self.offload));
-        Arc::new(Visitors::new(authority, accounts, clock, offload, random))
-    }
-
-    fn authority(&self) -> Option<Arc<Authority>> {
-        let access = self.config.security.access.clone()?;
-        let metadata = self.controller.metadata();
-        let (clock, notices) = (Arc::clone(&self.clock), Arc::clone(&self.notices));
-        Some(Arc::new(Authority::new(access, metadata, clock, notices)))
-    }
-
-    fn start_broker(&mut self, bound: &[Bound], seams: &Seams, history: GroupHistory) -> Broker {
-        let parts = BrokerParts {
+        let serving = Serving {
             config: &self.config,
             live: &self.live,
             controller: &self.controller,
             directories: &self.directories,
             seams,
+            net: &self.net,
+            address_between_brokers: between_brokers(&self.config, &self.listeners),
+            schemas: &self.schemas,
+            entrances: &self.entrances,
+            notices: &self.notices,
+            failure: &self.failure,
+            tasks: &mut self.tasks,
         };
-        let lifecycle = parts.lifecycle(of_brokers(bound).map(endpoint).collect());
-        let replicas = parts.replicas(&lifecycle);
-        parts.work_in_background(&lifecycle, &replicas, &mut self.tasks);
-        self.tasks.spawn(parts.watch_for_failed_directories(self.failure.clone()));
-        self.tasks.spawn(open_files::share(
-            seams.most_open_files,
-            Arc::clone(&seams.disk),
-            Arc::clone(&seams.offload),
-            Arc::clone(&self.net),
-        ));
-        let caught_up = parts.follow_catching_up(&lifecycle, &mut self.tasks);
-        let rebalances = Arc::new(Rebalances::default());
-        let groups = parts.groups(&replicas, history, Arc::clone(&rebalances));
-        let transacting = parts.transactions(&replicas, &groups, &mut self.tasks);
-        Broker { lifecycle, replicas, groups, transacting, rebalances, caught_up }
-    }
-
-    /// Starts to record the broker's traffic for the console.
-    fn start_sampling(&mut self, broker: &Broker, seams: &Seams) -> Arc<Activity> {
-        let activity = Arc::<Activity>::default();
-        let sampler = Sampler {
-            activity: Arc::clone(&activity),
-            replicas: Arc::clone(&broker.replicas),
-            groups: Arc::clone(&broker.groups),
-            clock: Arc::clone(&seams.clock),
-            offload: Arc::clone(&seams.offload),
-        };
-        self.tasks.spawn(sampler.run());
-        activity
-    }
-
-    /// Starts to ask for the log ends of partitions that groups read and that are only on other
-    /// brokers.
-    fn start_asking_for_far_ends(&mut self, broker: &Broker, seams: &Seams) {
-        let Some(itself) = self.address_between_brokers() else { return };
-        let far_ends = FarEnds::new(
-            Arc::clone(&broker.groups),
-            (self.config.node_id, itself.clone()),
-            Arc::clone(&seams.network),
-            Arc::clone(&seams.clock),
-            Arc::clone(&seams.offload),
-        );
-        self.tasks.spawn(far_ends.run());
-    }
-
-    /// Starts to verify segments, in the background and on demand.
-    fn start_verifying(&mut self, replicas: &Arc<Replicas>, seams: &Seams) -> Arc<Verifications> {
-        let directories = self.directories.data.clone();
-        let mender: Arc<dyn Mender> = Arc::clone(replicas) as _;
-        let scrubber = Scrubber {
-            directories: directories.clone(),
-            mender: Arc::clone(&mender),
-            offload: Arc::clone(&seams.offload),
-            clock: Arc::clone(&seams.clock),
-            live: self.live.clone(),
-        };
-        self.tasks.spawn(scrubber.run());
-        let first_id = i64::try_from(seams.random.below(1 << 40)).unwrap_or(1);
-        let offload = Arc::clone(&seams.offload);
-        let verifications = Verifications::new(directories, mender, offload, first_id);
-        self.tasks.spawn(Arc::clone(&verifications).run());
-        verifications
+        let Started { broker, visitors } = serving.start(bound)?;
+        self.broker = broker;
+        self.visitors = visitors;
+        Ok(())
     }
 
     /// Stops the node if any part of it fails for good.
@@ -591,83 +350,4 @@ fn between_brokers<'a>(
 ) -> Option<&'a HostPort> {
     let mut listeners = listeners.iter().filter(|_| config.is_broker);
     listeners.find(|(name, _)| *name == config.listeners.inter_broker).map(|(_, address)| address)
-}
-
-/// Returns the listeners that are not for controllers.
-fn of_brokers(bound: &[Bound]) -> impl Iterator<Item = &ListenerConfig> {
-    bound.iter().map(|bound| &bound.config).filter(|listener| !listener.is_controller)
-}
-
-async fn bind(config: &BrokerConfig, seams: &Seams) -> Result<Vec<Bound>, StartError> {
-    let mut all = Vec::new();
-    for listener in &config.listeners.all {
-        let mut config = listener.clone();
-        let failed = |error| StartError::bind(&listener.name, &listener.bind, error);
-        let bound = seams.network.bind(&listener.bind).await.map_err(failed)?;
-        if config.advertised.port == 0 {
-            config.advertised.port = bound.local_addr().map_err(failed)?.port();
-        }
-        all.push(Bound { config, listener: bound });
-    }
-    Ok(all)
-}
-
-async fn start_controller(
-    config: &BrokerConfig,
-    bound: &[Bound],
-    directories: &Directories,
-    seams: &Seams,
-) -> Result<Arc<Controller>, StartError> {
-    let peers = bound.iter().find(|bound| bound.config.name == config.listeners.inter_broker);
-    let advertised = peers.or(bound.first()).map(|bound| bound.config.advertised.clone());
-    let address = config.controller_address.clone().or(advertised);
-    let address = address.unwrap_or_else(|| HostPort::new("", 0));
-    let voters = config.voters.iter().map(|voter| MemberNode {
-        node_id: voter.node_id,
-        host: voter.address.host.clone(),
-        port: voter.address.port,
-    });
-    let defaults = (LivenessOptions::default(), MembershipOptions::default());
-    let options = ControllerOptions {
-        node_id: config.node_id,
-        host: address.host,
-        port: address.port,
-        voters: voters.collect(),
-        bootstrap: Bootstrap {
-            servers: config.bootstrap_servers.clone(),
-            is_controller: config.is_controller,
-            joins_voters: config.joins_voters,
-        },
-        build: seams.build.clone(),
-        directory: Arc::clone(&directories.metadata),
-        decisions: machine::Options {
-            num_partitions: config.num_partitions,
-            default_replication_factor: config.default_replication_factor,
-            node_id: config.node_id,
-            broker_defaults: config.inherited(),
-            copied: directories.metadata.former_cluster_id().zip(directories.metadata.cluster_id()),
-            preferred_leader_delay: match config.auto_leader_rebalance {
-                true => config.preferred_leader_delay,
-                false => Duration::MAX,
-            },
-        },
-        liveness: LivenessOptions { session: config.session_timeout, ..defaults.0 },
-        membership: MembershipOptions { replace_after: config.replace_voter_after, ..defaults.1 },
-        raft: RaftTimings {
-            election_min: config.election_timeout / 2,
-            election_max: config.election_timeout,
-            heartbeat: config.election_timeout / 6,
-            snapshot_every: config.snapshot_entries,
-            // For members that lag a little.
-            keep_entries: config.snapshot_entries / 5,
-        },
-    };
-    let environment = Environment {
-        network: Arc::clone(&seams.network),
-        clock: Arc::clone(&seams.clock),
-        random: Arc::clone(&seams.random),
-        offload: Arc::clone(&seams.quorum_offload),
-        disk: Arc::clone(&seams.disk),
-    };
-    Ok(Controller::start(options, environment).await?)
 }

@@ -1,0 +1,278 @@
+//! Builds a node's services, starts the broker behind them, and serves the listeners.
+//!
+//! The order in which tasks are spawned here is part of every simulated schedule.
+
+use std::sync::Arc;
+
+use tokio::task::JoinSet;
+
+use crate::broker::background::cordons::Cordons;
+use crate::broker::background::lost_brokers::LostBrokers;
+use crate::broker::config::{BrokerConfig, ListenerConfig, LiveConfig};
+use crate::broker::connections::BrokerConnections;
+use crate::broker::handlers::large::LargeResponses;
+use crate::broker::handlers::{BrokerWork, Parts};
+use crate::broker::history::group_history::{ADMIN_CLIENT, GroupHistory, Writer as HistoryWriter};
+use crate::broker::schemas::Schemas;
+use crate::broker::search::Searches;
+use crate::broker::security::visitors::Visitors;
+use crate::broker::security::{Authority, Entrances, Limits, Notices};
+use crate::broker::start::binding::{Bound, of_brokers};
+use crate::broker::start::broker_parts::{Broker, BrokerParts};
+use crate::broker::start::controller_link::ControllerLink;
+use crate::broker::start::directories::Directories;
+use crate::broker::start::dynamic_listeners::{DynamicListeners, endpoint};
+use crate::broker::start::entry::IntoService;
+use crate::broker::start::seams::Seams;
+use crate::broker::start::service::{Gate, NodeService};
+use crate::broker::start::start_error::StartError;
+use crate::controller::Controller;
+use crate::net::HostPort;
+use crate::net::server::{Class, Server as NetServer};
+use crate::types::watch;
+
+/// The parts of the node that its services are built on.
+pub(super) struct Serving<'a> {
+    pub config: &'a Arc<BrokerConfig>,
+    pub live: &'a LiveConfig,
+    pub controller: &'a Arc<Controller>,
+    pub directories: &'a Directories,
+    pub seams: &'a Seams,
+    pub net: &'a Arc<NetServer>,
+    /// None if this node is no broker.
+    pub address_between_brokers: Option<&'a HostPort>,
+    pub schemas: &'a Arc<Schemas>,
+    pub entrances: &'a Arc<Entrances>,
+    pub notices: &'a Arc<Notices>,
+    /// Ends the node once it has a reason.
+    pub failure: &'a watch::Sender<Option<String>>,
+    pub tasks: &'a mut JoinSet<()>,
+}
+
+/// What the node keeps of all that was started.
+pub(super) struct Started {
+    /// None if this node is no broker.
+    pub broker: Option<Broker>,
+    /// None if everybody may do everything.
+    pub visitors: Option<Arc<Visitors>>,
+}
+
+impl Serving<'_> {
+    /// Starts the broker, if this node is one, and serves the listeners.
+    pub fn start(mut self, bound: Vec<Bound>) -> Result<Started, StartError> {
+        let authority = self.authority();
+        let visitors = authority.clone().map(|authority| self.start_visitors(authority));
+        let cordons = self.cordons();
+        let parts = self.handler_parts(authority, &cordons);
+        let controller_service = Arc::new(NodeService::new(
+            parts.controller_service(),
+            Gate::open(),
+            Some(Arc::clone(self.controller)),
+        ));
+        if !self.config.is_broker {
+            self.tasks.spawn(Arc::clone(self.schemas).follow(Gate::open()));
+            self.listen(bound, &controller_service, None)?;
+            return Ok(Started { broker: None, visitors });
+        }
+        let (broker, service) = self.start_broker(&bound, &parts, cordons);
+        let open = of_brokers(&bound).cloned().collect();
+        self.listen(bound, &controller_service, Some(&service))?;
+        self.follow_listeners(&broker, service, open);
+        Ok(Started { broker: Some(broker), visitors })
+    }
+
+    fn authority(&self) -> Option<Arc<Authority>> {
+        let access = self.config.security.access.clone()?;
+        let metadata = self.controller.metadata();
+        let (clock, notices) = (Arc::clone(&self.seams.clock), Arc::clone(self.notices));
+        Some(Arc::new(Authority::new(access, metadata, clock, notices)))
+    }
+
+    fn start_visitors(&mut self, authority: Arc<Authority>) -> Arc<Visitors> {
+        let (accounts, mut keeping) = self.entrances.accounts(&self.config.security);
+        self.tasks.spawn(async move { while keeping.join_next().await.is_some() {} });
+        let Seams { clock, offload, random, .. } = self.seams;
+        let (clock, offload, random) = (Arc::clone(clock), Arc::clone(offload), Arc::clone(random));
+        Arc::new(Visitors::new(authority, accounts, clock, offload, random))
+    }
+
+    fn cordons(&self) -> Arc<Cordons> {
+        Arc::new(Cordons {
+            node_id: self.config.node_id,
+            live: self.live.clone(),
+            directories: self.directories.data.clone(),
+            metadata: self.controller.metadata(),
+            controller: Arc::clone(self.controller),
+            clock: Arc::clone(&self.seams.clock),
+        })
+    }
+
+    /// Returns what the handlers of both kinds of listener need.
+    fn handler_parts(
+        &mut self,
+        authority: Option<Arc<Authority>>,
+        cordons: &Arc<Cordons>,
+    ) -> Parts {
+        let (node_id, seams) = (self.config.node_id, self.seams);
+        let link =
+            ControllerLink::new(node_id, Arc::clone(self.controller), Arc::clone(&seams.clock));
+        Parts {
+            config: Arc::clone(self.config),
+            live: self.live.clone(),
+            controller: Arc::clone(self.controller),
+            link: Arc::new(link),
+            metadata: self.controller.metadata(),
+            clock: Arc::clone(&seams.clock),
+            random: Arc::clone(&seams.random),
+            loggers: Arc::clone(&seams.loggers),
+            lost_brokers: Arc::new(LostBrokers::new(Arc::clone(&seams.clock))),
+            authority,
+            delegation: self.entrances.delegation(),
+            limits: self.start_limits(),
+            large: LargeResponses::new(
+                Arc::clone(self.net.response_budget()),
+                Arc::clone(&seams.response_offload),
+                Arc::clone(&seams.clock),
+            ),
+            cordons: self.config.is_broker.then(|| Arc::clone(cordons)),
+        }
+    }
+
+    /// Returns what keeps clients to their quotas.
+    fn start_limits(&mut self) -> Arc<Limits> {
+        let metadata = self.controller.metadata();
+        let limits = Arc::new(Limits::new(Arc::clone(&self.seams.clock), metadata));
+        let net = Arc::clone(self.net);
+        let follow = Arc::clone(&limits).follow(move |quotas| net.set_quotas(quotas));
+        self.tasks.spawn(follow);
+        limits
+    }
+
+    /// Starts the broker. Returns it with the service of its listeners, whose requests wait until
+    /// the broker is in service.
+    fn start_broker(
+        &mut self,
+        bound: &[Bound],
+        parts: &Parts,
+        cordons: Arc<Cordons>,
+    ) -> (Broker, Arc<NodeService>) {
+        let seams = self.seams;
+        self.tasks.spawn(Arc::clone(&parts.lost_brokers).watch(Arc::clone(&parts.metadata)));
+        let history = self.start_history(parts);
+        let own = BrokerParts {
+            config: self.config,
+            live: self.live,
+            controller: self.controller,
+            directories: self.directories,
+            seams,
+        };
+        let endpoints = of_brokers(bound).map(endpoint).collect();
+        let broker = own.start(endpoints, history, self.net, self.failure, self.tasks);
+        let gate = Gate::closed();
+        let verifications = own.start_verifying(&broker.replicas, self.tasks);
+        let activity = own.start_sampling(&broker, self.tasks);
+        if let Some(itself) = self.address_between_brokers {
+            own.start_fetching_far_ends(&broker, itself, self.tasks);
+        }
+        let searches = Searches::new(Arc::clone(&seams.offload), Arc::clone(&seams.clock));
+        let work = BrokerWork {
+            lifecycle: &broker.lifecycle,
+            replicas: &broker.replicas,
+            groups: &broker.groups,
+            transacting: &broker.transacting,
+            verifications: &verifications,
+            activity: &activity,
+            schemas: self.schemas,
+        };
+        let service = parts.broker_service(&work, searches);
+        // Other members of the quorum reach a pure broker at the listener that brokers use.
+        let peers = (!self.config.is_controller).then(|| Arc::clone(self.controller));
+        self.bring_into_service(&broker, cordons, &gate);
+        (broker, Arc::new(NodeService::new(service, gate, peers)))
+    }
+
+    /// Starts to write the rebalances of groups down.
+    fn start_history(&mut self, parts: &Parts) -> GroupHistory {
+        let (history, rebalances) = GroupHistory::new();
+        let writer = HistoryWriter {
+            rebalances,
+            metadata: Arc::clone(&parts.metadata),
+            auto_create: parts.auto_create(),
+            listener: self.config.listeners.inter_broker.clone(),
+            clock: Arc::clone(&self.seams.clock),
+            connections: BrokerConnections::new(
+                Arc::clone(&parts.metadata),
+                Arc::clone(&self.seams.network),
+                self.config.listeners.inter_broker.clone(),
+                ADMIN_CLIENT.to_owned(),
+            ),
+        };
+        self.tasks.spawn(writer.run());
+        history
+    }
+
+    /// Starts the task that opens `gate` in the end, and those that it waits for or that wait for it.
+    fn bring_into_service(&mut self, broker: &Broker, cordons: Arc<Cordons>, gate: &Gate) {
+        let entry = IntoService {
+            node_id: self.config.node_id,
+            lifecycle: Arc::clone(&broker.lifecycle),
+            replicas: Arc::clone(&broker.replicas),
+            controller: Arc::clone(self.controller),
+            cordons: Arc::clone(&cordons),
+            directories: self.directories.data.clone(),
+            failure: self.failure.clone(),
+            offload: Arc::clone(&self.seams.offload),
+            gate: gate.clone(),
+        };
+        self.tasks.spawn(entry.run());
+        self.tasks.spawn(cordons.run());
+        self.tasks.spawn(Arc::clone(self.schemas).follow(gate.clone()));
+    }
+
+    /// Begins to accept connections, on each listener for the service of its kind.
+    fn listen(
+        &self,
+        bound: Vec<Bound>,
+        controller_service: &Arc<NodeService>,
+        broker_service: Option<&Arc<NodeService>>,
+    ) -> Result<(), StartError> {
+        let brokers_have_several = of_brokers(&bound).count() > 1;
+        for Bound { config, listener } in bound {
+            // As in Kafka, clients cannot keep out brokers that have a listener of their own, and
+            // controllers are counted separately.
+            let is_inter_broker = config.name == self.config.listeners.inter_broker;
+            let class = match config.is_controller {
+                true => Class::Apart,
+                false if is_inter_broker && brokers_have_several => Class::Exempt,
+                false => Class::Limited,
+            };
+            let service: Arc<NodeService> = match (broker_service, config.is_controller) {
+                (Some(service), false) => Arc::clone(service),
+                _ => Arc::clone(controller_service),
+            };
+            let entrance = self.entrances.of(&self.config.security, &config.name);
+            let entrance = entrance.map_err(|error| StartError::Listener(error.to_string()))?;
+            self.net.listen(&config.name, class, listener, entrance, service);
+        }
+        Ok(())
+    }
+
+    /// Starts to open and close the broker's listeners as its configuration changes.
+    fn follow_listeners(
+        &mut self,
+        broker: &Broker,
+        service: Arc<NodeService>,
+        open: Vec<ListenerConfig>,
+    ) {
+        let listeners = DynamicListeners {
+            live: self.live.clone(),
+            server: Arc::clone(self.net),
+            service,
+            network: Arc::clone(&self.seams.network),
+            lifecycle: Arc::clone(&broker.lifecycle),
+            entrances: Arc::clone(self.entrances),
+            open,
+        };
+        self.tasks.spawn(listeners.run());
+    }
+}
