@@ -1,5 +1,5 @@
-//! Accepts HTTP connections. Those over the limit wait for a place, but the node's health is told to
-//! everybody: otherwise busy clients could make a healthy node look dead.
+//! Accepts HTTP connections. Those over the limit wait for a slot, but health checks are always
+//! served: otherwise busy clients could make a healthy node look dead.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -25,7 +25,7 @@ use crate::net::transport::{BoxStream, Listener};
 
 /// The most connections at one time, on all listeners together.
 const MAX_CONNECTIONS: usize = 256;
-/// The most connections of a listener that wait for a place. The one that has waited longest is
+/// The most connections of a listener that wait for a slot. The one that has waited longest is
 /// closed for a new one, which may ask for the node's health.
 const MAX_WAITING: usize = 256;
 /// A request for the node's health is no longer.
@@ -35,17 +35,17 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 type Accepted = (Guarded, SocketAddr);
 
-/// The places for connections, for all listeners of a node.
-pub(super) fn places() -> Arc<Semaphore> {
+/// The slots for connections, for all listeners of a node.
+pub(super) fn connection_slots() -> Arc<Semaphore> {
     Arc::new(Semaphore::new(MAX_CONNECTIONS))
 }
 
 /// The connections of one listener.
 pub(super) struct Accepts {
     listener: Box<dyn Listener>,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     tls: Option<Arc<Certificate>>,
-    /// Without a place, the oldest first. Each future ends with a connection that can be served, or
+    /// Without a slot, the oldest first. Each future ends with a connection that can be served, or
     /// with none if its client has left.
     waiting: VecDeque<BoxFuture<'static, Option<Accepted>>>,
 }
@@ -53,10 +53,10 @@ pub(super) struct Accepts {
 impl Accepts {
     pub(super) fn new(
         listener: Box<dyn Listener>,
-        places: Arc<Semaphore>,
+        slots: Arc<Semaphore>,
         tls: Option<Arc<Certificate>>,
     ) -> Accepts {
-        Accepts { listener, places, tls, waiting: VecDeque::new() }
+        Accepts { listener, slots, tls, waiting: VecDeque::new() }
     }
 
     /// Waits for a connection that can be served. May be dropped and called again.
@@ -93,30 +93,30 @@ impl Accepts {
         }
     }
 
-    /// Returns the connection if there is a place. Otherwise it waits.
+    /// Returns the connection if there is a slot. Otherwise it waits.
     fn enter(&mut self, stream: BoxStream, peer: SocketAddr) -> Option<Accepted> {
         let user = Arc::default();
         let stream: BoxStream = match &self.tls {
             Some(tls) => Box::new(Encrypted::begin(tls.current(), stream, Arc::clone(&user))),
             None => stream,
         };
-        if let Ok(place) = Arc::clone(&self.places).try_acquire_owned() {
-            return Some((Guarded::new(stream, user, Some(place)), peer));
+        if let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned() {
+            return Some((Guarded::new(stream, user, Some(slot)), peer));
         }
         if self.waiting.len() >= MAX_WAITING {
             self.waiting.pop_front();
         }
-        let waits = wait(stream, user, Arc::clone(&self.places));
+        let waits = wait(stream, user, Arc::clone(&self.slots));
         self.waiting.push_back(waits.map(move |waited| Some((waited?, peer))).boxed());
         None
     }
 }
 
-/// Waits for a place, unless the client's first request needs none.
+/// Waits for a slot, unless the client's first request needs none.
 async fn wait(
     mut stream: BoxStream,
     user: Arc<OnceLock<String>>,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
 ) -> Option<Guarded> {
     let mut head = BytesMut::new();
     let reading = async {
@@ -128,15 +128,15 @@ async fn wait(
         Ok(())
     };
     tokio::time::timeout(SILENCE, reading).await.ok()?.ok()?;
-    let place = match asks_for_health(&head) {
+    let slot = match is_health_request(&head) {
         true => None,
-        false => Some(places.acquire_owned().await.ok()?),
+        false => Some(slots.acquire_owned().await.ok()?),
     };
-    Some(Guarded::new(Box::new(Rewound::new(head.freeze(), stream)), user, place))
+    Some(Guarded::new(Box::new(Rewound::new(head.freeze(), stream)), user, slot))
 }
 
 /// True if the bytes are one whole request for the node's health.
-fn asks_for_health(head: &[u8]) -> bool {
+fn is_health_request(head: &[u8]) -> bool {
     let line = head.split(|byte| *byte == b'\r').next().unwrap_or_default();
     let mut words = line.split(|byte| *byte == b' ');
     let (method, target) = (words.next(), words.next().unwrap_or_default());
@@ -167,7 +167,7 @@ mod tests {
         }
     }
 
-    /// A client with a request, and the place that it got at once.
+    /// A client with a request, and the slot that it got at once.
     async fn enter(accepts: &mut Accepts, path: &str) -> (DuplexStream, Option<Accepted>) {
         let (mut client, stream) = duplex(100);
         client.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.unwrap();
@@ -181,11 +181,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_health_is_told_however_many_wait_for_a_place() {
-        let places = Arc::new(Semaphore::new(1));
-        let mut accepts = Accepts::new(Box::new(Nobody), places, None);
+    async fn health_check_is_served_when_all_connection_slots_are_taken() {
+        let slots = Arc::new(Semaphore::new(1));
+        let mut accepts = Accepts::new(Box::new(Nobody), slots, None);
         let (_first, served) = enter(&mut accepts, "/").await;
-        assert!(served.as_ref().is_some_and(|(first, _)| first.place.is_some()));
+        assert!(served.as_ref().is_some_and(|(first, _)| first.slot.is_some()));
         let mut waiting = Vec::new();
         for _ in 0..MAX_WAITING {
             let (client, entered) = enter(&mut accepts, "/").await;
@@ -194,17 +194,17 @@ mod tests {
         }
         let (_orchestrator, entered) = enter(&mut accepts, "/healthz").await;
         assert!(entered.is_none());
-        assert!(accepted(&mut accepts).await.place.is_none());
+        assert!(accepted(&mut accepts).await.slot.is_none());
         assert_eq!(waiting[0].read(&mut [0]).await.unwrap(), 0, "it has waited longest");
         drop(served);
         let mut next = accepted(&mut accepts).await;
-        assert!(next.place.is_some());
+        assert!(next.slot.is_some());
         next.write_all(b"!").await.unwrap();
         assert_eq!(waiting[1].read_u8().await.unwrap(), b'!');
     }
 
     #[test]
-    fn only_a_whole_request_for_the_health_needs_no_place() {
+    fn only_a_complete_health_request_needs_no_connection_slot() {
         for (head, expected) in [
             ("GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n", true),
             ("HEAD /readyz?verbose HTTP/1.0\r\n\r\n", true),
@@ -214,7 +214,7 @@ mod tests {
             ("POST /healthz HTTP/1.1\r\n\r\n", false),
             ("", false),
         ] {
-            assert_eq!(asks_for_health(head.as_bytes()), expected, "{head}");
+            assert_eq!(is_health_request(head.as_bytes()), expected, "{head}");
         }
     }
 }

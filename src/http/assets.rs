@@ -92,15 +92,15 @@ pub(super) fn router() -> Router<Arc<Node>> {
     }
     ASSETS.iter().fold(Router::new(), |router, asset| {
         let tag = format!("\"{:08x}-{:x}\"", crc32c::crc32c(asset.content), asset.content.len());
-        let answer = move |headers: HeaderMap| {
+        let handler = move |headers: HeaderMap| {
             let response = respond(asset.name, asset.content, &tag, &headers);
             async move { response }
         };
         let router = match asset.name {
-            "index.html" => router.route("/", get(answer.clone())),
+            "index.html" => router.route("/", get(handler.clone())),
             _ => router,
         };
-        router.route(&format!("/{}", asset.name), get(answer))
+        router.route(&format!("/{}", asset.name), get(handler))
     })
 }
 
@@ -122,7 +122,7 @@ fn from_folder(folder: std::path::PathBuf) -> Router<Arc<Node>> {
     Router::new().route("/", get(page)).route("/{*name}", get(file))
 }
 
-fn respond(name: &str, content: &[u8], tag: &str, asked: &HeaderMap) -> Response {
+fn respond(name: &str, content: &[u8], tag: &str, request_headers: &HeaderMap) -> Response {
     let headers = [
         (header::ETAG, tag),
         // Browsers ask each time, and nearly always get a 304. After an upgrade, they get the new
@@ -133,7 +133,7 @@ fn respond(name: &str, content: &[u8], tag: &str, asked: &HeaderMap) -> Response
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::REFERRER_POLICY, "no-referrer"),
     ];
-    let known = asked.get(header::IF_NONE_MATCH).and_then(|value| value.to_str().ok());
+    let known = request_headers.get(header::IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     let is_known = known.is_some_and(|known| {
         known.split(',').any(|one| one.trim().trim_start_matches("W/") == tag)
     });
@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_file_of_the_console_is_served_with_its_type() {
+    fn every_console_asset_is_served_with_its_content_type() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/http/console");
         let mut there: Vec<String> = std::fs::read_dir(folder)
             .unwrap()
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_a_file_is_not_sent_it_again() {
+    fn matching_etag_returns_not_modified() {
         for (known, status) in
             [(None, 200), (Some("\"1\""), 304), (Some("\"0\", W/\"1\""), 304), (Some("\"2\""), 200)]
         {

@@ -30,14 +30,14 @@ impl Certificate {
 
     /// Looks at the key store again and again.
     pub async fn keep(&self) {
-        let mut told = Told::default();
+        let mut reported = Told::default();
         loop {
             let now_s = self.clock.wall().0.div_euclid(1_000);
             if let Err(error) = self.renew(now_s) {
                 tracing::error!("HTTP keeps its certificate: {error}");
             }
             let times = BTreeMap::from([("http".to_owned(), self.current.load().times())]);
-            for warning in told.new_warnings(&times, now_s) {
+            for warning in reported.new_warnings(&times, now_s) {
                 tracing::warn!("{warning}");
             }
             tokio::time::sleep(LOOK).await;

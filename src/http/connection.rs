@@ -26,8 +26,8 @@ pub(super) struct Peer {
     pub address: SocketAddr,
     /// The user of its certificate. It is known once the client has sent a request, if it shows one.
     pub user: Arc<OnceLock<String>>,
-    /// False if it may send only one request, because all places are taken.
-    pub has_place: bool,
+    /// False if it may send only one request, because all slots are taken.
+    pub has_slot: bool,
     pub outbox: Arc<Outbox>,
 }
 
@@ -36,29 +36,29 @@ pub(super) struct Guarded {
     stream: BoxStream,
     silence: Pin<Box<Sleep>>,
     /// True if something was written since the last read.
-    is_answered: bool,
+    has_responded: bool,
     stall: Stall,
     outbox: Arc<Outbox>,
     /// The user of the client's certificate.
     user: Arc<OnceLock<String>>,
-    /// Its place among the connections; none if it asks only for the node's health.
-    pub(super) place: Option<OwnedSemaphorePermit>,
+    /// Its slot among the connections; none if it asks only for the node's health.
+    pub(super) slot: Option<OwnedSemaphorePermit>,
 }
 
 impl Guarded {
     pub(super) fn new(
         stream: BoxStream,
         user: Arc<OnceLock<String>>,
-        place: Option<OwnedSemaphorePermit>,
+        slot: Option<OwnedSemaphorePermit>,
     ) -> Guarded {
         let silence = Box::pin(tokio::time::sleep(SILENCE));
         let (stall, outbox) = (Stall::default(), Arc::default());
-        Guarded { stream, silence, is_answered: true, stall, outbox, user, place }
+        Guarded { stream, silence, has_responded: true, stall, outbox, user, slot }
     }
 
     pub(super) fn peer(&self, address: SocketAddr) -> Peer {
         let (user, outbox) = (Arc::clone(&self.user), Arc::clone(&self.outbox));
-        Peer { address, user, has_place: self.place.is_some(), outbox }
+        Peer { address, user, has_slot: self.slot.is_some(), outbox }
     }
 
     fn begin_again(&mut self) {
@@ -97,7 +97,7 @@ impl AsyncRead for Guarded {
         if read.is_pending() {
             return self.wait(context);
         }
-        if std::mem::take(&mut self.is_answered) {
+        if std::mem::take(&mut self.has_responded) {
             self.begin_again();
         }
         read
@@ -123,7 +123,7 @@ impl AsyncWrite for Guarded {
         else {
             return self.wait_to_write(context);
         };
-        self.is_answered = true;
+        self.has_responded = true;
         self.begin_again();
         self.stall.advance(written);
         Poll::Ready(Ok(written))
@@ -155,7 +155,7 @@ mod tests {
     use crate::client::memory::Pressure;
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_slow_peer_is_given_up_and_only_while_others_wait() {
+    async fn slow_reader_is_disconnected_only_under_memory_pressure() {
         for (bytes_per_s, do_others_wait, is_written) in
             [(200_000, true, true), (20_000, false, true), (20_000, true, false)]
         {
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_that_sends_a_byte_now_and_then_is_not_waited_for() {
+    async fn peer_that_trickles_request_bytes_times_out() {
         let (mut peer, ours) = tokio::io::duplex(16);
         let mut guarded = Guarded::new(Box::new(ours), Arc::default(), None);
         let drip = async {

@@ -21,12 +21,13 @@ pub(super) struct ApiError {
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Refused {
     /// The error.
-    pub error: Refusal,
+    pub error: ErrorDetail,
 }
 
 /// An error.
 #[derive(Debug, Serialize, ToSchema)]
-pub(super) struct Refusal {
+#[schema(as = Refusal)]
+pub(super) struct ErrorDetail {
     /// Kafka's name of the error, if it is one of Kafka's.
     #[schema(example = "TOPIC_ALREADY_EXISTS")]
     pub code: &'static str,
@@ -56,7 +57,7 @@ impl ApiError {
 
     /// The error as a body, for streams, which can no longer send a status.
     pub fn body(self) -> Refused {
-        Refused { error: Refusal { code: self.code, message: self.message } }
+        Refused { error: ErrorDetail { code: self.code, message: self.message } }
     }
 }
 
@@ -254,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_passes_by_itself_is_unavailable_and_nothing_is_a_success() {
+    fn every_kafka_error_code_maps_to_an_http_error_status() {
         for &code in ErrorCode::ALL.iter().filter(|code| !code.is_none()) {
             let status = status(code);
             assert!(status.is_client_error() || status.is_server_error(), "{code}: {status}");

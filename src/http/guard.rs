@@ -107,7 +107,7 @@ impl Rules {
                 ),
             ));
         }
-        let is_for_programs = programs::is_theirs(method, path);
+        let is_for_programs = programs::is_program_path(method, path);
         let site = headers.get(SEC_FETCH_SITE).filter(|_| is_for_programs);
         if site.is_some_and(|site| site != "same-origin" && site != "none") {
             return Err(cross_site("this API does not answer to pages of other sites"));
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_answers_to_its_own_names() {
+    fn host_header_must_name_the_listener() {
         let here = names("127.0.0.1", "127.0.0.1:8080");
         let everywhere = names("", "[::]:8080");
         for (authority, to_this_machine, to_others) in [
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_come_from_the_console_or_from_no_page_at_all() {
+    fn guard_refuses_cross_site_and_read_only_changes() {
         let console = ("x-ottla-console", "1");
         let host = ("host", "localhost:8080");
         for (method, headers, read_only, expected) in [

@@ -89,7 +89,7 @@ mod tests {
     use crate::types::NodeId;
 
     #[test]
-    fn only_a_ready_node_is_ready() {
+    fn readiness_is_503_in_every_state_but_ready() {
         for (state, status) in [
             (HealthState::Starting, 503),
             (HealthState::Joining, 503),

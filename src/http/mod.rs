@@ -1,6 +1,6 @@
 //! The HTTP side of a node: its console, the API behind it, health and metrics.
 //!
-//! - [`server`]: [`HttpServer`], the listeners from start to stop; `accepts`, who gets a place; `connection`, their timeouts
+//! - [`server`]: [`HttpServer`], the listeners from start to stop; `accepts`, who gets a connection slot; `connection`, their timeouts
 //! - `threads`: where all of this runs; `memory`: what all clients may take together
 //! - [`node`]: [`Node`], the routes' access to the node that serves them, and its client
 //! - `recent`: caches brokers' answers for a moment

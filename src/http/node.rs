@@ -61,7 +61,7 @@ pub struct Node {
     pub(super) schemas: Arc<Schemas>,
     pub(super) entrances: Arc<Entrances>,
     /// None if everybody may do everything.
-    pub(super) visitors: Option<Arc<Visitors>>,
+    pub(super) authenticator: Option<Arc<Visitors>>,
     pub(super) writers: Writers,
     pub(super) instances: Instances,
     pub(super) streams: Arc<Semaphore>,
@@ -107,7 +107,7 @@ impl Node {
             moving: Mutex::default(),
             schemas: Arc::clone(server.schemas()),
             entrances: Arc::clone(server.entrances()),
-            visitors: server.visitors(),
+            authenticator: server.visitors(),
             writers: Writers::default(),
             instances: Instances::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),

@@ -9,7 +9,7 @@ use crate::http::registry::purpose::{Purpose, purpose};
 use crate::http::{registry, rest};
 
 /// True if a path belongs to an API for programs.
-pub(super) fn is_theirs(method: &Method, path: &str) -> bool {
+pub(super) fn is_program_path(method: &Method, path: &str) -> bool {
     purpose(method, path).is_some() || rest::has(path)
 }
 
@@ -21,7 +21,7 @@ pub(super) fn is_reading(method: &Method, path: &str) -> bool {
 /// The error in the form that the clients of that path read.
 pub(super) fn refusal(method: &Method, path: &str, error: ApiError) -> Response {
     match purpose(method, path) {
-        Some(_) => registry::Refusal::new(error.status, error.message).into_response(),
+        Some(_) => registry::RegistryRefusal::new(error.status, error.message).into_response(),
         None if rest::has(path) => rest::RestError::from(error).into_response(),
         None => error.into_response(),
     }

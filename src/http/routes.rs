@@ -34,7 +34,7 @@ struct Document;
 /// Routes all requests to `node`. `names` are the host names that they may use.
 pub(super) fn router(node: Arc<Node>, names: Names) -> Router {
     let schemas = Arc::clone(&node.schemas);
-    let visitors = node.visitors.clone();
+    let authenticator = node.authenticator.clone();
     let rules = Rules { names, is_read_only: node.is_read_only() };
     let (router, document) = documented().split_for_parts();
     let document = document.to_json().unwrap_or_else(|error| {
@@ -50,11 +50,11 @@ pub(super) fn router(node: Arc<Node>, names: Names) -> Router {
         .merge(registry::router(schemas))
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
-        .layer(from_fn_with_state(Arc::clone(&node), api::age::tell))
+        .layer(from_fn_with_state(Arc::clone(&node), api::age::add_header))
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(CompressionLayer::new())
         .layer(from_fn_with_state(Arc::clone(&node.memory), admission::admit))
-        .layer(from_fn_with_state(visitors, users::admit))
+        .layer(from_fn_with_state(authenticator, users::admit))
         .layer(from_fn_with_state(Arc::new(rules), guard))
         .with_state(node)
 }

@@ -21,7 +21,7 @@ use tower::ServiceExt;
 
 use crate::broker::config::HttpConfig;
 use crate::broker::health::Health;
-use crate::http::accepts::{Accepts, places};
+use crate::http::accepts::{Accepts, connection_slots};
 use crate::http::certificate::Certificate;
 use crate::http::connection::{Guarded, Peer};
 use crate::http::guard::Names;
@@ -117,15 +117,19 @@ impl BoundHttp {
     /// `health` as its state.
     pub fn serve(self, health: Health) -> HttpServer {
         let stopping = Arc::new(watch::Sender::new(false));
-        let places = places();
-        let (mut doors, mut tasks) = (Vec::new(), JoinSet::new());
+        let slots = connection_slots();
+        let (mut listeners, mut tasks) = (Vec::new(), JoinSet::new());
         for Bound { listener, host, address } in self.listeners {
-            let door =
-                Arc::new(Door { host, address, health: health.clone(), routes: OnceLock::new() });
-            let accepts = Accepts::new(listener, Arc::clone(&places), self.tls.clone());
-            let serving = Arc::clone(&door).serve(accepts, stopping.subscribe());
+            let http = Arc::new(HttpListener {
+                host,
+                address,
+                health: health.clone(),
+                routes: OnceLock::new(),
+            });
+            let accepts = Accepts::new(listener, Arc::clone(&slots), self.tls.clone());
+            let serving = Arc::clone(&http).serve(accepts, stopping.subscribe());
             tasks.spawn_on(serving, &self.threads.handle);
-            doors.push(door);
+            listeners.push(http);
         }
         if let Some(certificate) = self.tls {
             let mut stopping = stopping.subscribe();
@@ -138,12 +142,12 @@ impl BoundHttp {
             };
             tasks.spawn_on(keeping, &self.threads.handle);
         }
-        HttpServer { stopping, node: OnceLock::new(), doors, tasks, _threads: self.threads }
+        HttpServer { stopping, node: OnceLock::new(), listeners, tasks, _threads: self.threads }
     }
 }
 
 /// One listener with its routes.
-struct Door {
+struct HttpListener {
     /// As in the configuration.
     host: String,
     address: SocketAddr,
@@ -152,7 +156,7 @@ struct Door {
     routes: OnceLock<Router>,
 }
 
-impl Door {
+impl HttpListener {
     /// Serves connections until the node stops and their responses are finished.
     async fn serve(self: Arc<Self>, mut accepts: Accepts, mut stopping: watch::Receiver<bool>) {
         let mut connections = JoinSet::new();
@@ -167,8 +171,8 @@ impl Door {
                     }
                 }
                 (connection, address) = accepts.accept() => {
-                    let door = Arc::clone(&self);
-                    connections.spawn(door.serve_one(connection, address, of_connections.clone()));
+                    let http = Arc::clone(&self);
+                    connections.spawn(http.serve_one(connection, address, of_connections.clone()));
                 }
             }
         }
@@ -201,13 +205,13 @@ impl Door {
     }
 
     async fn respond(self: Arc<Self>, peer: Peer, mut request: Request) -> Response {
-        let has_place = peer.has_place;
+        let has_slot = peer.has_slot;
         request.extensions_mut().insert(ConnectInfo(peer));
         let mut response = match self.routes.get().cloned() {
             Some(routes) => routes.oneshot(request).await.into_response(),
             None => while_starting(request.uri().path(), &self.health),
         };
-        if !has_place {
+        if !has_slot {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -223,7 +227,7 @@ async fn stopped(stopping: &mut watch::Receiver<bool>) {
 pub struct HttpServer {
     stopping: Arc<watch::Sender<bool>>,
     pub(super) node: OnceLock<Arc<Node>>,
-    doors: Vec<Arc<Door>>,
+    listeners: Vec<Arc<HttpListener>>,
     tasks: JoinSet<()>,
     _threads: Threads,
 }
@@ -233,9 +237,9 @@ impl HttpServer {
     pub fn hand_over(&self, mut node: Node) {
         node.stopping = Arc::clone(&self.stopping);
         let node = Arc::clone(self.node.get_or_init(|| Arc::new(node)));
-        for door in &self.doors {
-            let names = Names::new((&door.host, door.address), node.own_hosts(), node.host_names());
-            door.routes.get_or_init(|| router(Arc::clone(&node), names));
+        for http in &self.listeners {
+            let names = Names::new((&http.host, http.address), node.own_hosts(), node.host_names());
+            http.routes.get_or_init(|| router(Arc::clone(&node), names));
         }
     }
 
@@ -271,7 +275,7 @@ mod tests {
     use crate::net::transport::TcpNetwork;
 
     #[tokio::test]
-    async fn only_the_default_gives_way_to_another_listener() {
+    async fn port_in_use_fails_the_bind_unless_the_listener_is_the_default() {
         let config = |address: &HostPort, is_default| HttpConfig {
             listeners: vec![address.clone()],
             is_default,

@@ -82,7 +82,7 @@ async fn sign_in(
     headers: HeaderMap,
     Body(proof): Body<SignIn>,
 ) -> Result<Response, ApiError> {
-    let Some(visitors) = &node.visitors else {
+    let Some(authenticator) = &node.authenticator else {
         let message = "nobody needs to sign in here: the brokers have no authorizer.class.name";
         return Err(ApiError::invalid(message));
     };
@@ -93,12 +93,12 @@ async fn sign_in(
         SignIn { user: None, password: None, token: Some(token) } => Shown::Token(token),
         _ => return Err(ApiError::invalid("send user and password, or a token")),
     };
-    let (id, rights) = visitors
+    let (id, rights) = authenticator
         .sign_in(shown, peer.address.ip())
         .await
         .map_err(|why| ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", why))?;
     // Another session of the same browser is over then.
-    ids(&headers).into_iter().for_each(|id| visitors.sign_out(id));
+    ids(&headers).into_iter().for_each(|id| authenticator.sign_out(id));
     let cookie = cookie(&headers, &id, SESSION.as_secs())?;
     Ok(([(header::SET_COOKIE, cookie)], Json(view(Some(&rights)))).into_response())
 }
@@ -112,8 +112,8 @@ async fn sign_in(
     responses((status = 204), (status = "default", body = Refused))
 )]
 async fn sign_out(State(node): State<Arc<Node>>, headers: HeaderMap) -> Result<Response, ApiError> {
-    if let Some(visitors) = &node.visitors {
-        ids(&headers).into_iter().for_each(|id| visitors.sign_out(id));
+    if let Some(authenticator) = &node.authenticator {
+        ids(&headers).into_iter().for_each(|id| authenticator.sign_out(id));
     }
     let cookie = cookie(&headers, "", 0)?;
     Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cookie_is_for_one_node_and_not_for_scripts() {
+    fn session_cookie_is_per_port_and_http_only() {
         let mut headers = HeaderMap::new();
         headers.insert(header::HOST, "localhost:8080".parse().unwrap());
         let plain = cookie(&headers, "x", 0).unwrap();

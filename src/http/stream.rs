@@ -20,14 +20,14 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 
 /// An event of a stream. It is sent as JSON without its type, because the event's name already says
 /// it.
-pub(super) trait Told: Serialize + Send + 'static {
+pub(super) trait StreamEvent: Serialize + Send + 'static {
     fn name(&self) -> &'static str;
 }
 
-fn event(told: &impl Told) -> Event {
-    let name = told.name();
+fn event(payload: &impl StreamEvent) -> Event {
+    let name = payload.name();
     let event = Event::default().event(name);
-    event.json_data(told).unwrap_or_else(|error| {
+    event.json_data(payload).unwrap_or_else(|error| {
         tracing::error!(name, %error, "an event could not be written");
         Event::default().event(name).data("null")
     })
@@ -35,7 +35,7 @@ fn event(told: &impl Told) -> Event {
 
 impl Node {
     /// Reserves one of the limited number of streams.
-    pub(super) fn stream_place(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+    pub(super) fn stream_slot(&self) -> Result<OwnedSemaphorePermit, ApiError> {
         Arc::clone(&self.streams).try_acquire_owned().map_err(|_| {
             ApiError::new(
                 StatusCode::SERVICE_UNAVAILABLE,
@@ -49,18 +49,18 @@ impl Node {
 /// Responds with `events` until there are no more, the client disconnects, or the node stops.
 pub(super) fn respond(
     node: &Node,
-    events: impl Stream<Item = impl Told> + Send + 'static,
+    events: impl Stream<Item = impl StreamEvent> + Send + 'static,
 ) -> Result<Response, ApiError> {
-    let place = node.stream_place()?;
+    let slot = node.stream_slot()?;
     let mut stopping = node.stopping.subscribe();
     let stopped = async move {
         // An error means that the node was dropped, which also counts as a stop.
         let _ = stopping.wait_for(|stopping| *stopping).await;
     };
-    let events = events.take_until(stopped.boxed()).map(move |told| {
+    let events = events.take_until(stopped.boxed()).map(move |payload| {
         // Held until the stream ends, and then released.
-        let _held = &place;
-        Ok::<Event, Infallible>(event(&told))
+        let _held = &slot;
+        Ok::<Event, Infallible>(event(&payload))
     });
     Ok(Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT)).into_response())
 }

@@ -30,9 +30,9 @@ const CONSOLES_API: &str = "/api/v1/";
 /// A right that a request takes.
 type Need = (Operation, ResourceType, String);
 
-/// Lets a request pass if its user may do it. Without `visitors` everybody may.
+/// Lets a request pass if its user may do it. Without an `authenticator` everybody may.
 pub(super) async fn admit(
-    State(visitors): State<Option<Arc<Visitors>>>,
+    State(authenticator): State<Option<Arc<Visitors>>>,
     ConnectInfo(peer): ConnectInfo<Peer>,
     mut request: Request,
     next: Next,
@@ -42,7 +42,7 @@ pub(super) async fn admit(
     let is_open = is_about_health(&path)
         || (method.is_safe() && assets::has(&path))
         || (!method.is_safe() && path == session::PATH);
-    let Some(visitors) = visitors.filter(|_| !is_open) else {
+    let Some(authenticator) = authenticator.filter(|_| !is_open) else {
         return next.run(request).await;
     };
     let shown = request.headers().get(header::AUTHORIZATION);
@@ -50,7 +50,7 @@ pub(super) async fn admit(
     let sessions = session::ids(request.headers());
     let certified = peer.user.get().map(String::as_str);
     let address = peer.address.ip();
-    let rights = match visitors.admit(shown.as_deref(), &sessions, certified, address).await {
+    let rights = match authenticator.admit(shown.as_deref(), &sessions, certified, address).await {
         Ok(rights) => rights,
         Err(why) => {
             let error = ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", why);
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_path_takes_its_rights() {
+    fn each_route_requires_its_acl_operations() {
         for (method, path, expected) in [
             (Method::GET, "/api/v1/session", ""),
             (Method::GET, "/metrics", "Describe kafka-cluster"),

@@ -13,7 +13,7 @@ use crate::http::node::Node;
 const HEADER: HeaderName = HeaderName::from_static("ottla-metadata-age-ms");
 
 /// Adds the header to the response.
-pub(in crate::http) async fn tell(
+pub(in crate::http) async fn add_header(
     State(node): State<Arc<Node>>,
     request: Request,
     next: Next,

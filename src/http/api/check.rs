@@ -25,6 +25,7 @@ async fn voters(node: &Node) -> Vec<ReplicaState> {
     let Ok(cluster) = node.cluster() else { return Vec::new() };
     // Without an active controller, nothing is known about the voters. `cluster` reports that
     // problem.
-    let told = cluster.describe_quorum().await.map(|told| told.topics).unwrap_or_default();
-    told.into_iter().flat_map(|topic| topic.partitions).flat_map(|it| it.current_voters).collect()
+    let topics =
+        cluster.describe_quorum().await.map(|response| response.topics).unwrap_or_default();
+    topics.into_iter().flat_map(|topic| topic.partitions).flat_map(|it| it.current_voters).collect()
 }

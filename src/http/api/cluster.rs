@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cause_comes_first() {
+    fn overview_lists_the_cause_before_its_effects() {
         let known = ControllerView { node_id: Some(1), term: 1 };
         let unknown = ControllerView { node_id: None, term: 1 };
         let defaults = BTreeMap::from([("min.insync.replicas".to_owned(), "2".to_owned())]);
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_are_told_with_what_they_hold() {
+    fn broker_view_counts_leaders_replicas_and_in_sync_replicas() {
         let brokers = brokers(&with(Some(2), &[1, 2]), &Consoles::default());
         let found: Vec<_> =
             brokers.iter().map(|it| (it.state, it.leaders, it.replicas, it.in_sync)).collect();

@@ -48,16 +48,16 @@ impl Consoles {
         };
         let new: Vec<&Arc<BrokerRegistration>> =
             image.brokers.values().filter(|broker| is_new(broker)).collect();
-        let asking = new.into_iter().map(|broker| {
+        let requests = new.into_iter().map(|broker| {
             let (id, epoch) = (broker.node_id, broker.broker_epoch);
             async move {
-                let asked = tokio::time::timeout(PATIENCE, ask(cluster, id)).await;
-                Some((id, (epoch, asked.ok()?.ok()?)))
+                let response = tokio::time::timeout(PATIENCE, request_address(cluster, id)).await;
+                Some((id, (epoch, response.ok()?.ok()?)))
             }
         });
-        let told: Vec<_> = join_all(asking).await.into_iter().flatten().collect();
-        let is_news = !told.is_empty();
-        self.0.lock().extend(told);
+        let addresses: Vec<_> = join_all(requests).await.into_iter().flatten().collect();
+        let is_news = !addresses.is_empty();
+        self.0.lock().extend(addresses);
         is_news
     }
 }
@@ -67,7 +67,10 @@ fn is_near(broker: &BrokerRegistration) -> bool {
     broker.endpoints.iter().any(|endpoint| is_loopback(&endpoint.host))
 }
 
-async fn ask(cluster: &Cluster, broker: NodeId) -> Result<Option<String>, ClientFailure> {
+async fn request_address(
+    cluster: &Cluster,
+    broker: NodeId,
+) -> Result<Option<String>, ClientFailure> {
     let request = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
             resource_type: BROKER_RESOURCE,
@@ -97,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_this_machine_reaches_is_offered() {
+    fn only_loopback_console_addresses_are_offered() {
         for (listeners, expected) in [
             ("http://127.0.0.1:8081", Some("http://127.0.0.1:8081")),
             ("http://:8080", None),

@@ -30,10 +30,10 @@ pub(super) async fn record_at(
     topic: &TopicName,
     (partition, offset): (i32, i64),
 ) -> Result<Option<ConsumedRecord>, ApiError> {
-    let place = TopicPartition::new(topic.as_str(), partition);
+    let topic_partition = TopicPartition::new(topic.as_str(), partition);
     let span = Offset(offset)..Offset(offset.saturating_add(1));
     let size = PageSize { records: 1, bytes: usize::MAX };
-    let read = node.cluster()?.read_records(&place, span, size, &node.reading).await?;
+    let read = node.cluster()?.read_records(&topic_partition, span, size, &node.reading).await?;
     Ok(read.records.into_iter().next())
 }
 

@@ -20,7 +20,7 @@ use crate::client::copying::Copying;
 use crate::client::groups::offsets::{Committed, Offsets};
 use crate::client::options::{ConsumerOptions, ProducerOptions};
 use crate::client::{ClientFailure, Cluster};
-use crate::http::api::copy_list::{OneCopy, Standing};
+use crate::http::api::copy_list::{CopyStatus, OneCopy};
 use crate::http::error::ApiError;
 use crate::http::node::Node;
 use crate::record::Compression;
@@ -78,7 +78,7 @@ impl OneCopy {
             target,
             own_configs,
             is_unwanted: watch::Sender::new(false),
-            standing: watch::Sender::new(Standing::Running),
+            status: watch::Sender::new(CopyStatus::Running),
         });
         node.copies.add(Arc::clone(&copy));
         let (node, task) = (Arc::clone(node), Arc::clone(&copy));
@@ -87,13 +87,13 @@ impl OneCopy {
         tokio::spawn(async move {
             let ended = AssertUnwindSafe(task.run(&node)).catch_unwind().await;
             let ended = ended.unwrap_or_else(|_| {
-                Some(Standing::Failed("the copying itself has failed; see the node's log".into()))
+                Some(CopyStatus::Failed("the copying itself has failed; see the node's log".into()))
             });
             let copied = task.copying.copied();
             match ended {
-                Some(standing) => {
-                    tracing::info!(from = %copied.from, to = %copied.to, "a copy has ended: {standing:?}");
-                    task.standing.send_replace(standing);
+                Some(status) => {
+                    tracing::info!(from = %copied.from, to = %copied.to, "a copy has ended: {status:?}");
+                    task.status.send_replace(status);
                 }
                 None => tracing::warn!(
                     "the copy of {} to {} ends with this node before everything is copied",
@@ -106,10 +106,10 @@ impl OneCopy {
     }
 
     /// Runs the copy and returns its final state; none if the node stops first.
-    async fn run(&self, node: &Node) -> Option<Standing> {
+    async fn run(&self, node: &Node) -> Option<CopyStatus> {
         let cluster = match node.cluster() {
             Ok(cluster) => cluster,
-            Err(failure) => return Some(Standing::Failed(failure.to_string())),
+            Err(failure) => return Some(CopyStatus::Failed(failure.to_string())),
         };
         let reading = ConsumerOptions { is_read_committed: true, ..node.reading.clone() };
         let (mut unwanted, mut stopping) =
@@ -117,13 +117,13 @@ impl OneCopy {
         let ended = tokio::select! {
             biased;
             () = until(&mut stopping) => return None,
-            () = until(&mut unwanted) => Standing::Stopped,
+            () = until(&mut unwanted) => CopyStatus::Stopped,
             () = self.leave_traces(node, &cluster) => {
-                Standing::Failed("the new topic was deleted".to_owned())
+                CopyStatus::Failed("the new topic was deleted".to_owned())
             }
             copied = self.copying.run(&cluster, &reading, writing(&node.writing)) => match copied {
-                Ok(()) => Standing::Done,
-                Err(failure) => Standing::Failed(ApiError::from(failure).message),
+                Ok(()) => CopyStatus::Done,
+                Err(failure) => CopyStatus::Failed(ApiError::from(failure).message),
             }
         };
         let settled = match node.image().topic_by_id(self.target) {
@@ -135,7 +135,7 @@ impl OneCopy {
             tracing::warn!(group, "the trace of a copy stays: {failure}");
         }
         Some(match (ended, settled) {
-            (Standing::Done, Err(failure)) => Standing::Failed(format!(
+            (CopyStatus::Done, Err(failure)) => CopyStatus::Failed(format!(
                 "all records are copied, but the topic's configuration is not: {}",
                 ApiError::from(failure).message
             )),
@@ -157,8 +157,9 @@ impl OneCopy {
                     .map(|(&partition, span)| {
                         let offset =
                             progress.reached.get(&partition).copied().unwrap_or(span.start);
-                        let place = TopicPartition { topic: copied.from.clone(), partition };
-                        (place, Committed { offset, leader_epoch: LeaderEpoch(-1) })
+                        let topic_partition =
+                            TopicPartition { topic: copied.from.clone(), partition };
+                        (topic_partition, Committed { offset, leader_epoch: LeaderEpoch(-1) })
                     })
                     .collect();
                 match cluster.commit_offsets(&group, &offsets).await {
@@ -209,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_ends_with_the_settings_of_the_one_that_was_copied() {
+    fn finished_topic_copy_has_the_configs_of_its_source() {
         let map = |pairs: &[(&str, &str)]| -> BTreeMap<String, String> {
             pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
         };

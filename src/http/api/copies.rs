@@ -15,8 +15,8 @@ use crate::client::admin::NewTopic;
 use crate::client::copying::{Copied, Copying};
 use crate::client::log_offsets::LogPoint;
 use crate::http::api::copier::{settle, trace, while_filled};
-use crate::http::api::copy_list::{OneCopy, Standing};
-use crate::http::api::topic::places;
+use crate::http::api::copy_list::{CopyStatus, OneCopy};
+use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
@@ -143,34 +143,35 @@ type Spans = BTreeMap<PartitionId, Range<Offset>>;
 /// The current range of offsets in each partition of a topic.
 async fn spans(node: &Node, topic: &Topic) -> Result<Spans, ApiError> {
     let cluster = node.cluster()?;
-    let places = places(topic);
-    let starts = cluster.log_offsets(&places, LogPoint::Start, true).await?;
-    let ends = cluster.log_offsets(&places, LogPoint::End, true).await?;
+    let partitions = topic_partitions(topic);
+    let starts = cluster.log_offsets(&partitions, LogPoint::Start, true).await?;
+    let ends = cluster.log_offsets(&partitions, LogPoint::End, true).await?;
     let mut spans = Spans::new();
-    for place in places {
-        let (Some(&start), Some(&end)) = (starts.get(&place), ends.get(&place)) else {
+    for topic_partition in partitions {
+        let (Some(&start), Some(&end)) = (starts.get(&topic_partition), ends.get(&topic_partition))
+        else {
             return Err(ApiError::kafka(
                 ErrorCode::LeaderNotAvailable,
-                format!("{place} has no leader: its records cannot be copied now"),
+                format!("{topic_partition} has no leader: its records cannot be copied now"),
             ));
         };
-        spans.insert(place.partition, start..end);
+        spans.insert(topic_partition.partition, start..end);
     }
     Ok(spans)
 }
 
 fn view(node: &Node, copy: &OneCopy) -> CopyView {
-    let (copied, progress, standing) =
-        (copy.copying.copied(), copy.copying.progress(), copy.standing());
+    let (copied, progress, status) =
+        (copy.copying.copied(), copy.copying.progress(), copy.status());
     let total = copied.spans.values().map(|span| span.end.since(span.start)).sum();
     let left = copied.spans.iter().map(|(partition, span)| {
         span.end.since(progress.reached.get(partition).copied().unwrap_or(span.start))
     });
-    let (state, reason) = match standing {
-        Standing::Running => (CopyState::Running, None),
-        Standing::Done => (CopyState::Done, None),
-        Standing::Stopped => (CopyState::Stopped, None),
-        Standing::Failed(reason) => (CopyState::Failed, Some(reason)),
+    let (state, reason) = match status {
+        CopyStatus::Running => (CopyState::Running, None),
+        CopyStatus::Done => (CopyState::Done, None),
+        CopyStatus::Stopped => (CopyState::Stopped, None),
+        CopyStatus::Failed(reason) => (CopyState::Failed, Some(reason)),
     };
     CopyView {
         from: copied.from.as_str().to_owned(),
@@ -223,10 +224,11 @@ async fn traced(node: &Node, to: &str) -> Result<Option<CopyView>, ApiError> {
         let Some(&by) = groups.get(&group) else { continue };
         let committed = committed.unwrap_or_default();
         let Some(first) = committed.keys().next() else { continue };
-        let places = committed.keys().cloned().collect();
-        let ends = cluster.log_offsets_now(&places, LogPoint::End, PATIENCE).await;
-        let left =
-            committed.iter().filter_map(|(place, it)| Some(ends.get(place)?.since(it.offset)));
+        let partitions = committed.keys().cloned().collect();
+        let ends = cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE).await;
+        let left = committed
+            .iter()
+            .filter_map(|(partition, it)| Some(ends.get(partition)?.since(it.offset)));
         let is_up = image.broker(by).is_some_and(|broker| !broker.fenced);
         return Ok(Some(CopyView {
             from: first.topic.as_str().to_owned(),
@@ -262,7 +264,7 @@ pub(super) async fn stop(
     State(node): State<Arc<Node>>,
     Named(to): Named<String>,
 ) -> Result<StatusCode, ApiError> {
-    if let Some(copy) = node.copies.find(&to).filter(|it| it.standing() == Standing::Running) {
+    if let Some(copy) = node.copies.find(&to).filter(|it| it.status() == CopyStatus::Running) {
         copy.stop().await;
         return Ok(StatusCode::NO_CONTENT);
     }

@@ -16,7 +16,7 @@ const MAX_KNOWN: usize = 50;
 
 /// The state of a copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum CopyStatus {
     Running,
     Done,
     /// A user stopped it.
@@ -34,7 +34,7 @@ pub(super) struct OneCopy {
     /// The settings of the topic that is copied.
     pub own_configs: Arc<BTreeMap<String, String>>,
     pub(super) is_unwanted: watch::Sender<bool>,
-    pub(super) standing: watch::Sender<Standing>,
+    pub(super) status: watch::Sender<CopyStatus>,
 }
 
 /// The copies, by the names of the new topics.
@@ -50,7 +50,7 @@ impl Copies {
     /// Fails if too many copies are running.
     pub(super) fn check_room(&self) -> Result<(), ApiError> {
         let copies = self.0.lock();
-        let running = copies.values().filter(|it| it.standing() == Standing::Running).count();
+        let running = copies.values().filter(|it| it.status() == CopyStatus::Running).count();
         if running < MAX_RUNNING {
             return Ok(());
         }
@@ -64,21 +64,21 @@ impl Copies {
     pub(super) fn add(&self, copy: Arc<OneCopy>) {
         let mut copies = self.0.lock();
         if copies.len() >= MAX_KNOWN {
-            copies.retain(|_, it| it.standing() == Standing::Running);
+            copies.retain(|_, it| it.status() == CopyStatus::Running);
         }
         copies.insert(copy.copying.copied().to.as_str().to_owned(), copy);
     }
 }
 
 impl OneCopy {
-    pub(super) fn standing(&self) -> Standing {
-        self.standing.borrow().clone()
+    pub(super) fn status(&self) -> CopyStatus {
+        self.status.borrow().clone()
     }
 
     /// Stops the copy, and waits until it has ended.
     pub(super) async fn stop(&self) {
         self.is_unwanted.send_replace(true);
         // An error means that it has already ended.
-        let _ = self.standing.subscribe().wait_for(|it| *it != Standing::Running).await;
+        let _ = self.status.subscribe().wait_for(|it| *it != CopyStatus::Running).await;
     }
 }

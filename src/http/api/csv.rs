@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_stays_text_in_a_spreadsheet() {
+    fn csv_cells_are_quoted_and_formulas_escaped() {
         for (text, expected) in [
             ("", ""),
             ("plain text", "plain text"),

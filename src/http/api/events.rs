@@ -17,7 +17,7 @@ use crate::http::api::throughput::{Sample, samples};
 use crate::http::api::timeline::{EventView, events};
 use crate::http::error::{ApiError, Refused};
 use crate::http::node::Node;
-use crate::http::stream::{Told, respond};
+use crate::http::stream::{StreamEvent, respond};
 use crate::types::{NodeId, watch};
 
 /// The shortest time between two overviews, however much changes.
@@ -32,7 +32,7 @@ enum News {
     Throughput(Sample),
 }
 
-impl Told for News {
+impl StreamEvent for News {
     fn name(&self) -> &'static str {
         match self {
             News::Cluster(_) => "cluster",

@@ -149,7 +149,7 @@ pub(super) async fn export(
     Named(name): Named<String>,
     Params(params): Params<ExportParams>,
 ) -> Result<Response, ApiError> {
-    let held = (node.stream_place()?, node.memory.scan().await?);
+    let held = (node.stream_slot()?, node.memory.scan().await?);
     let limit = params.limit.unwrap_or(usize::MAX);
     let messages = match params.is_search() {
         true => found(&node, &name, &params.search()?, limit).await?,
@@ -346,7 +346,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_tells_null_empty_text_and_bytes_apart() {
+    fn csv_row_distinguishes_null_empty_text_and_bytes() {
         let data = |bytes: &[u8]| Some(Data::beginning(bytes, bytes.len(), usize::MAX));
         let message = |key, value, headers| Message {
             partition: 3,

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_level_can_be_raised_once_every_node_knows_the_next() {
+    fn feature_level_can_be_raised_once_every_node_supports_the_next() {
         let mut image = Image::default();
         let level = MetadataRecord::Feature { name: METADATA_VERSION.to_owned(), level: 30 };
         image.apply(&level).unwrap();

@@ -51,12 +51,13 @@ struct Member {
     host: String,
     /// The group.instance.id, if it is a static member.
     instance_id: Option<String>,
-    partitions: Vec<Place>,
+    partitions: Vec<AssignedPartition>,
 }
 
 /// A partition.
 #[derive(Debug, Serialize, ToSchema)]
-struct Place {
+#[schema(as = Place)]
+struct AssignedPartition {
     topic: String,
     partition: i32,
 }
@@ -118,17 +119,17 @@ pub(super) async fn show(
     }
     let committed = cluster.committed_offsets(&id).await?;
     let readers = readers(&group.members);
-    let places: BTreeSet<TopicPartition> =
+    let partitions: BTreeSet<TopicPartition> =
         committed.keys().chain(readers.keys().copied()).cloned().collect();
     let wanted = ActivityWanted { groups: vec![id.clone()], ..Default::default() };
     let (ends, remembered, activity) = tokio::join!(
-        cluster.log_offsets_now(&places, LogPoint::End, PATIENCE),
+        cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE),
         rebalances(&cluster, &id, &node.reading),
         cluster.activity(&wanted),
     );
     let lags = activity?.lags.remove(&id).unwrap_or_default();
     let lag_over_time = lags.iter().map(|at| LagAt { at_ms: at.at_ms, lag: at.records }).collect();
-    let offsets = offsets(&places, &committed, &ends, &readers);
+    let offsets = offsets(&partitions, &committed, &ends, &readers);
     Ok(Json(view(group, offsets, &remembered?, lag_over_time)))
 }
 
@@ -158,44 +159,44 @@ fn view(
 }
 
 fn member(member: MemberDescription) -> Member {
-    let place = |place: TopicPartition| Place {
-        topic: place.topic.as_str().to_owned(),
-        partition: place.partition.0,
+    let assigned = |assigned: TopicPartition| AssignedPartition {
+        topic: assigned.topic.as_str().to_owned(),
+        partition: assigned.partition.0,
     };
     Member {
         member_id: member.member_id,
         client_id: member.client_id,
         host: member.host.trim_start_matches('/').to_owned(),
         instance_id: member.instance_id,
-        partitions: member.assignment.into_iter().map(place).collect(),
+        partitions: member.assignment.into_iter().map(assigned).collect(),
     }
 }
 
 /// The member that reads each partition.
 fn readers(members: &[MemberDescription]) -> BTreeMap<&TopicPartition, &str> {
     let pairs = members.iter().flat_map(|member| {
-        member.assignment.iter().map(|place| (place, member.member_id.as_str()))
+        member.assignment.iter().map(|partition| (partition, member.member_id.as_str()))
     });
     pairs.collect()
 }
 
 fn offsets(
-    places: &BTreeSet<TopicPartition>,
+    partitions: &BTreeSet<TopicPartition>,
     committed: &Offsets,
     ends: &BTreeMap<TopicPartition, Offset>,
     readers: &BTreeMap<&TopicPartition, &str>,
 ) -> Vec<GroupOffset> {
-    let offset = |place: &TopicPartition| {
-        let committed = committed.get(place).map(|committed| committed.offset);
-        let end = ends.get(place).copied();
+    let offset = |topic_partition: &TopicPartition| {
+        let committed = committed.get(topic_partition).map(|committed| committed.offset);
+        let end = ends.get(topic_partition).copied();
         GroupOffset {
-            topic: place.topic.as_str().to_owned(),
-            partition: place.partition.0,
+            topic: topic_partition.topic.as_str().to_owned(),
+            partition: topic_partition.partition.0,
             committed: committed.map(|offset| offset.0),
             end: end.map(|offset| offset.0),
             lag: end.zip(committed).map(|(end, committed)| end.since(committed).max(0)),
-            member_id: readers.get(place).map(|&member| member.to_owned()),
+            member_id: readers.get(topic_partition).map(|&member| member.to_owned()),
         }
     };
-    places.iter().map(offset).collect()
+    partitions.iter().map(offset).collect()
 }

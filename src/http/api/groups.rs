@@ -14,7 +14,7 @@ use crate::client::Cluster;
 use crate::client::groups::listing::ListedGroup;
 use crate::client::groups::offsets::Offsets;
 use crate::client::log_offsets::LogPoint;
-use crate::http::api::topic::places;
+use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
 use crate::http::node::Node;
@@ -45,8 +45,8 @@ struct GroupSummary {
 /// The lag of a group with the offsets `committed`. None if nothing is committed, or if the end of
 /// any partition is unknown: an incomplete sum would make the lag look smaller.
 fn lag(committed: &Offsets, ends: &BTreeMap<TopicPartition, Offset>) -> Option<i64> {
-    let lags = committed.iter().map(|(place, committed)| {
-        let end = ends.get(place)?;
+    let lags = committed.iter().map(|(partition, committed)| {
+        let end = ends.get(partition)?;
         Some(end.since(committed.offset).max(0))
     });
     lags.reduce(|one, other| Some(one?.saturating_add(other?))).flatten()
@@ -87,9 +87,9 @@ async fn lags(cluster: &Cluster, groups: &[String]) -> BTreeMap<String, i64> {
     let committed =
         committed.into_iter().filter_map(|(group, offsets)| Some((group, offsets.ok()?)));
     let committed: Vec<(String, Offsets)> = committed.collect();
-    let places: BTreeSet<TopicPartition> =
+    let partitions: BTreeSet<TopicPartition> =
         committed.iter().flat_map(|(_, offsets)| offsets.keys().cloned()).collect();
-    let ends = cluster.log_offsets_now(&places, LogPoint::End, PATIENCE).await;
+    let ends = cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE).await;
     let lags = committed.into_iter();
     lags.filter_map(|(group, offsets)| Some((group, lag(&offsets, &ends)?))).collect()
 }
@@ -124,20 +124,20 @@ pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
     Named(name): Named<String>,
 ) -> Result<Json<Readers>, ApiError> {
-    let places = places(&*node.known_topic(&name)?);
+    let selected = topic_partitions(&*node.known_topic(&name)?);
     let cluster = node.cluster()?;
     let listed = cluster.list_groups(&[], &[]).await?;
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
     let (committed, ends) = tokio::join!(
         cluster.committed_offsets_of(&ids),
-        cluster.log_offsets_now(&places, LogPoint::End, PATIENCE)
+        cluster.log_offsets_now(&selected, LogPoint::End, PATIENCE)
     );
     let mut committed = committed?;
     let mut groups = Vec::new();
     for ListedGroup { group_id, state, .. } in listed {
         // A group that was deleted meanwhile has no offsets.
         let mut offsets = committed.remove(&group_id).transpose()?.unwrap_or_default();
-        offsets.retain(|place, _| places.contains(place));
+        offsets.retain(|partition, _| selected.contains(partition));
         if !offsets.is_empty() {
             let (partitions, lag) = (offsets.len(), lag(&offsets, &ends));
             groups.push(Reader { group_id, state, partitions, lag });
@@ -173,17 +173,18 @@ mod tests {
     use crate::types::LeaderEpoch;
 
     #[test]
-    fn lags_are_told_where_all_is_known_and_are_never_below_nothing() {
-        let place = |partition| TopicPartition::new("t", partition);
+    fn group_lag_needs_all_end_offsets_and_is_never_negative() {
+        let topic_partition = |partition| TopicPartition::new("t", partition);
         let committed = |pairs: &[(i32, i64)]| {
             let committed = |&(partition, offset): &(i32, i64)| {
                 let committed =
                     Committed { offset: Offset(offset), leader_epoch: LeaderEpoch::NONE };
-                (place(partition), committed)
+                (topic_partition(partition), committed)
             };
             pairs.iter().map(committed).collect::<Offsets>()
         };
-        let ends = BTreeMap::from([(place(0), Offset(10)), (place(1), Offset(20))]);
+        let ends =
+            BTreeMap::from([(topic_partition(0), Offset(10)), (topic_partition(1), Offset(20))]);
         for (pairs, expected) in [
             (&[][..], None),
             (&[(7, 1)], None),

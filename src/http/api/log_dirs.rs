@@ -56,18 +56,18 @@ struct Directory {
 pub(super) async fn show(State(node): State<Arc<Node>>) -> Result<Json<LogDirs>, ApiError> {
     let cluster = node.cluster()?;
     let brokers = cluster.live_brokers().await?;
-    let asking = brokers.into_keys().map(|broker| {
+    let requests = brokers.into_keys().map(|broker| {
         let cluster = &cluster;
         async move {
-            let told = cluster.log_dirs(broker).await;
+            let response = cluster.log_dirs(broker).await;
             NodeDirs {
                 node_id: broker.0,
-                error: told.as_ref().err().map(ToString::to_string),
-                directories: told.unwrap_or_default().iter().map(directory).collect(),
+                error: response.as_ref().err().map(ToString::to_string),
+                directories: response.unwrap_or_default().iter().map(directory).collect(),
             }
         }
     });
-    let mut nodes: Vec<NodeDirs> = join_all(asking).await;
+    let mut nodes: Vec<NodeDirs> = join_all(requests).await;
     let image = node.image();
     let fenced = image.brokers.values().filter(|broker| broker.fenced);
     nodes.extend(fenced.map(|broker| NodeDirs {
@@ -80,20 +80,20 @@ pub(super) async fn show(State(node): State<Arc<Node>>) -> Result<Json<LogDirs>,
     Ok(Json(LogDirs { nodes }))
 }
 
-fn directory(told: &DescribeLogDirsResult) -> Directory {
-    let logs = || told.topics.iter().flat_map(|topic| &topic.partitions);
+fn directory(result: &DescribeLogDirsResult) -> Directory {
+    let logs = || result.topics.iter().flat_map(|topic| &topic.partitions);
     let known = |bytes: i64| u64::try_from(bytes).ok();
-    let error = match ErrorCode::from_code(told.error_code) {
+    let error = match ErrorCode::from_code(result.error_code) {
         Some(ErrorCode::None) => None,
         Some(code) => Some(code.name()),
         None => Some(ErrorCode::UnknownServerError.name()),
     };
     Directory {
-        path: told.log_dir.to_string(),
+        path: result.log_dir.to_string(),
         error,
-        is_cordoned: told.is_cordoned,
-        total_bytes: known(told.total_bytes),
-        usable_bytes: known(told.usable_bytes),
+        is_cordoned: result.is_cordoned,
+        total_bytes: known(result.total_bytes),
+        usable_bytes: known(result.usable_bytes),
         size_bytes: logs().filter_map(|log| known(log.partition_size)).sum(),
         replicas: logs().count(),
     }

@@ -210,7 +210,7 @@ mod tests {
     use crate::schema::registry::{Change, NewSchema, Registry};
 
     #[test]
-    fn text_is_shown_as_text_and_cut_between_characters() {
+    fn utf8_data_is_shown_as_text_and_truncated_between_characters() {
         let long = "é".repeat(MAX_SHOWN_BYTES);
         let odd = format!("x{long}");
         let shown = "é".repeat(MAX_SHOWN_BYTES / 2 - 1);
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn data_that_names_a_schema_is_read_with_it() {
+    fn data_with_a_schema_id_is_decoded_unless_truncated() {
         let mut registry = Registry::default();
         let schema = NewSchema { schema: Some(r#""long""#.to_owned()), ..Default::default() };
         let subject = "orders-value".to_owned();
@@ -254,17 +254,17 @@ mod tests {
         };
         let mut reader = Reader::new(Arc::new(registry));
         let read = message(data(MAX_SHOWN_BYTES)).decoded(&mut reader).value.unwrap();
-        let told = serde_json::to_value(&read).unwrap();
+        let serialized = serde_json::to_value(&read).unwrap();
         let decoded =
             json!({"json": "42", "schema_id": 1, "subject": "orders-value", "version": 1});
-        assert_eq!(told["decoded"], decoded);
+        assert_eq!(serialized["decoded"], decoded);
         assert_eq!(read.read().unwrap(), field, "what is sent again is what was written");
         let cut = message(data(3)).decoded(&mut reader).value.unwrap();
         assert_eq!(cut.decoded, None);
     }
 
     #[test]
-    fn what_is_to_be_written_is_said_in_one_way() {
+    fn data_to_produce_is_either_text_or_base64() {
         for (data, expected) in [
             (json!({"text": "a"}), Some(&b"a"[..])),
             (json!({"base64": "/wA="}), Some(&[0xff, 0x00])),

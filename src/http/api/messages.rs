@@ -17,7 +17,7 @@ use crate::client::log_offsets::LogPoint;
 use crate::client::producer::{Producer, ProducerRecord};
 use crate::http::api::message::{Data, MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
 use crate::http::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
-use crate::http::api::topic::places;
+use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named, Params};
 use crate::http::node::Node;
@@ -119,23 +119,23 @@ pub(super) async fn spans(
         None => None,
     };
     let page = params.page.as_deref().map(read_page).transpose()?;
-    let is_wanted = |place: &TopicPartition| {
-        page.as_ref().is_none_or(|page| page.contains_key(&place.partition.0))
+    let is_wanted = |topic_partition: &TopicPartition| {
+        page.as_ref().is_none_or(|page| page.contains_key(&topic_partition.partition.0))
     };
-    let unreadable = partitions.iter().filter(|place| !starts.contains_key(place));
-    let unreadable = unreadable.filter(|place| is_wanted(place)).map(|place| place.partition.0);
+    let unreadable = partitions.iter().filter(|it| !starts.contains_key(it));
+    let unreadable = unreadable.filter(|it| is_wanted(it)).map(|it| it.partition.0);
     let unreadable = unreadable.collect();
     let mut spans = Spans::new();
-    for (place, start) in starts {
-        let Some(&end) = ends.get(&place) else { continue };
+    for (topic_partition, start) in starts {
+        let Some(&end) = ends.get(&topic_partition) else { continue };
         let turn = match &page {
             // A partition that is not named has no more messages.
-            Some(page) => match page.get(&place.partition.0) {
+            Some(page) => match page.get(&topic_partition.partition.0) {
                 Some(&turn) => Some(turn),
                 None => continue,
             },
             None => match &at_time {
-                Some(at_time) => Some(at_time.get(&place).copied().unwrap_or(end)),
+                Some(at_time) => Some(at_time.get(&topic_partition).copied().unwrap_or(end)),
                 None => params.offset.map(Offset),
             },
         };
@@ -144,7 +144,7 @@ pub(super) async fn spans(
             true => start..turn.unwrap_or(end),
             false => turn.unwrap_or(start)..end,
         };
-        spans.insert(place, span);
+        spans.insert(topic_partition, span);
     }
     Ok((spans, unreadable))
 }
@@ -240,8 +240,9 @@ pub(super) async fn read(
         limit: Amount { record_bytes: MAX_READ_BYTES / spans.len().max(1), ..limit },
         shown: if is_alone { MAX_SHOWN_ALONE_BYTES } else { MAX_SHOWN_BYTES },
     };
-    let reading =
-        spans.into_iter().map(|(place, span)| async move { reader.read(&place, span).await });
+    let reading = spans
+        .into_iter()
+        .map(|(partition, span)| async move { reader.read(&partition, span).await });
     let mut reading = futures::stream::iter(reading).buffered(PARTITIONS_AT_ONCE);
     let (mut parts, mut added_bytes) = (Parts::new(), 0);
     while let Some(part) = reading.try_next().await? {
@@ -266,17 +267,17 @@ impl Node {
         topic: &str,
         only: Option<i32>,
     ) -> Result<BTreeSet<TopicPartition>, ApiError> {
-        let mut places = places(&*self.known_topic(topic)?);
+        let mut selected = topic_partitions(&*self.known_topic(topic)?);
         if let Some(partition) = only {
-            places.retain(|place| place.partition.0 == partition);
-            if places.is_empty() {
+            selected.retain(|it| it.partition.0 == partition);
+            if selected.is_empty() {
                 return Err(ApiError::kafka(
                     ErrorCode::UnknownTopicOrPartition,
                     format!("topic '{topic}' has no partition {partition}"),
                 ));
             }
         }
-        Ok(places)
+        Ok(selected)
     }
 }
 
@@ -333,11 +334,11 @@ pub(super) async fn write(
         headers: headers.collect::<Result<_, ApiError>>()?,
         token: 0,
     };
-    let (told, delivery) = oneshot::channel();
-    let told = Mutex::new(Some(told));
+    let (sender, delivery) = oneshot::channel();
+    let sender = Mutex::new(Some(sender));
     let sink = move |delivery| {
         // The client may have disconnected.
-        let _ = told.lock().take().map(|told| told.send(delivery));
+        let _ = sender.lock().take().map(|sender| sender.send(delivery));
     };
     // The client's metadata may be old: a deleted topic may have had the same name.
     let cluster = node.cluster()?;
@@ -361,7 +362,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_place_to_begin_is_said() {
+    fn page_params_accept_only_one_start_position() {
         for (query, expected) in [
             ("", Some(true)),
             ("from=end&limit=7", Some(true)),
@@ -380,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn where_to_go_on_is_read_back() {
+    fn page_token_is_parsed_into_offsets() {
         let two = BTreeMap::from([(0, Offset(5)), (12, Offset(0))]);
         for (text, expected) in [("0:5,12:0", Some(two)), ("0", None), ("a:1", None), ("", None)] {
             assert_eq!(read_page(text).ok(), expected, "{text}");
@@ -409,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_go_by_time_and_leave_nothing_out() {
+    fn pages_merge_partitions_by_timestamp_without_gaps() {
         let one = || part(0, &[(97, 10), (98, 30), (99, 20)], 97);
         let other = || part(1, &[(99, 25)], 0);
         for (limit, is_backwards, offsets, next) in [

@@ -9,7 +9,7 @@
 //! - `messages`: reads pages of records and writes one; `page_reader`: a page's part of one partition;
 //!   `message`: the format of a record;
 //!   `content`: a whole key or value. `tail`: new messages as they arrive. `search`: searches a
-//!   topic, with `search_params`; `sought`: excerpts around matches
+//!   topic, with `search_params`; `excerpts`: the text around matches
 //! - `export`: messages as a file; `selection`: the messages for it, `csv`: the format of its cells
 //! - `groups`, `group`: consumer groups; `offsets`: sets the offsets of a group; `producers`: those that
 //!   write to a topic; `transactions`: those that readers of a topic wait for, and those that were
@@ -33,6 +33,7 @@ mod copies;
 pub(super) mod copy_list;
 mod csv;
 mod events;
+mod excerpts;
 mod export;
 mod features;
 mod group;
@@ -52,7 +53,6 @@ mod schemas;
 mod search;
 mod search_params;
 mod selection;
-mod sought;
 mod tail;
 mod throughput;
 mod timeline;

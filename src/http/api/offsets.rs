@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use crate::client::groups::offsets::{Committed, Offsets};
 use crate::client::log_offsets::LogPoint;
 use crate::client::{ClientFailure, Cluster};
-use crate::http::api::topic::places;
+use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
@@ -87,19 +87,19 @@ pub(super) async fn reset(
         Err(failure) if failure.code() == Some(ErrorCode::GroupIdNotFound) => Offsets::new(),
         outcome => outcome?,
     };
-    let places = scope(&node, &reset, &committed)?;
-    let after = plan(&cluster, &places, &committed, reset.to).await?;
+    let partitions = scope(&node, &reset, &committed)?;
+    let after = plan(&cluster, &partitions, &committed, reset.to).await?;
     if !reset.dry_run {
         check_inactive(&cluster, &id).await?;
-        let commits = after.iter().map(|(place, &offset)| {
-            (place.clone(), Committed { offset, leader_epoch: LeaderEpoch::NONE })
+        let commits = after.iter().map(|(topic_partition, &offset)| {
+            (topic_partition.clone(), Committed { offset, leader_epoch: LeaderEpoch::NONE })
         });
         cluster.commit_offsets(&id, &commits.collect()).await?;
     }
-    let offsets = after.into_iter().map(|(place, after)| ResetOffset {
-        before: committed.get(&place).map(|before| before.offset.0),
-        topic: place.topic.as_str().to_owned(),
-        partition: place.partition.0,
+    let offsets = after.into_iter().map(|(topic_partition, after)| ResetOffset {
+        before: committed.get(&topic_partition).map(|before| before.offset.0),
+        topic: topic_partition.topic.as_str().to_owned(),
+        partition: topic_partition.partition.0,
         after: after.0,
     });
     Ok(Json(ResetOffsets { offsets: offsets.collect() }))
@@ -120,7 +120,7 @@ fn scope(
             (None, false) => Ok(committed.keys().cloned().collect()),
         };
     };
-    let all = places(&*node.known_topic(topic)?);
+    let all = topic_partitions(&*node.known_topic(topic)?);
     let Some(wanted) = &reset.partitions else { return Ok(all) };
     let is_there = |number: &i32| all.contains(&TopicPartition::new(topic.as_str(), *number));
     if let Some(missing) = wanted.iter().find(|number| !is_there(number)) {
@@ -129,34 +129,34 @@ fn scope(
             format!("topic '{topic}' has no partition {missing}"),
         ));
     }
-    Ok(all.into_iter().filter(|place| wanted.contains(&place.partition.0)).collect())
+    Ok(all.into_iter().filter(|it| wanted.contains(&it.partition.0)).collect())
 }
 
 async fn plan(
     cluster: &Cluster,
-    places: &BTreeSet<TopicPartition>,
+    partitions: &BTreeSet<TopicPartition>,
     committed: &Offsets,
     to: Target,
 ) -> Result<BTreeMap<TopicPartition, Offset>, ApiError> {
-    let starts = cluster.log_offsets(places, LogPoint::Start, false).await?;
-    let ends = cluster.log_offsets(places, LogPoint::End, false).await?;
+    let starts = cluster.log_offsets(partitions, LogPoint::Start, false).await?;
+    let ends = cluster.log_offsets(partitions, LogPoint::End, false).await?;
     let at_time = match to {
         Target::TimestampMs(time) => {
-            cluster.log_offsets(places, LogPoint::At(TimestampMs(time)), false).await?
+            cluster.log_offsets(partitions, LogPoint::At(TimestampMs(time)), false).await?
         }
         _ => BTreeMap::new(),
     };
-    let plan = places.iter().map(|place| {
-        let (Some(&start), Some(&end)) = (starts.get(place), ends.get(place)) else {
-            let message = format!("{place} has no leader: try again when it has one");
+    let plan = partitions.iter().map(|partition| {
+        let (Some(&start), Some(&end)) = (starts.get(partition), ends.get(partition)) else {
+            let message = format!("{partition} has no leader: try again when it has one");
             return Err(ApiError::kafka(ErrorCode::LeaderNotAvailable, message));
         };
-        let before = committed.get(place).map(|committed| committed.offset);
-        let after = new_offset(to, [start, end], before, at_time.get(place).copied());
+        let before = committed.get(partition).map(|committed| committed.offset);
+        let after = new_offset(to, [start, end], before, at_time.get(partition).copied());
         let after = after.ok_or_else(|| {
-            ApiError::invalid(format!("{place} has no committed offset to count from"))
+            ApiError::invalid(format!("{partition} has no committed offset to count from"))
         })?;
-        Ok((place.clone(), after))
+        Ok((partition.clone(), after))
     });
     plan.collect()
 }
@@ -202,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_goes_on_within_the_log() {
+    fn offset_reset_is_clamped_to_the_log() {
         let log = [Offset(10), Offset(90)];
         let before = Some(Offset(50));
         for (to, before, at_time, expected) in [

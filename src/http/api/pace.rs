@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_left_follows_what_was_copied_lately() {
+    fn reassignment_time_left_follows_the_recent_copy_rate() {
         let start = Monotonic(Duration::from_secs(100));
         let mut seen = Seen::default();
         for (after_s, left, done, copied, rate, time_left_s) in [
@@ -139,10 +139,10 @@ mod tests {
             (71, vec![], 0, 0, None, None),
         ] {
             let at = start.plus(Duration::from_secs(after_s));
-            let told = seen.look(at, copies(&left));
-            assert_eq!((told.done, told.copied_bytes), (done, copied), "after {after_s} s");
-            assert_eq!(told.bytes_per_s, rate, "after {after_s} s");
-            let left_s = told.time_left.map(|left| left.as_secs());
+            let estimate = seen.look(at, copies(&left));
+            assert_eq!((estimate.done, estimate.copied_bytes), (done, copied), "after {after_s} s");
+            assert_eq!(estimate.bytes_per_s, rate, "after {after_s} s");
+            let left_s = estimate.time_left.map(|left| left.as_secs());
             assert_eq!(left_s, time_left_s, "after {after_s} s");
         }
     }

@@ -84,19 +84,19 @@ impl PageReader<'_> {
     /// Reads the first messages of `span`; backwards, the last ones.
     pub async fn read(
         &self,
-        place: &TopicPartition,
+        topic_partition: &TopicPartition,
         span: Range<Offset>,
     ) -> Result<Part, ApiError> {
         let (messages, reached) = match self.is_backwards {
-            true => self.last(place, span.clone()).await?,
-            false => self.first(place, span.clone()).await?,
+            true => self.last(topic_partition, span.clone()).await?,
+            false => self.first(topic_partition, span.clone()).await?,
         };
-        Ok(Part { partition: place.partition, span, messages, reached })
+        Ok(Part { partition: topic_partition.partition, span, messages, reached })
     }
 
     async fn first(
         &self,
-        place: &TopicPartition,
+        partition: &TopicPartition,
         span: Range<Offset>,
     ) -> Result<(VecDeque<Message>, Offset), ApiError> {
         let (mut messages, mut amount) = (VecDeque::new(), Amount::default());
@@ -113,13 +113,13 @@ impl PageReader<'_> {
                 _ => ControlFlow::Continue(()),
             }
         };
-        let reached = self.cluster.visit_records(place, span, self.options, take).await?;
+        let reached = self.cluster.visit_records(partition, span, self.options, take).await?;
         Ok((messages, reached))
     }
 
     async fn last(
         &self,
-        place: &TopicPartition,
+        partition: &TopicPartition,
         span: Range<Offset>,
     ) -> Result<(VecDeque<Message>, Offset), ApiError> {
         let (mut messages, mut amount) = (VecDeque::new(), Amount::default());
@@ -143,7 +143,7 @@ impl PageReader<'_> {
                 }
                 ControlFlow::Continue(())
             };
-            self.cluster.visit_records(place, begin..reached, self.options, take).await?;
+            self.cluster.visit_records(partition, begin..reached, self.options, take).await?;
             window = next_window(window, before.len(), amount.room(self.limit));
             before.append(&mut messages);
             (messages, reached) = (before, from);
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_window_has_no_more_records_than_the_page_has_room_for() {
+    fn read_window_is_bounded_by_the_room_left_in_the_page() {
         let limit = Amount { messages: 500, record_bytes: 4_000_000, memory_bytes: 2_000_000 };
         for (window, found, record_bytes, memory_bytes, expected) in [
             (1, 1, 100, 300, 16),

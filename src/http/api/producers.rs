@@ -9,7 +9,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::client::transactions::Producers;
-use crate::http::api::topic::places;
+use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
 use crate::http::node::Node;
@@ -52,9 +52,9 @@ pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
     Named(name): Named<String>,
 ) -> Result<Json<ProducerList>, ApiError> {
-    let places = places(&*node.known_topic(&name)?);
+    let partitions = topic_partitions(&*node.known_topic(&name)?);
     let cluster = node.cluster()?;
-    let described = cluster.describe_producers(&places, None).await?;
+    let described = cluster.describe_producers(&partitions, None).await?;
     let ids: BTreeSet<i64> =
         described.values().flatten().flatten().map(|producer| producer.producer_id).collect();
     let ids: Vec<ProducerId> = ids.into_iter().map(ProducerId).collect();
@@ -69,8 +69,8 @@ pub(super) async fn of_topic(
 
 fn list(described: Producers, names: &BTreeMap<ProducerId, String>) -> ProducerList {
     let mut list = ProducerList { producers: Vec::new(), not_known: Vec::new() };
-    for (place, producers) in described {
-        let partition = place.partition.0;
+    for (topic_partition, producers) in described {
+        let partition = topic_partition.partition.0;
         let Ok(producers) = producers else {
             list.not_known.push(partition);
             continue;
@@ -98,7 +98,7 @@ mod tests {
     use crate::types::TopicPartition;
 
     #[test]
-    fn absent_values_are_null_and_partitions_without_an_answer_are_named() {
+    fn producer_list_has_null_for_absent_values_and_names_failed_partitions() {
         let marked = DescribedProducer {
             producer_id: 7,
             producer_epoch: 2,
@@ -120,7 +120,7 @@ mod tests {
         ]);
         let list = list(described, &BTreeMap::from([(ProducerId(8), "billing".to_owned())]));
         assert_eq!(list.not_known, [1]);
-        let told: Vec<_> = list
+        let listed: Vec<_> = list
             .producers
             .iter()
             .map(|it| {
@@ -132,6 +132,9 @@ mod tests {
                 )
             })
             .collect();
-        assert_eq!(told, [(None, None, Some(50), None), (Some("billing"), Some(3), None, Some(0))]);
+        assert_eq!(
+            listed,
+            [(None, None, Some(50), None), (Some("billing"), Some(3), None, Some(0))]
+        );
     }
 }

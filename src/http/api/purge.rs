@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::client::ClientFailure;
-use crate::http::error::{ApiError, Refusal, Refused};
+use crate::http::error::{ApiError, ErrorDetail, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
 use crate::types::{ErrorCode, Offset, TopicPartition};
@@ -40,7 +40,7 @@ struct PurgedPartition {
     /// The first offset after the deletion; null if nothing was deleted.
     start_offset: Option<i64>,
     /// The reason why nothing was deleted.
-    error: Option<Refusal>,
+    error: Option<ErrorDetail>,
 }
 
 /// Deletes all messages of a topic, or of some of its partitions, up to the current end.
@@ -76,11 +76,11 @@ pub(super) async fn purge(
     let outcomes = node.cluster()?.delete_records(&offsets).await?;
     let mut partitions = Vec::new();
     let mut last_error = None;
-    for (place, outcome) in outcomes {
+    for (topic_partition, outcome) in outcomes {
         let outcome = outcome.map_err(|failure| refusal(&name, failure));
         let error = outcome.as_ref().err().cloned();
         partitions.push(PurgedPartition {
-            partition: place.partition.0,
+            partition: topic_partition.partition.0,
             start_offset: outcome.ok().map(|offset| offset.0),
             error: error.clone().map(|error| error.body().error),
         });
@@ -98,8 +98,8 @@ fn all(
     topic: &str,
     only: Option<i32>,
 ) -> Result<BTreeMap<TopicPartition, Offset>, ApiError> {
-    let places = node.partitions(topic, only)?;
-    Ok(places.into_iter().map(|place| (place, UP_TO_THE_END)).collect())
+    let partitions = node.partitions(topic, only)?;
+    Ok(partitions.into_iter().map(|partition| (partition, UP_TO_THE_END)).collect())
 }
 
 /// Adds an explanation that names the topic: the protocol returns only an error code.

@@ -43,8 +43,8 @@ struct Member {
     responses((status = 200, body = Quorum), (status = "default", body = Refused))
 )]
 pub(super) async fn show(State(node): State<Arc<Node>>) -> Result<Json<Quorum>, ApiError> {
-    let told = node.cluster()?.describe_quorum().await?;
-    let quorum = told.topics.into_iter().flat_map(|topic| topic.partitions).next();
+    let response = node.cluster()?.describe_quorum().await?;
+    let quorum = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     let quorum = quorum.unwrap_or_default();
     let end = quorum.current_voters.iter().map(|voter| voter.log_end_offset).max().unwrap_or(-1);
     let members = |replicas: &[ReplicaState]| replicas.iter().map(|it| member(it, end)).collect();

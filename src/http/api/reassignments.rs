@@ -15,7 +15,7 @@ use crate::client::log_sizes::LogSizes;
 use crate::client::throttles::{RATES, REPLICAS};
 use crate::http::api::pace::{Copies, Copying, Estimate};
 use crate::http::api::plans::{Move, check_idle, refusal};
-use crate::http::error::{ApiError, Refusal, Refused};
+use crate::http::error::{ApiError, ErrorDetail, Refused};
 use crate::http::extract::Body;
 use crate::http::node::Node;
 use crate::metadata::layout::{Held, Layout};
@@ -182,7 +182,7 @@ pub(super) struct Outcome {
 struct RefusedMove {
     topic: String,
     partition: i32,
-    error: Refusal,
+    error: ErrorDetail,
 }
 
 /// Carries out a plan. It is refused if the cluster has changed since it was made.
@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_is_what_the_leader_has_more() {
+    fn reassignment_bytes_left_are_measured_against_the_leaders_log() {
         let mut sizes = LogSizes::default();
         for (node, partition_size) in [(1, 1_000), (2, 1_000), (3, 400)] {
             let log = DescribeLogDirsPartition { partition_size, ..Default::default() };
@@ -441,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_is_carried_out_only_as_it_was_shown() {
+    fn stale_or_invalid_reassignment_plan_is_refused() {
         let layout = Layout::with(&[1, 2, 4], &[3], &[("a", &[1, 2], &[1, 2]), ("b", &[3], &[])]);
         let new = checked(&layout, &[moved("a", &[1, 2], &[4, 2])]).unwrap();
         assert_eq!(new, [(TopicPartition::new("a", 0), [4, 2].map(NodeId).to_vec())].into());

@@ -99,8 +99,8 @@ fn shown((version, parsed): &Known, earlier: Option<&Known>) -> SchemaView {
         let (old, new_name, old_name) = (old.as_ref()?, name(version), name(before));
         let forth = new.cannot_read(old, Roles { reader: &new_name, writer: &old_name });
         let back = old.cannot_read(new, Roles { reader: &old_name, writer: &new_name });
-        let told = |all: Vec<crate::schema::Difference>| all.into_iter().map(|it| it.message);
-        Some((told(forth).collect(), told(back).collect()))
+        let messages = |all: Vec<crate::schema::Difference>| all.into_iter().map(|it| it.message);
+        Some((messages(forth).collect(), messages(back).collect()))
     });
     let (cannot_read_earlier, unreadable_for_earlier) = compared.unwrap_or_default();
     SchemaView {
@@ -120,7 +120,7 @@ mod tests {
     use crate::schema::registry::{Change, NewSchema};
 
     #[test]
-    fn each_version_is_compared_with_the_one_before() {
+    fn each_schema_version_is_compared_with_the_previous_one() {
         let mut registry = Registry::default();
         for fields in [
             r#"{"name":"id","type":"long"}"#,
@@ -140,12 +140,12 @@ mod tests {
         }
         let shown = view(&registry, &"orders-value".into());
         assert_eq!(shown.compatibility, "BACKWARD");
-        let told: Vec<_> = shown
+        let counts: Vec<_> = shown
             .versions
             .iter()
             .map(|it| (it.version, it.cannot_read_earlier.len(), it.unreadable_for_earlier.len()))
             .collect();
-        assert_eq!(told, [(3, 0, 1), (2, 0, 0), (1, 0, 0)]);
+        assert_eq!(counts, [(3, 0, 1), (2, 0, 0), (1, 0, 0)]);
         assert!(shown.versions[0].unreadable_for_earlier[0].contains("`id`"));
     }
 }

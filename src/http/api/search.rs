@@ -16,13 +16,13 @@ use utoipa::ToSchema;
 
 use crate::client::log_offsets::LogPoint;
 use crate::client::{ClientFailure, Cluster};
+use crate::http::api::excerpts::ExcerptFinder;
 use crate::http::api::message::{Data, MAX_SHOWN_BYTES, Message};
 use crate::http::api::search_params::{Case, Order, SearchParams, SearchPlace};
-use crate::http::api::sought::Sought;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Named, Params};
 use crate::http::node::Node;
-use crate::http::stream::{Told, respond};
+use crate::http::stream::{StreamEvent, respond};
 use crate::protocol::own::search_records::{
     SearchRecordsField, SearchRecordsMatch, SearchRecordsRequest, SearchRecordsResponse,
 };
@@ -79,7 +79,7 @@ pub(super) enum SearchEvent {
     Failed(Refused),
 }
 
-impl Told for SearchEvent {
+impl StreamEvent for SearchEvent {
     fn name(&self) -> &'static str {
         match self {
             SearchEvent::Match(_) => "match",
@@ -112,17 +112,17 @@ pub(super) async fn search(
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
     let reservation = node.memory.scan().await?;
     let events = begin(&node, &name, &params, limit).await?;
-    let sought = Arc::new(Sought::new(&params));
+    let finder = Arc::new(ExcerptFinder::new(&params));
     let (reader, topic) = (Arc::clone(&node), TopicName::new(&name));
     // One after the other, because the client reads them no faster.
     let events = events.then(move |event| {
         // Held until the stream ends.
         let _held = &reservation;
-        let (node, topic, sought) = (Arc::clone(&reader), topic.clone(), Arc::clone(&sought));
+        let (node, topic, finder) = (Arc::clone(&reader), topic.clone(), Arc::clone(&finder));
         async move {
             match event {
                 SearchEvent::Match(found) => {
-                    let found = sought.with_excerpt(&node, &topic, found).await;
+                    let found = finder.with_excerpt(&node, &topic, found).await;
                     SearchEvent::Match(found.decoded(&mut node.schemas.reader()))
                 }
                 other => other,
@@ -159,26 +159,26 @@ pub(super) async fn begin(
     };
     let sizes = node.log_sizes().await;
     let topic = node.known_topic(name)?;
-    let unreadable = partitions.iter().filter(|place| !starts.contains_key(place));
-    let unreadable = unreadable.map(|place| place.partition.0).collect();
+    let unreadable = partitions.iter().filter(|it| !starts.contains_key(it));
+    let unreadable = unreadable.map(|it| it.partition.0).collect();
     let mut total_bytes = 0;
     let window = (params.order == Some(Order::Newest)).then(|| {
         let each = limit.div_ceil(starts.len().max(1));
         i64::try_from(each).unwrap_or(i64::MAX).clamp(LEAST_WINDOW, LAST_WINDOW)
     });
     let mut parts = VecDeque::new();
-    for (place, start) in starts {
-        let Some(&end) = ends.get(&place) else { continue };
+    for (topic_partition, start) in starts {
+        let Some(&end) = ends.get(&topic_partition) else { continue };
         let from = match &young {
-            Some(young) => young.get(&place).copied().unwrap_or(end),
+            Some(young) => young.get(&topic_partition).copied().unwrap_or(end),
             None => start,
         };
-        let size = topic
-            .partition(place.partition)
-            .and_then(|partition| sizes.log(partition.leader?, &topic.name, place.partition));
+        let size = topic.partition(topic_partition.partition).and_then(|partition| {
+            sizes.log(partition.leader?, &topic.name, topic_partition.partition)
+        });
         total_bytes += share(size.unwrap_or(0), start..end, from);
         if from < end {
-            let (partition, max_matches) = (place.partition.0, FIRST_MATCHES);
+            let (partition, max_matches) = (topic_partition.partition.0, FIRST_MATCHES);
             parts.push_back(Part { partition, left: from..end, window, max_matches });
         }
     }
@@ -463,7 +463,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_search_ends_with_its_reason() {
+    async fn last_search_event_gives_the_reason_for_the_end() {
         for (slices, matches, last) in [
             (vec![], 0, r#"{"reason":"end","unreadable":[7]}"#),
             (vec![slice(2, 5), slice(0, 5)], 2, r#"{"reason":"end","unreadable":[7]}"#),
@@ -484,16 +484,16 @@ mod tests {
             ),
         ] {
             let events = events(iter(slices).boxed(), Progress::default(), 3, vec![7]);
-            let told: Vec<SearchEvent> = events.collect().await;
+            let emitted: Vec<SearchEvent> = events.collect().await;
             let is_match = |event: &&SearchEvent| event.name() == "match";
-            assert_eq!(told.iter().filter(is_match).count(), matches, "{told:?}");
-            let end = serde_json::to_string(told.last().unwrap()).unwrap();
+            assert_eq!(emitted.iter().filter(is_match).count(), matches, "{emitted:?}");
+            let end = serde_json::to_string(emitted.last().unwrap()).unwrap();
             assert!(end.contains(last), "{end}");
         }
     }
 
     #[test]
-    fn what_is_left_of_a_log_is_told_by_its_offsets() {
+    fn bytes_left_to_search_are_estimated_from_offsets() {
         let log = Offset(100)..Offset(300);
         for (from, expected) in [(100, 1000), (200, 500), (300, 0)] {
             assert_eq!(share(1000, log.clone(), Offset(from)), expected);

@@ -51,18 +51,20 @@ impl Selection {
     /// Returns the next messages, few or many; none at the end.
     pub async fn next(&mut self, node: &Node) -> Result<Vec<Message>, ApiError> {
         self.fill(node, None).await?;
-        while let Some(place) = self.turn().filter(|place| self.postponed.contains_key(place)) {
-            self.postponed.remove(&place);
-            self.fill(node, Some(&place)).await?;
+        while let Some(partition) =
+            self.turn().filter(|partition| self.postponed.contains_key(partition))
+        {
+            self.postponed.remove(&partition);
+            self.fill(node, Some(&partition)).await?;
         }
         let mut taken = Vec::new();
-        while let Some(place) = self.turn() {
-            let Some(queue) = self.ready.get_mut(&place) else { break };
+        while let Some(partition) = self.turn() {
+            let Some(queue) = self.ready.get_mut(&partition) else { break };
             taken.extend(queue.pop_front());
             if queue.is_empty() {
-                self.ready.remove(&place);
+                self.ready.remove(&partition);
                 // The next partition is unknown until this one's next message has been read.
-                if self.left.contains_key(&place) {
+                if self.left.contains_key(&partition) {
                     break;
                 }
             }
@@ -74,11 +76,13 @@ impl Selection {
     /// The partition whose next message comes first.
     fn turn(&self) -> Option<TopicPartition> {
         let ready = self.ready.iter();
-        let ready = ready.filter_map(|(place, queue)| Some((place, queue.front()?.timestamp_ms)));
-        let heads = ready.chain(self.postponed.iter().map(|(place, at)| (place, *at)));
-        let heads = heads
-            .map(|(place, at)| (if self.is_backwards { at.saturating_neg() } else { at }, place));
-        heads.min().map(|(_, place)| place.clone())
+        let ready =
+            ready.filter_map(|(partition, queue)| Some((partition, queue.front()?.timestamp_ms)));
+        let heads = ready.chain(self.postponed.iter().map(|(partition, at)| (partition, *at)));
+        let heads = heads.map(|(partition, at)| {
+            (if self.is_backwards { at.saturating_neg() } else { at }, partition)
+        });
+        heads.min().map(|(_, partition)| partition.clone())
     }
 
     /// Reads until the next message of every partition is known. That of `due` is not postponed.
@@ -99,21 +103,23 @@ impl Selection {
         let mut pauses = 0;
         loop {
             self.left.retain(|_, span| span.start < span.end);
-            let is_known =
-                |place| self.ready.contains_key(place) || self.postponed.contains_key(place);
-            let hungry = self.left.iter().filter(|(place, _)| !is_known(*place));
-            let hungry: Spans = hungry.map(|(place, span)| (place.clone(), span.clone())).collect();
+            let is_known = |partition| {
+                self.ready.contains_key(partition) || self.postponed.contains_key(partition)
+            };
+            let hungry = self.left.iter().filter(|(partition, _)| !is_known(*partition));
+            let hungry: Spans =
+                hungry.map(|(partition, span)| (partition.clone(), span.clone())).collect();
             if hungry.is_empty() {
                 return Ok(());
             }
-            let reading = hungry.into_iter().map(|(place, span)| async move {
-                reader.read(&place, span).await.map(|part| (place, part))
+            let reading = hungry.into_iter().map(|(partition, span)| async move {
+                reader.read(&partition, span).await.map(|part| (partition, part))
             });
             let mut reading = futures::stream::iter(reading).buffered(PARTITIONS_AT_ONCE);
             let mut has_moved = false;
-            while let Some((place, part)) = reading.try_next().await? {
-                let is_due = due == Some(&place);
-                has_moved |= self.keep(place, part, is_due);
+            while let Some((partition, part)) = reading.try_next().await? {
+                let is_due = due == Some(&partition);
+                has_moved |= self.keep(partition, part, is_due);
             }
             if !has_moved {
                 pauses += 1;
@@ -127,18 +133,18 @@ impl Selection {
     }
 
     /// Keeps what was read, if there is room. Returns false if reading has not got any further.
-    fn keep(&mut self, place: TopicPartition, mut part: Part, is_due: bool) -> bool {
-        let Some(span) = self.left.get_mut(&place) else { return false };
+    fn keep(&mut self, partition: TopicPartition, mut part: Part, is_due: bool) -> bool {
+        let Some(span) = self.left.get_mut(&partition) else { return false };
         if self.is_backwards {
             part.messages.make_contiguous().reverse();
         }
         if let Some(next) = part.messages.front() {
             if self.ready_bytes > READ_AHEAD_BYTES && !is_due {
-                self.postponed.insert(place, next.timestamp_ms);
+                self.postponed.insert(partition, next.timestamp_ms);
                 return true;
             }
             self.ready_bytes += part.messages.iter().map(Message::memory_bytes).sum::<usize>();
-            self.ready.insert(place, part.messages);
+            self.ready.insert(partition, part.messages);
         }
         let edge = if self.is_backwards { &mut span.end } else { &mut span.start };
         std::mem::replace(edge, part.reached) != part.reached

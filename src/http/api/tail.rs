@@ -14,7 +14,7 @@ use crate::http::api::message::{MAX_SHOWN_BYTES, Message};
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Named, Params};
 use crate::http::node::Node;
-use crate::http::stream::{Told, respond};
+use crate::http::stream::{StreamEvent, respond};
 
 /// The selection of messages.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -33,7 +33,7 @@ enum TailEvent {
     Failed(Refused),
 }
 
-impl Told for TailEvent {
+impl StreamEvent for TailEvent {
     fn name(&self) -> &'static str {
         match self {
             TailEvent::Message(_) => "message",
@@ -64,7 +64,7 @@ pub(super) async fn follow(
     let partitions = node.partitions(&name, params.partition)?;
     let cluster = node.cluster()?;
     let ends = cluster.log_offsets(&partitions, LogPoint::End, false).await?;
-    let from_now = ends.into_iter().map(|(place, end)| (place, Start::At(end))).collect();
+    let from_now = ends.into_iter().map(|(partition, end)| (partition, Start::At(end))).collect();
     let consumer = Consumer::start(cluster, node.reading.clone(), from_now).await?;
     // The consumer fetches no faster than the client reads, and ends with the stream.
     let state = Some((consumer, node.schemas.reader(), Arc::clone(&node.schemas)));

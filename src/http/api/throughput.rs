@@ -48,22 +48,22 @@ impl From<&ActivitySample> for Sample {
 impl Node {
     /// The average traffic of partitions; empty if the brokers did not answer.
     pub(super) async fn bandwidth(&self) -> BTreeMap<TopicPartition, Bandwidth> {
-        let asking = async {
+        let request = async {
             let cluster = self.cluster().ok()?;
             tokio::time::timeout(PATIENCE, cluster.bandwidth()).await.ok()?.ok()
         };
-        asking.await.unwrap_or_default()
+        request.await.unwrap_or_default()
     }
 
     /// The brokers' recent activity; empty if they did not answer.
     pub(super) async fn activity(&self) -> Arc<ClusterActivity> {
         let wanted = ActivityWanted { with_topics: true, ..Default::default() };
         let cluster = self.cluster();
-        let asking = async move {
+        let request = async move {
             let cluster = cluster.ok()?;
             tokio::time::timeout(PATIENCE, cluster.activity(&wanted)).await.ok()?.ok()
         };
-        self.activity.get(&self.clock, async { asking.await.unwrap_or_default() }).await
+        self.activity.get(&self.clock, async { request.await.unwrap_or_default() }).await
     }
 }
 

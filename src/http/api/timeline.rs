@@ -69,7 +69,7 @@ impl EventView {
             at_ms: event.at.0,
             kind: event.kind(),
             topic: topic.map(|topic| topic.as_str().to_owned()),
-            partition: event.partition().map(|place| place.partition.0),
+            partition: event.partition().map(|topic_partition| topic_partition.partition.0),
             node_id: event.node_id().map(|node| node.0),
             sentence: event.sentence(in_bursts),
         }

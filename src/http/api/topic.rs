@@ -69,9 +69,10 @@ impl Node {
 }
 
 /// All partitions of a topic.
-pub(super) fn places(topic: &Topic) -> BTreeSet<TopicPartition> {
-    let place = |partition: &PartitionId| TopicPartition::new(topic.name.clone(), partition.0);
-    topic.partitions.keys().map(place).collect()
+pub(super) fn topic_partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
+    let topic_partition =
+        |partition: &PartitionId| TopicPartition::new(topic.name.clone(), partition.0);
+    topic.partitions.keys().map(topic_partition).collect()
 }
 
 /// Shows a topic with its partitions and its configuration.
@@ -91,10 +92,10 @@ pub(super) async fn show(
 ) -> Result<Json<TopicView>, ApiError> {
     let topic = node.known_topic(&name)?;
     let cluster = node.cluster()?;
-    let places = places(&topic);
+    let all = topic_partitions(&topic);
     let (starts, ends, sizes, configs) = tokio::join!(
-        cluster.log_offsets_now(&places, LogPoint::Start, PATIENCE),
-        cluster.log_offsets_now(&places, LogPoint::End, PATIENCE),
+        cluster.log_offsets_now(&all, LogPoint::Start, PATIENCE),
+        cluster.log_offsets_now(&all, LogPoint::End, PATIENCE),
         node.log_sizes(),
         configs(&node, ResourceType::Topic, &name),
     );
@@ -118,7 +119,7 @@ fn partition_view(
     [starts, ends]: [&BTreeMap<TopicPartition, Offset>; 2],
     size_bytes: Option<u64>,
 ) -> PartitionView {
-    let place = TopicPartition::new(topic.name.clone(), index.0);
+    let topic_partition = TopicPartition::new(topic.name.clone(), index.0);
     let numbers = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
     let (isr, eligible) = image.in_sync(partition);
     PartitionView {
@@ -131,8 +132,8 @@ fn partition_view(
         adding: numbers(&partition.adding),
         removing: numbers(&partition.removing),
         offline_replicas: image.offline_replicas(partition).map(|node| node.0).collect(),
-        start_offset: starts.get(&place).map(|offset| offset.0),
-        end_offset: ends.get(&place).map(|offset| offset.0),
+        start_offset: starts.get(&topic_partition).map(|offset| offset.0),
+        end_offset: ends.get(&topic_partition).map(|offset| offset.0),
         size_bytes,
     }
 }

@@ -52,7 +52,7 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> Json<Topics> {
     let image = node.image();
     let topics = image.topics.values().map(|topic| {
         let counts = count(topic, 0);
-        let told = activity.topics.get(&topic.name).filter(|_| activity.silent.is_empty());
+        let reported = activity.topics.get(&topic.name).filter(|_| activity.silent.is_empty());
         TopicSummary {
             name: topic.name.as_str().to_owned(),
             internal: is_internal(topic.name.as_str()),
@@ -60,8 +60,8 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> Json<Topics> {
             replication_factor: topic.replication_factor(),
             under_replicated: counts.under_replicated,
             offline: counts.offline,
-            size_bytes: told.map(|told| told.size_bytes),
-            bytes_in: told.map(|told| told.bytes_in),
+            size_bytes: reported.map(|reported| reported.size_bytes),
+            bytes_in: reported.map(|reported| reported.bytes_in),
         }
     });
     Json(Topics { topics: topics.collect() })

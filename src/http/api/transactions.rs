@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use crate::client::transactions::OpenTransaction;
 use crate::client::waiting;
-use crate::http::api::topic::places;
+use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
 use crate::http::node::Node;
@@ -50,8 +50,8 @@ pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
     Named(name): Named<String>,
 ) -> Result<Json<OpenTransactions>, ApiError> {
-    let places = places(&*node.known_topic(&name)?);
-    let open = node.cluster()?.holding_back(&places).await?;
+    let partitions = topic_partitions(&*node.known_topic(&name)?);
+    let open = node.cluster()?.holding_back(&partitions).await?;
     let now = node.clock.wall();
     let transactions = open.iter().map(|transaction| waiting(transaction, now)).collect();
     Ok(Json(OpenTransactions { transactions }))

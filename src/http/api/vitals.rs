@@ -139,14 +139,14 @@ impl Seen {
         let silent: Vec<NodeId> =
             voters.iter().filter(is_silent).map(|voter| NodeId(voter.replica_id)).collect();
         let (count, left) = (voters.len(), voters.len() - silent.len());
-        let told = silent.into_iter().filter(|node| !fenced.contains(node)).map(|node| {
+        let warnings = silent.into_iter().filter(|node| !fenced.contains(node)).map(|node| {
             warning(format!(
                 "Controller {node} does not answer: {left} of {count} are left, and {} are needed to \
                  change anything.",
                 count / 2 + 1
             ))
         });
-        told.collect()
+        warnings.collect()
     }
 }
 
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn controllers_that_do_not_answer_are_told_of_once_that_is_certain() {
+    fn unresponsive_controller_is_reported_only_once_certain() {
         let mut seen = Seen::default();
         for (heard, fenced, expected) in [
             ([100_000, -1, 99_000], None, None),
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_told_of_before_it_is_full() {
+    fn low_disk_space_is_reported_before_the_disk_is_full() {
         let mut seen = Seen::default();
         for (usable_bytes, version, said) in [
             (60 << 30, 0, None),

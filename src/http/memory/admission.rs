@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn health_and_small_requests_of_programs_never_wait() {
+    fn health_checks_and_small_rest_proxy_requests_skip_admission() {
         for (method, route, expected) in [
             (Method::GET, "/healthz", Admission::Free),
             (Method::GET, "/main.js", Admission::Free),

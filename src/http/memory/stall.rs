@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_time_in_which_the_node_is_busy_does_not_count() {
+    async fn stall_timer_does_not_count_time_in_which_the_node_is_busy() {
         let (mut stall, pressure) = (Stall::default(), Arc::<Pressure>::default());
         let mut stalled = poll_fn(|context| stall.poll(context, &pressure));
         let mut waiting = Box::pin(pressure.during(pending::<()>()));

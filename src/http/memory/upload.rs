@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn clients_that_stop_sending_give_way_to_one_that_does_not() {
+    async fn stalled_upload_fails_to_free_memory_for_a_waiting_one() {
         let memory = Arc::new(Memory::default());
         let upload = async |is_complete: bool| {
             let first = stream::iter([Ok::<_, std::io::Error>(vec![0; 2 * FREE_BODY_BYTES])]);

@@ -5,7 +5,7 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, StatusCode, header};
 use serde::de::DeserializeOwned;
 
-use super::refusal::Refusal;
+use super::refusal::RegistryRefusal;
 
 /// The largest body. JSON may need six bytes for a character, and a schema may have 1 MiB.
 pub(super) const MAX_BODY_BYTES: usize = 8 << 20;
@@ -15,26 +15,28 @@ pub(super) const MAX_BODY_BYTES: usize = 8 << 20;
 pub(super) struct Body<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
-    type Rejection = Refusal;
+    type Rejection = RegistryRefusal;
 
-    async fn from_request(request: Request, state: &S) -> Result<Body<T>, Refusal> {
+    async fn from_request(request: Request, state: &S) -> Result<Body<T>, RegistryRefusal> {
         if !may_be_json(request.headers()) {
             let message = "send the body as 'Content-Type: application/vnd.schemaregistry.v1+json'";
-            return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, message));
+            return Err(RegistryRefusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, message));
         }
         let bytes = Bytes::from_request(request, state).await;
         let bytes = bytes.map_err(|rejection| match rejection.status() {
-            status @ StatusCode::PAYLOAD_TOO_LARGE => {
-                Refusal::new(status, format!("the request has more than {MAX_BODY_BYTES} bytes"))
-            }
-            status => Refusal::new(status, rejection.body_text()),
+            status @ StatusCode::PAYLOAD_TOO_LARGE => RegistryRefusal::new(
+                status,
+                format!("the request has more than {MAX_BODY_BYTES} bytes"),
+            ),
+            status => RegistryRefusal::new(status, rejection.body_text()),
         })?;
         // Serde would also take a list of the members' values.
         if bytes.trim_ascii_start().first() != Some(&b'{') {
-            return Err(Refusal::invalid("the body of this request must be a JSON object"));
+            return Err(RegistryRefusal::invalid("the body of this request must be a JSON object"));
         }
         let read = serde_json::from_slice(&bytes);
-        read.map(Body).map_err(|error| Refusal::invalid(format!("the body is wrong: {error}")))
+        read.map(Body)
+            .map_err(|error| RegistryRefusal::invalid(format!("the body is wrong: {error}")))
     }
 }
 
@@ -54,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_forms_send_is_never_taken() {
+    fn html_form_content_types_are_refused() {
         for (kind, is_taken) in [
             ("application/vnd.schemaregistry.v1+json", true),
             ("application/vnd.schemaregistry+json", true),

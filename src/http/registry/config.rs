@@ -5,16 +5,19 @@ use std::sync::Arc;
 use axum::extract::State;
 
 use super::access::Access;
-use super::asked::Asked;
 use super::body::Body;
-use super::refusal::Refusal;
+use super::params::RequestParams;
+use super::refusal::RegistryRefusal;
 use super::reply::{Json, Reply};
 use crate::schema::document::Document;
 use crate::schema::registry::{Answer, Change, Config};
 
 /// Shows a configuration.
-pub(super) async fn show(State(registry): State<Arc<dyn Access>>, asked: Asked) -> Reply<Config> {
-    let (scope, default_to_global) = (asked.scope(), asked.is_set("defaultToGlobal")?);
+pub(super) async fn show(
+    State(registry): State<Arc<dyn Access>>,
+    params: RequestParams,
+) -> Reply<Config> {
+    let (scope, default_to_global) = (params.scope(), params.is_set("defaultToGlobal")?);
     let config =
         registry.read(move |registry| registry.config(scope.as_deref(), default_to_global));
     Ok(Json(config.await?))
@@ -23,19 +26,22 @@ pub(super) async fn show(State(registry): State<Arc<dyn Access>>, asked: Asked) 
 /// Changes the settings in the body. Clients read the answer as such a body, too.
 pub(super) async fn change(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
     Body(config): Body<Document>,
 ) -> Reply<Document> {
-    match registry.change(Change::SetConfig { subject: asked.scope(), config }).await? {
+    match registry.change(Change::SetConfig { subject: params.scope(), config }).await? {
         Answer::Config(config) => Ok(Json(config.as_request())),
-        _ => Err(Refusal::mixed_up()),
+        _ => Err(RegistryRefusal::mixed_up()),
     }
 }
 
 /// Deletes a configuration, and returns it.
-pub(super) async fn delete(State(registry): State<Arc<dyn Access>>, asked: Asked) -> Reply<Config> {
-    match registry.change(Change::DeleteConfig { subject: asked.scope() }).await? {
+pub(super) async fn delete(
+    State(registry): State<Arc<dyn Access>>,
+    params: RequestParams,
+) -> Reply<Config> {
+    match registry.change(Change::DeleteConfig { subject: params.scope() }).await? {
         Answer::Config(config) => Ok(Json(config)),
-        _ => Err(Refusal::mixed_up()),
+        _ => Err(RegistryRefusal::mixed_up()),
     }
 }

@@ -1,7 +1,7 @@
 //! The context in front of a path. The URL of a registry may end with `/contexts/{context}`: then
 //! all subjects that its clients name are in that context.
 
-use super::refusal::Refusal;
+use super::refusal::RegistryRefusal;
 
 /// The context of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,12 +12,12 @@ pub(super) struct Context {
 
 impl Context {
     /// Takes a name as clients write it: `sales`, `.sales` or `:.sales:`.
-    pub fn named(name: &str) -> Result<Context, Refusal> {
+    pub fn named(name: &str) -> Result<Context, RegistryRefusal> {
         let bare = name.strip_prefix(':').unwrap_or(name);
         let bare = bare.strip_suffix(':').unwrap_or(bare);
         if bare.contains(':') {
             let message = format!("'{name}' is no context: the name must not contain a colon");
-            return Err(Refusal::invalid(message));
+            return Err(RegistryRefusal::invalid(message));
         }
         let bare = bare.strip_prefix('.').unwrap_or(bare);
         let prefix = if bare.is_empty() { String::new() } else { format!(":.{bare}:") };
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn subjects_are_in_the_context_unless_they_name_another() {
+    fn context_qualifies_a_subject_unless_it_names_another() {
         for (context, subject, full) in [
             ("sales", "orders", ":.sales:orders"),
             (".sales", "orders", ":.sales:orders"),

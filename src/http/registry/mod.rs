@@ -3,7 +3,7 @@
 //! - `access`: this node's view of the registry, and the way to its leader
 //! - `subjects`, `versions`, `schemas`, `compatibility`, `config`, `mode`, `contexts`, `about`: one
 //!   file per resource
-//! - `asked`, `body`: what a request says; `context`: the context in front of its path
+//! - `params`, `body`: what a request says; `context`: the context in front of its path
 //! - `reply`, `refusal`: the form of answers and errors; `schema_body`: schemas in them; `format`:
 //!   the forms in which clients want a schema's text
 //! - `purpose`: which requests change something, for the guard
@@ -12,7 +12,6 @@
 
 mod about;
 mod access;
-mod asked;
 mod body;
 mod compatibility;
 mod config;
@@ -20,6 +19,7 @@ mod context;
 mod contexts;
 mod format;
 mod mode;
+mod params;
 pub(super) mod purpose;
 mod refusal;
 mod reply;
@@ -41,7 +41,7 @@ use axum::routing::{MethodRouter, any, delete, get, post};
 
 use self::access::Access;
 use self::body::MAX_BODY_BYTES;
-pub(super) use self::refusal::Refusal;
+pub(super) use self::refusal::RegistryRefusal;
 use crate::broker::schemas::Schemas;
 
 /// All paths of the registry, for a router with any state.
@@ -66,7 +66,7 @@ async fn once_loaded(
     State(registry): State<Arc<dyn Access>>,
     request: Request,
     next: Next,
-) -> Result<Response, Refusal> {
+) -> Result<Response, RegistryRefusal> {
     registry.loaded().await?;
     Ok(next.run(request).await)
 }
@@ -114,11 +114,14 @@ fn resources() -> Router<Arc<dyn Access>> {
 
 /// Serializers ask for associations of topics with subjects. After a 404 they name the subject by
 /// themselves.
-async fn no_associations(uri: Uri) -> Refusal {
-    Refusal::not_found(format!("there is nothing at {}: no associations are kept here", uri.path()))
+async fn no_associations(uri: Uri) -> RegistryRefusal {
+    RegistryRefusal::not_found(format!(
+        "there is nothing at {}: no associations are kept here",
+        uri.path()
+    ))
 }
 
-async fn wrong_method(method: Method, uri: Uri) -> Refusal {
+async fn wrong_method(method: Method, uri: Uri) -> RegistryRefusal {
     let message = format!("{} is not asked with {method}", uri.path());
-    Refusal::new(StatusCode::METHOD_NOT_ALLOWED, message)
+    RegistryRefusal::new(StatusCode::METHOD_NOT_ALLOWED, message)
 }

@@ -7,9 +7,9 @@ use axum::extract::State;
 use serde::Serialize;
 
 use super::access::Access;
-use super::asked::Asked;
 use super::body::Body;
-use super::refusal::Refusal;
+use super::params::RequestParams;
+use super::refusal::RegistryRefusal;
 use super::reply::{Json, Reply};
 use crate::schema::document::Document;
 use crate::schema::registry::{Answer, Change, Mode};
@@ -22,8 +22,11 @@ pub(super) struct ModeBody {
 }
 
 /// Shows a mode.
-pub(super) async fn show(State(registry): State<Arc<dyn Access>>, asked: Asked) -> Reply<ModeBody> {
-    let (scope, default_to_global) = (asked.scope(), asked.is_set("defaultToGlobal")?);
+pub(super) async fn show(
+    State(registry): State<Arc<dyn Access>>,
+    params: RequestParams,
+) -> Reply<ModeBody> {
+    let (scope, default_to_global) = (params.scope(), params.is_set("defaultToGlobal")?);
     let mode = registry.read(move |registry| registry.mode(scope.as_deref(), default_to_global));
     Ok(Json(ModeBody { mode: Some(mode.await?) }))
 }
@@ -31,29 +34,33 @@ pub(super) async fn show(State(registry): State<Arc<dyn Access>>, asked: Asked) 
 /// Changes a mode.
 pub(super) async fn change(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
     Body(body): Body<Document>,
 ) -> Reply<ModeBody> {
     let mode = match body.get("mode") {
         Some(Document::Null) => None,
         mode => Some(Mode::parse(mode.and_then(Document::as_str).unwrap_or_default())?),
     };
-    let force = asked.is_set("force")?;
-    told(registry.change(Change::SetMode { subject: asked.scope(), mode, force }).await?)
+    let force = params.is_set("force")?;
+    reply_with_mode(
+        registry.change(Change::SetMode { subject: params.scope(), mode, force }).await?,
+    )
 }
 
 /// Deletes a mode, and returns it.
 pub(super) async fn delete(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
 ) -> Reply<ModeBody> {
-    let recursive = asked.is_set("recursive")?;
-    told(registry.change(Change::DeleteMode { subject: asked.scope(), recursive }).await?)
+    let recursive = params.is_set("recursive")?;
+    reply_with_mode(
+        registry.change(Change::DeleteMode { subject: params.scope(), recursive }).await?,
+    )
 }
 
-fn told(answer: Answer) -> Reply<ModeBody> {
-    match answer {
+fn reply_with_mode(response: Answer) -> Reply<ModeBody> {
+    match response {
         Answer::Mode(mode) => Ok(Json(ModeBody { mode })),
-        _ => Err(Refusal::mixed_up()),
+        _ => Err(RegistryRefusal::mixed_up()),
     }
 }

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn questions_are_no_changes() {
+    fn registry_requests_are_classified_as_reads_or_changes() {
         let (read, change) = (Some(Purpose::Read), Some(Purpose::Change));
         for (method, path, expected) in [
             (Method::GET, "/subjects", read),

@@ -6,12 +6,12 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-use super::refusal::Refusal;
+use super::refusal::RegistryRefusal;
 
 const CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
 /// The answer to a request for a `T`.
-pub(super) type Reply<T> = Result<Json<T>, Refusal>;
+pub(super) type Reply<T> = Result<Json<T>, RegistryRefusal>;
 
 /// A value as JSON, with the registry's content type.
 #[derive(Debug)]

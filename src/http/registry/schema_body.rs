@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::Serialize;
 use uuid::Uuid;
 
-use super::asked::Asked;
 use super::format::formatted;
+use super::params::RequestParams;
 use crate::schema::SchemaType;
 use crate::schema::document::Document;
 use crate::schema::registry::{Reference, Registry, RegistryError, SchemaVersion};
@@ -45,29 +45,29 @@ impl SchemaBody {
     pub fn whole(
         registry: &Registry,
         found: &SchemaVersion,
-        asked: &Asked,
+        params: &RequestParams,
     ) -> Result<SchemaBody, RegistryError> {
         let content = &found.content;
         Ok(SchemaBody {
             subject: Some(Arc::clone(&found.subject)),
             version: Some(found.version),
             id: Some(found.id),
-            guid: asked.accepts_new_members.then_some(content.guid),
+            guid: params.accepts_new_members.then_some(content.guid),
             schema_type: Some(content.schema_type).filter(|kind| *kind != SchemaType::Avro),
             references: content.references.clone(),
             metadata: content.metadata.clone(),
             rule_set: content.rule_set.clone(),
-            schema: Some(formatted(registry, found, asked.text("format"))?),
+            schema: Some(formatted(registry, found, params.text("format"))?),
             max_id: None,
-            deleted: Some(true).filter(|_| found.deleted && asked.accepts_new_members),
+            deleted: Some(true).filter(|_| found.deleted && params.accepts_new_members),
         })
     }
 
     /// The answer to a registration. Clients remember the schema in it in place of their own, and
     /// some need that in the form in which they sent it. So it is only told if it has changed.
-    pub fn registered(self, is_as_sent: bool, asked: &Asked) -> SchemaBody {
+    pub fn registered(self, is_as_sent: bool, params: &RequestParams) -> SchemaBody {
         let SchemaBody { id, version, guid, .. } = self;
-        match (asked.accepts_new_members, is_as_sent) {
+        match (params.accepts_new_members, is_as_sent) {
             (true, true) => SchemaBody { id, version, guid, ..SchemaBody::default() },
             (true, false) => SchemaBody { subject: None, ..self },
             (false, _) => SchemaBody { id, ..SchemaBody::default() },

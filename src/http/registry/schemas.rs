@@ -5,9 +5,9 @@ use std::sync::Arc;
 use axum::extract::State;
 
 use super::access::Access;
-use super::asked::Asked;
 use super::format::formatted;
-use super::refusal::Refusal;
+use super::params::RequestParams;
+use super::refusal::RegistryRefusal;
 use super::reply::{Json, Reply, SchemaText};
 use super::schema_body::SchemaBody;
 use crate::schema::SchemaType;
@@ -16,28 +16,28 @@ use crate::schema::registry::{ContextId, SchemaFilter, SchemaVersion, SubjectVer
 /// Lists all versions of all subjects.
 pub(super) async fn list(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
 ) -> Reply<Vec<SchemaVersion>> {
     let filter = SchemaFilter {
-        prefix: asked.prefix(),
-        deleted: asked.deleted()?,
-        latest_only: asked.is_set("latestOnly")?,
-        rule_type: asked.text("ruleType").map(str::to_owned),
+        prefix: params.prefix(),
+        deleted: params.deleted()?,
+        latest_only: params.is_set("latestOnly")?,
+        rule_type: params.text("ruleType").map(str::to_owned),
     };
-    Ok(Json(registry.view().schemas(&filter, asked.page()?)))
+    Ok(Json(registry.view().schemas(&filter, params.page()?)))
 }
 
 /// Shows the schema with an id. Deserializers ask for it.
 pub(super) async fn show(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
 ) -> Reply<SchemaBody> {
-    let (id, subject) = (id(&asked)?, asked.subject_of_id());
-    let wants_highest_id = asked.is_set("fetchMaxId")?;
+    let (id, subject) = (id(&params)?, params.subject_of_id());
+    let wants_highest_id = params.is_set("fetchMaxId")?;
     let found = registry.read(move |registry| {
         let found = registry.schema_by_id(id, subject.as_deref())?;
-        let mut body = SchemaBody::whole(registry, &found, &asked)?;
-        if subject.is_none() || !asked.accepts_new_members {
+        let mut body = SchemaBody::whole(registry, &found, &params)?;
+        if subject.is_none() || !params.accepts_new_members {
             body = body.content();
         }
         body.id = None;
@@ -50,12 +50,12 @@ pub(super) async fn show(
 /// Shows nothing but the text of the schema with an id.
 pub(super) async fn show_text(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
-) -> Result<SchemaText, Refusal> {
-    let (id, subject) = (id(&asked)?, asked.subject_of_id());
+    params: RequestParams,
+) -> Result<SchemaText, RegistryRefusal> {
+    let (id, subject) = (id(&params)?, params.subject_of_id());
     let text = registry.read(move |registry| {
         let found = registry.schema_by_id(id, subject.as_deref())?;
-        formatted(registry, &found, asked.text("format"))
+        formatted(registry, &found, params.text("format"))
     });
     Ok(SchemaText(text.await?))
 }
@@ -63,10 +63,10 @@ pub(super) async fn show_text(
 /// Lists the subjects that have the schema with an id.
 pub(super) async fn subjects(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
 ) -> Reply<Vec<Arc<str>>> {
-    let (id, subject) = (id(&asked)?, asked.subject_of_id());
-    let (deleted, page) = (asked.is_set("deleted")?, asked.page()?);
+    let (id, subject) = (id(&params)?, params.subject_of_id());
+    let (deleted, page) = (params.is_set("deleted")?, params.page()?);
     let subjects = registry
         .read(move |registry| registry.subjects_of_id(id, subject.as_deref(), deleted, page));
     Ok(Json(subjects.await?))
@@ -75,10 +75,10 @@ pub(super) async fn subjects(
 /// Lists the subjects that have the schema with an id, with the number of the version.
 pub(super) async fn versions(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
 ) -> Reply<Vec<SubjectVersion>> {
-    let (id, subject) = (id(&asked)?, asked.subject_of_id());
-    let (deleted, page) = (asked.is_set("deleted")?, asked.page()?);
+    let (id, subject) = (id(&params)?, params.subject_of_id());
+    let (deleted, page) = (params.is_set("deleted")?, params.page()?);
     let versions = registry
         .read(move |registry| registry.versions_of_id(id, subject.as_deref(), deleted, page));
     Ok(Json(versions.await?))
@@ -87,11 +87,11 @@ pub(super) async fn versions(
 /// Shows the schema with a GUID.
 pub(super) async fn show_by_guid(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
 ) -> Reply<SchemaBody> {
     let found = registry.read(move |registry| {
-        let found = registry.schema_by_guid(guid(&asked))?;
-        Ok(SchemaBody::whole(registry, &found, &asked)?.content())
+        let found = registry.schema_by_guid(guid(&params))?;
+        Ok(SchemaBody::whole(registry, &found, &params)?.content())
     });
     Ok(Json(found.await?))
 }
@@ -99,12 +99,12 @@ pub(super) async fn show_by_guid(
 /// Lists the ids that the schema with a GUID has, one for each context.
 pub(super) async fn ids_of_guid(
     State(registry): State<Arc<dyn Access>>,
-    asked: Asked,
+    params: RequestParams,
 ) -> Reply<Vec<ContextId>> {
-    let mut ids = registry.view().ids_of_guid(guid(&asked));
+    let mut ids = registry.view().ids_of_guid(guid(&params));
     if ids.is_empty() {
         registry.catch_up().await;
-        ids = registry.view().ids_of_guid(guid(&asked));
+        ids = registry.view().ids_of_guid(guid(&params));
     }
     Ok(Json(ids))
 }
@@ -114,11 +114,11 @@ pub(super) async fn types() -> Json<[SchemaType; 3]> {
     Json(SchemaType::ALL)
 }
 
-fn id(asked: &Asked) -> Result<i32, Refusal> {
-    let id = asked.named("id").unwrap_or_default();
-    id.parse().map_err(|_| Refusal::not_found(format!("'{id}' is no id of a schema")))
+fn id(params: &RequestParams) -> Result<i32, RegistryRefusal> {
+    let id = params.named("id").unwrap_or_default();
+    id.parse().map_err(|_| RegistryRefusal::not_found(format!("'{id}' is no id of a schema")))
 }
 
-fn guid(asked: &Asked) -> &str {
-    asked.named("guid").unwrap_or_default()
+fn guid(params: &RequestParams) -> &str {
+    params.named("guid").unwrap_or_default()
 }

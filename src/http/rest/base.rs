@@ -47,10 +47,10 @@ fn base_url(
         Some(scheme) if scheme.eq_ignore_ascii_case("https") => "https",
         _ => "http",
     };
-    let asked = text(header::HOST.as_str()).unwrap_or_default();
-    let host = asked.rsplit_once(':').map_or(asked, |(host, _)| host);
+    let authority = text(header::HOST.as_str()).unwrap_or_default();
+    let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
     let is_own = is_loopback(host)
-        || asked.starts_with('[')
+        || authority.starts_with('[')
         || host.parse::<std::net::IpAddr>().is_ok()
         || own.iter().chain(given).any(|own| own.eq_ignore_ascii_case(host));
     let mut reachable = listeners.iter().filter(|it| !is_loopback(&it.host) && it.port != 0);
@@ -58,7 +58,7 @@ fn base_url(
         (Some(own), Some(listener)) if !is_own => {
             format!("http://{}", HostPort::new(own.clone(), listener.port))
         }
-        _ => format!("{scheme}://{asked}"),
+        _ => format!("{scheme}://{authority}"),
     })
 }
 
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_lead_back_to_the_node_that_answers() {
+    fn base_url_points_to_the_responding_node() {
         let listeners = [HostPort::new("127.0.0.1", 8080), HostPort::new("", 8081)];
         let own = ["ottla-1.ottla.example.svc".to_owned()];
         let given = ["proxy.example.org".to_owned()];
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_escaped() {
+    fn url_path_segments_are_percent_encoded() {
         let base = BaseUrl("http://a".to_owned());
         assert_eq!(base.with(&["consumers", "a/b ü"]), "http://a/consumers/a%2Fb%20%C3%BC");
     }

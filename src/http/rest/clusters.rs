@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::http::node::Node;
 use crate::http::rest::base::BaseUrl;
 use crate::http::rest::error::RestError;
-use crate::http::rest::sent::InPath;
+use crate::http::rest::extract::InPath;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Clusters {

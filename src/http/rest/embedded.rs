@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_becomes_bytes() {
+    fn embedded_data_is_encoded_by_its_format() {
         use Format::{Binary, Json, Text};
         for (format, json, expected) in [
             (
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_json_is_not_shown_as_json() {
+    fn invalid_json_fails_to_decode_in_json_format() {
         let shown = |format, bytes: &'static [u8]| {
             let bytes = Bytes::from_static(bytes);
             decode(format, &bytes).map(|shown| serde_json::to_string(&shown).unwrap())

@@ -101,14 +101,14 @@ mod tests {
     use crate::types::TopicName;
 
     #[test]
-    fn the_number_begins_with_the_status() {
+    fn http_status_is_the_prefix_of_the_error_code() {
         for (code, status) in [(404, 404), (40_403, 404), (42_203, 422), (50_002, 500), (7, 500)] {
             assert_eq!(RestError::new(code, "").status().as_u16(), status, "{code}");
         }
     }
 
     #[test]
-    fn clients_learn_whether_to_try_again() {
+    fn kafka_errors_map_to_retriable_or_final_rest_error_codes() {
         let refused = |code| ClientFailure::Refused { code, message: None };
         for (failure, code) in [
             (ClientFailure::NoSuchTopic(TopicName::from("t")), 40_401),

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn records_come_in_a_type_that_names_their_format() {
+    fn content_type_selects_the_embedded_format() {
         for (kind, format, json) in [
             ("application/vnd.kafka.json.v2+json", Some(Format::Json), true),
             ("Application/vnd.Kafka.Binary.v2+json; charset=utf-8", Some(Format::Binary), true),
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_accepts_anything_gets_the_instances_format() {
+    fn accept_header_must_allow_the_format_of_the_instance() {
         for (accept, is_accepted) in [
             ("*/*", true),
             ("application/json", true),

@@ -1,7 +1,7 @@
 //! The API of Confluent's REST Proxy, for programs without a Kafka client: version 2, and of version
 //! 3 the call that produces records.
 //!
-//! - `error`: its errors; `media`: its content types; `sent`: the JSON in requests; `base`: the URLs
+//! - `error`: its errors; `media`: its content types; `extract`: the JSON in requests; `base`: the URLs
 //!   in responses
 //! - `topics`: topics, partitions and brokers (v2); `clusters`: the cluster's id (v3)
 //! - `produce`: records for a topic (v2); `stream`: a stream of records (v3), with `objects`, which
@@ -14,12 +14,12 @@ mod clusters;
 pub(in crate::http) mod consumers;
 mod embedded;
 mod error;
+mod extract;
 mod media;
 mod objects;
 mod produce;
 mod record;
 mod schemas;
-mod sent;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -34,7 +34,7 @@ use utoipa_axum::routes;
 
 use crate::http::node::Node;
 pub(super) use error::RestError;
-use sent::MAX_BODY_BYTES;
+use extract::MAX_BODY_BYTES;
 
 /// All paths of the API.
 pub(super) fn router() -> OpenApiRouter<Arc<Node>> {

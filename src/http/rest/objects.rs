@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 use crate::http::rest::error::RestError;
-use crate::http::rest::sent::{MAX_BODY_BYTES, too_large};
+use crate::http::rest::extract::{MAX_BODY_BYTES, too_large};
 
 /// The objects whose bytes have arrived, and the beginning of the next one.
 #[derive(Debug, Default)]
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_end_where_their_last_brace_is() {
+    fn json_stream_is_split_into_objects_across_chunks() {
         let strange = r#"{"a}\"{": [{"b": "\\"}, "]"]}"#;
         for (text, expected, error) in [
             ("", vec![], None),
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn an_endless_object_is_refused() {
+    fn oversized_json_object_is_refused_with_413() {
         let text = format!("{{\"a\":\"{}", "x".repeat(MAX_BODY_BYTES));
         assert_eq!(split(&text, 100_000), (vec![], Some(413)));
     }

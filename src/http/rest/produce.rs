@@ -12,9 +12,9 @@ use crate::client::producer::ProducerRecord;
 use crate::http::node::Node;
 use crate::http::rest::embedded::Encoding;
 use crate::http::rest::error::RestError;
+use crate::http::rest::extract::{InPath, read, whole};
 use crate::http::rest::media::{Format, V2};
-use crate::http::rest::schemas::{Finder, Wanted};
-use crate::http::rest::sent::{InPath, read, whole};
+use crate::http::rest::schemas::{Finder, SchemaSelector};
 use crate::http::rest::writers::{Outcome, Written};
 use crate::types::PartitionId;
 
@@ -207,8 +207,8 @@ async fn encoding(
             Ok(Encoding::Unknown(if part == "key" { 42_201 } else { 42_202 }))
         }
         schema_type => {
-            let wanted = Wanted { schema_type, id, text, ..Wanted::default() };
-            finder.find(part, wanted).await.map(Encoding::Schema)
+            let selector = SchemaSelector { schema_type, id, text, ..SchemaSelector::default() };
+            finder.find(part, selector).await.map(Encoding::Schema)
         }
     }
 }

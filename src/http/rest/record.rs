@@ -7,9 +7,9 @@ use serde_json::value::RawValue;
 use crate::client::producer::ProducerRecord;
 use crate::http::rest::embedded::{Encoding, encode};
 use crate::http::rest::error::RestError;
+use crate::http::rest::extract::read;
 use crate::http::rest::media::Format;
-use crate::http::rest::schemas::{Finder, Wanted};
-use crate::http::rest::sent::read;
+use crate::http::rest::schemas::{Finder, SchemaSelector};
 use crate::record::Header;
 use crate::schema::subject_strategy::SubjectStrategy;
 use crate::types::datetime::parse_datetime;
@@ -151,7 +151,7 @@ async fn encoding(
             return Err(RestError::invalid(message));
         }
     };
-    let wanted = Wanted {
+    let selector = SchemaSelector {
         schema_type: format.and_then(Format::schema_type),
         id: data.schema_id,
         version: data.schema_version,
@@ -160,14 +160,16 @@ async fn encoding(
         strategy,
     };
     match format {
-        Some(format) if format.schema_type().is_none() => match wanted == Wanted::default() {
+        Some(format) if format.schema_type().is_none() => match selector
+            == SchemaSelector::default()
+        {
             true => Ok((Encoding::Plain(format), format)),
             false => {
                 Err(RestError::invalid(format!("data of the type {} has no schema", format.name())))
             }
         },
         _ => {
-            let schema = finder.find(part, wanted).await?;
+            let schema = finder.find(part, selector).await?;
             let format = Format::of_schema(schema.version.content.schema_type);
             Ok((Encoding::Schema(schema), format))
         }

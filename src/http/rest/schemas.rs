@@ -20,7 +20,7 @@ const MAX_KEPT: usize = 16;
 /// The schema that a request names for its keys or values. If it gives neither an id nor a text, it
 /// means a version of the subject.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct SchemaSelector {
     pub schema_type: Option<SchemaType>,
     pub id: Option<i32>,
     /// None: the latest version.
@@ -51,7 +51,7 @@ impl Registered {
 pub(super) struct Finder {
     schemas: Arc<Schemas>,
     topic: String,
-    kept: Vec<(&'static str, Wanted, Arc<Registered>)>,
+    kept: Vec<(&'static str, SchemaSelector, Arc<Registered>)>,
 }
 
 impl Finder {
@@ -63,15 +63,15 @@ impl Finder {
     pub async fn find(
         &mut self,
         part: &'static str,
-        wanted: Wanted,
+        selector: SchemaSelector,
     ) -> Result<Arc<Registered>, RestError> {
-        let known = self.kept.iter().find(|(other, it, _)| *other == part && *it == wanted);
+        let known = self.kept.iter().find(|(other, it, _)| *other == part && *it == selector);
         if let Some((_, _, known)) = known {
             return Ok(Arc::clone(known));
         }
-        let version = self.version(part, &wanted).await?;
+        let version = self.version(part, &selector).await?;
         let found = version.content.schema_type;
-        if wanted.schema_type.is_some_and(|wanted| wanted != found) {
+        if selector.schema_type.is_some_and(|selector| selector != found) {
             let message = format!("the schema with the id {} is one of {found}", version.id);
             return Err(RestError::new(42_205, message));
         }
@@ -80,30 +80,34 @@ impl Finder {
         if self.kept.len() == MAX_KEPT {
             self.kept.clear();
         }
-        self.kept.push((part, wanted, Arc::clone(&registered)));
+        self.kept.push((part, selector, Arc::clone(&registered)));
         Ok(registered)
     }
 
-    async fn version(&self, part: &str, wanted: &Wanted) -> Result<SchemaVersion, RestError> {
+    async fn version(
+        &self,
+        part: &str,
+        selector: &SchemaSelector,
+    ) -> Result<SchemaVersion, RestError> {
         self.schemas.loaded().await?;
-        if let Some(id) = wanted.id {
+        if let Some(id) = selector.id {
             return Ok(self.read(|registry| registry.schema_by_id(id, None)).await?);
         }
-        let schema_type = wanted.schema_type.unwrap_or_default();
+        let schema_type = selector.schema_type.unwrap_or_default();
         let record_name = || {
-            let text = wanted.text.as_deref()?;
+            let text = selector.text.as_deref()?;
             Parsed::parse(schema_type, text, &[], Rules::Registered).ok()?.record_name()
         };
-        let subject = wanted.subject.clone();
-        let subject = subject.or_else(|| wanted.strategy.subject(&self.topic, part, record_name));
+        let subject = selector.subject.clone();
+        let subject = subject.or_else(|| selector.strategy.subject(&self.topic, part, record_name));
         let subject = subject.ok_or_else(|| {
             RestError::new(
                 42_205,
                 "the subject needs the name of a record, and the schema has none",
             )
         })?;
-        let Some(text) = &wanted.text else {
-            let version = wanted.version.map_or(Version::Latest, Version::Number);
+        let Some(text) = &selector.text else {
+            let version = selector.version.map_or(Version::Latest, Version::Number);
             return Ok(self.read(|registry| registry.version(&subject, version, false)).await?);
         };
         let schema = NewSchema {

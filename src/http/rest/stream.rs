@@ -1,5 +1,5 @@
 //! Produces a stream of records to a topic (version 3). Each record is a JSON object, and gets its
-//! own answer while further ones may still arrive. So the status only tells that there are answers:
+//! own response while further ones may still arrive. So the status only tells that there are responses:
 //! each has a number and, if it is an error, a sentence.
 
 use std::convert::Infallible;
@@ -16,18 +16,18 @@ use serde::Serialize;
 use crate::http::memory::upload::Upload;
 use crate::http::node::Node;
 use crate::http::rest::error::RestError;
+use crate::http::rest::extract::InPath;
 use crate::http::rest::media::is_json;
 use crate::http::rest::objects::Objects;
 use crate::http::rest::record::{Described, Kind, convert};
 use crate::http::rest::schemas::Finder;
-use crate::http::rest::sent::InPath;
 use crate::http::rest::writers::Outcome;
 use crate::types::TimestampMs;
 
-/// The answer to a record.
+/// The response to a record.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-enum Answer<'a> {
+enum RecordResponse<'a> {
     Produced(Produced<'a>),
     Refused(RestError),
 }
@@ -68,16 +68,16 @@ pub(super) async fn produce(
     let finder = Finder::new(Arc::clone(&node.schemas), &topic);
     let target = Target { node, cluster_id, topic, finder };
     let mut producing = Producing { target, body, objects: Objects::default(), has_ended: false };
-    let first = producing.answers().await;
+    let first = producing.responses().await;
     let first = first.ok_or_else(|| RestError::new(42_206, "the request has no records"))?;
     let rest = stream::unfold(producing, |mut producing| async {
-        Some((producing.answers().await?, producing))
+        Some((producing.responses().await?, producing))
     });
-    let answers = stream::iter([first]).chain(rest).map(Ok::<Bytes, Infallible>);
+    let responses = stream::iter([first]).chain(rest).map(Ok::<Bytes, Infallible>);
     // Compression would hold answers back until there are many.
     let headers =
         [(header::CONTENT_TYPE, "application/json"), (header::CONTENT_ENCODING, "identity")];
-    Ok((headers, Body::from_stream(answers)).into_response())
+    Ok((headers, Body::from_stream(responses)).into_response())
 }
 
 /// A request whose records are being produced.
@@ -89,8 +89,8 @@ struct Producing {
 }
 
 impl Producing {
-    /// Produces the records that have arrived and returns the answers to them; none at the end.
-    async fn answers(&mut self) -> Option<Bytes> {
+    /// Produces the records that have arrived and returns the responses to them; none at the end.
+    async fn responses(&mut self) -> Option<Bytes> {
         while !self.has_ended {
             let (mut arrived, mut error) = (Vec::new(), None);
             loop {
@@ -115,19 +115,19 @@ impl Producing {
                 self.has_ended = true;
             }
             self.has_ended |= error.is_some();
-            let mut answers = Vec::new();
+            let mut responses = Vec::new();
             if !arrived.is_empty() {
                 match self.body.reserve_to_parse().await {
-                    Ok(_reservation) => answers = self.target.write(arrived).await,
+                    Ok(_reservation) => responses = self.target.write(arrived).await,
                     Err(busy) => (error, self.has_ended) = (Some(busy.into()), true),
                 }
             }
             self.body.release(self.objects.shrink());
             if let Some(error) = error {
-                line(&mut answers, &Answer::Refused(error));
+                line(&mut responses, &RecordResponse::Refused(error));
             }
-            if !answers.is_empty() {
-                return Some(answers.into());
+            if !responses.is_empty() {
+                return Some(responses.into());
             }
         }
         None
@@ -143,7 +143,7 @@ struct Target {
 }
 
 impl Target {
-    /// Produces records, and returns the answers to them.
+    /// Produces records, and returns the responses to them.
     async fn write(&mut self, objects: Vec<Bytes>) -> Vec<u8> {
         let (mut records, mut described) = (Vec::new(), Vec::new());
         for object in objects {
@@ -162,24 +162,24 @@ impl Target {
                 Err(error) => vec![Err(error); count],
             },
         };
-        let (mut answers, mut outcomes) = (Vec::new(), outcomes.into_iter());
+        let (mut responses, mut outcomes) = (Vec::new(), outcomes.into_iter());
         for described in described {
-            let answer = match described {
-                Err(error) => Answer::Refused(error),
+            let response = match described {
+                Err(error) => RecordResponse::Refused(error),
                 Ok(described) => match outcomes.next() {
-                    Some(outcome) => self.answer(outcome, described),
+                    Some(outcome) => self.response(outcome, described),
                     None => break,
                 },
             };
-            line(&mut answers, &answer);
+            line(&mut responses, &response);
         }
-        answers
+        responses
     }
 
-    fn answer(&self, outcome: Outcome, described: Described) -> Answer<'_> {
+    fn response(&self, outcome: Outcome, described: Described) -> RecordResponse<'_> {
         match outcome {
-            Err(error) => Answer::Refused(error),
-            Ok(written) => Answer::Produced(Produced {
+            Err(error) => RecordResponse::Refused(error),
+            Ok(written) => RecordResponse::Produced(Produced {
                 error_code: 200,
                 cluster_id: &self.cluster_id,
                 topic_name: &self.topic,
@@ -193,9 +193,9 @@ impl Target {
     }
 }
 
-/// Writes an answer as a line.
-fn line(out: &mut Vec<u8>, answer: &Answer<'_>) {
-    match serde_json::to_vec(answer) {
+/// Writes a response as a line.
+fn line(out: &mut Vec<u8>, response: &RecordResponse<'_>) {
+    match serde_json::to_vec(response) {
         Ok(text) => out.extend(text),
         Err(error) => tracing::error!(%error, "an answer to a record could not be written"),
     }

@@ -13,9 +13,9 @@ const V3: &str = "Content-Type: application/json\r\n";
 /// Sends the requests in turn, and compares the status and a part of the body.
 async fn talk(served: &Served, dialogue: &[(&str, &str, &str, u16, &str)]) {
     for (request, headers, body, status, says) in dialogue {
-        let (found, answer) = served.send(request, headers, body).await;
-        assert_eq!(found, *status, "{request} {body}: {answer}");
-        assert!(answer.contains(says), "{request} {body}: {answer}");
+        let (found, response) = served.send(request, headers, body).await;
+        assert_eq!(found, *status, "{request} {body}: {response}");
+        assert!(response.contains(says), "{request} {body}: {response}");
     }
 }
 
@@ -27,7 +27,7 @@ async fn with_topic(partitions: i32) -> Served {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn topics_and_brokers_are_shown() {
+async fn rest_proxy_shows_topics_partitions_brokers_and_clusters() {
     let served = with_topic(2).await;
     talk(
         &served,
@@ -52,7 +52,7 @@ async fn topics_and_brokers_are_shown() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_record_has_its_outcome() {
+async fn v2_produce_returns_an_offset_or_error_per_record() {
     let served = with_topic(1).await;
     let ok = |offset: i32| {
         format!("{{\"partition\":0,\"offset\":{offset},\"error_code\":null,\"error\":null}}")
@@ -112,7 +112,7 @@ async fn each_record_has_its_outcome() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stream_of_records_is_answered_record_by_record() {
+async fn v3_produce_stream_returns_one_response_per_record() {
     let served = with_topic(1).await;
     let clusters = served.send("GET /v3/clusters", "", "").await.1;
     let clusters: Value = serde_json::from_str(&clusters).unwrap();
@@ -121,17 +121,17 @@ async fn a_stream_of_records_is_answered_record_by_record() {
     let body = r#"{"value":{"type":"JSON","data":{"a":1}}}
         {"value":{"type":"BINARY","data":"a b"}} {"key":{"type":"STRING","data":"k"}}
         {"value""#;
-    let (status, answers) = served.send(&records, V3, body).await;
-    assert_eq!(status, 200, "{answers}");
-    let answers: Vec<Value> = answers
+    let (status, responses) = served.send(&records, V3, body).await;
+    assert_eq!(status, 200, "{responses}");
+    let responses: Vec<Value> = responses
         .lines()
         .filter(|line| line.starts_with('{'))
         .map(|line| serde_json::from_str(line).unwrap())
         .collect();
-    let codes: Vec<i64> = answers.iter().map(|it| it["error_code"].as_i64().unwrap()).collect();
-    assert_eq!(codes, [200, 42_203, 200, 400], "{answers:?}");
-    assert_eq!((&answers[0]["offset"], &answers[2]["offset"]), (&json!(0), &json!(1)));
-    assert_eq!(answers[0]["value"], json!({"type": "JSON", "size": 7}));
+    let codes: Vec<i64> = responses.iter().map(|it| it["error_code"].as_i64().unwrap()).collect();
+    assert_eq!(codes, [200, 42_203, 200, 400], "{responses:?}");
+    assert_eq!((&responses[0]["offset"], &responses[2]["offset"]), (&json!(0), &json!(1)));
+    assert_eq!(responses[0]["value"], json!({"type": "JSON", "size": 7}));
     talk(
         &served,
         &[
@@ -151,7 +151,7 @@ async fn a_stream_of_records_is_answered_record_by_record() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_consumer_instance_reads_commits_and_goes_back() {
+async fn consumer_instance_fetches_commits_and_seeks() {
     let served = with_topic(1).await;
     let records = "GET /consumers/g/instances/i/records?timeout=20000";
     let (offsets, positions) =
@@ -160,7 +160,7 @@ async fn a_consumer_instance_reads_commits_and_goes_back() {
     let at = |offset: i64| {
         format!("{{\"offsets\":[{{\"topic\":\"t\",\"partition\":0,\"offset\":{offset}}}]}}")
     };
-    let place = r#"{"partitions":[{"topic":"t","partition":0}]}"#;
+    let partitions = r#"{"partitions":[{"topic":"t","partition":0}]}"#;
     talk(
         &served,
         &[
@@ -172,23 +172,23 @@ async fn a_consumer_instance_reads_commits_and_goes_back() {
             (positions, PLAIN, &at(1), 409, "{\"error_code\":40903,"),
             ("POST /consumers/g/instances/i/subscription", PLAIN, r#"{"topics":["t"]}"#, 204, ""),
             ("GET /consumers/g/instances/i/subscription", "", "", 200, "{\"topics\":[\"t\"]}"),
-            (assign, PLAIN, place, 409, "{\"error_code\":40903,"),
+            (assign, PLAIN, partitions, 409, "{\"error_code\":40903,"),
             (records, "Accept: application/vnd.kafka.binary.v2+json\r\n", "", 406, "{\"error_code\":40601,"),
             (records, "", "", 200, "[{\"topic\":\"t\",\"key\":null,\"value\":\"a\",\"partition\":0,\"offset\":0},{\"topic\":\"t\",\"key\":{\"b\":1},\"value\":2,\"partition\":0,\"offset\":1}]"),
-            ("GET /consumers/g/instances/i/assignments", "", "", 200, place),
+            ("GET /consumers/g/instances/i/assignments", "", "", 200, partitions),
             (offsets, PLAIN, &at(0), 200, "[]"),
-            ("GET /consumers/g/instances/i/offsets", PLAIN, place, 200, "\"offset\":1,"),
+            ("GET /consumers/g/instances/i/offsets", PLAIN, partitions, 200, "\"offset\":1,"),
             (offsets, "", "", 200, "[]"),
             ("GET /consumers/g/instances/i/offsets", "", "", 200, "\"offset\":2,"),
             (positions, PLAIN, &at(1), 204, ""),
             (records, "", "", 200, "[{\"topic\":\"t\",\"key\":{\"b\":1},"),
-            ("POST /consumers/g/instances/i/positions/beginning", PLAIN, place, 204, ""),
+            ("POST /consumers/g/instances/i/positions/beginning", PLAIN, partitions, 204, ""),
             (records, "", "", 200, "\"offset\":0}"),
             ("GET /consumers/g/instances/i/records?timeout=10", "", "", 200, "[]"),
             ("DELETE /consumers/g/instances/i/subscription", "", "", 204, ""),
             (assign, PLAIN, r#"{"partitions":[{"topic":"t","partition":3}]}"#, 404, "40402"),
-            (assign, PLAIN, place, 204, ""),
-            ("POST /consumers/g/instances/i/positions/beginning", PLAIN, place, 204, ""),
+            (assign, PLAIN, partitions, 204, ""),
+            ("POST /consumers/g/instances/i/positions/beginning", PLAIN, partitions, 204, ""),
             ("GET /consumers/g/instances/i/records?max_bytes=1&timeout=20000", "", "", 200, "\"offset\":0}]"),
             ("DELETE /consumers/g/instances/i", "", "", 204, ""),
             ("DELETE /consumers/g/instances/i", "", "", 404, "{\"error_code\":40403,"),
@@ -200,7 +200,7 @@ async fn a_consumer_instance_reads_commits_and_goes_back() {
 
 /// The next request begins with the record that cannot be shown, and tells how to skip it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_record_that_is_no_json_stops_only_itself() {
+async fn consumer_instance_can_seek_past_a_record_that_is_not_json() {
     let served = with_topic(1).await;
     let records = "GET /consumers/g/instances/i/records?timeout=20000";
     talk(
@@ -248,7 +248,7 @@ async fn a_record_that_is_no_json_stops_only_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn data_with_a_schema_is_written_and_read_as_json() {
+async fn records_with_a_schema_are_produced_and_consumed_as_json() {
     let served = with_topic(1).await;
     let clusters = served.send("GET /v3/clusters", "", "").await.1;
     let clusters: Value = serde_json::from_str(&clusters).unwrap();
@@ -281,7 +281,7 @@ async fn data_with_a_schema_is_written_and_read_as_json() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_of_other_sites_neither_write_nor_read() {
+async fn cross_site_requests_to_the_rest_proxy_are_refused() {
     let served = with_topic(1).await;
     let body = r#"{"records":[{"value":1}]}"#;
     let with = |header: &str| format!("{JSON}{header}\r\n");

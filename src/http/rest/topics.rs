@@ -10,8 +10,8 @@ use crate::client::configs::{Resource, ResourceType};
 use crate::client::log_offsets::LogPoint;
 use crate::http::node::Node;
 use crate::http::rest::error::RestError;
+use crate::http::rest::extract::InPath;
 use crate::http::rest::media::V2;
-use crate::http::rest::sent::InPath;
 use crate::metadata::topic_name::is_internal;
 use crate::metadata::{Image, Partition, Topic};
 use crate::types::{NodeId, PartitionId, TopicPartition};
@@ -156,9 +156,9 @@ pub(super) async fn offsets(
 ) -> Result<V2<LogEnds>, RestError> {
     node.partition(&topic, index)?;
     let cluster = node.cluster()?;
-    let places = BTreeSet::from([TopicPartition::new(topic.as_str(), index)]);
+    let partitions = BTreeSet::from([TopicPartition::new(topic.as_str(), index)]);
     let offset = async |point| {
-        let found = cluster.log_offsets(&places, point, false).await?;
+        let found = cluster.log_offsets(&partitions, point, false).await?;
         let found = found.into_values().next().map(|offset| offset.0);
         found.ok_or_else(|| RestError::new(40_404, "the partition has no leader now"))
     };

@@ -10,7 +10,7 @@ use crate::client::Cluster;
 use crate::client::options::ProducerOptions;
 use crate::client::producer::{Delivery, Producer, ProducerRecord};
 use crate::http::rest::error::RestError;
-use crate::http::rest::sent::MAX_BODY_BYTES;
+use crate::http::rest::extract::MAX_BODY_BYTES;
 use crate::types::{Offset, PartitionId, TopicId, TopicName};
 
 /// The most producers that wait. Each has a task for every partition that it has written to.
@@ -87,14 +87,14 @@ impl Writers {
 impl Writer {
     fn new(cluster: Arc<Cluster>, options: &ProducerOptions) -> Writer {
         let deliveries = Arc::new(Mutex::new(Vec::new()));
-        let told = Arc::clone(&deliveries);
+        let sink = Arc::clone(&deliveries);
         // The brokers decide which records are too large.
         let options = ProducerOptions {
             batch_size_bytes: BATCH_BYTES,
             max_request_size_bytes: MAX_BODY_BYTES * 2,
             ..options.clone()
         };
-        let producer = Producer::new(cluster, options, Box::new(move |one| told.lock().push(one)));
+        let producer = Producer::new(cluster, options, Box::new(move |one| sink.lock().push(one)));
         Writer { producer, deliveries }
     }
 

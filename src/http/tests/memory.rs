@@ -83,7 +83,7 @@ fn numbers(json: &str, field: &str) -> Vec<i64> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_idle_instance_keeps_one_batch_and_gives_it_up_without_losing_a_record() {
+async fn idle_consumer_instance_releases_memory_without_losing_records() {
     let served = Served::with_records(2, 24, 300_000).await;
     served.start_instance().await;
     let mut offsets = [Vec::new(), Vec::new()];
@@ -110,7 +110,7 @@ async fn an_idle_instance_keeps_one_batch_and_gives_it_up_without_losing_a_recor
 
 /// The record is larger than the buffers of a socket.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn records_that_were_not_written_to_their_client_are_returned_again() {
+async fn records_of_an_undelivered_response_are_returned_again() {
     let served = Served::with_records(1, 2, 8 << 20).await;
     served.start_instance().await;
     let stalled = served.stall(RECORDS).await;
@@ -123,7 +123,7 @@ async fn records_that_were_not_written_to_their_client_are_returned_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_that_do_not_read_give_way_to_one_that_does() {
+async fn stalled_readers_lose_their_response_memory_to_a_waiting_client() {
     let served = Served::with_records(1, 1, 15 << 20).await;
     let mut stalled = Vec::new();
     for _ in 0..3 {
@@ -138,7 +138,7 @@ async fn clients_that_do_not_read_give_way_to_one_that_does() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn large_messages_come_in_small_pages_and_in_files_each_of_them_once() {
+async fn pages_and_exports_return_each_large_message_once() {
     let served = Served::with_records(12, 36, 250_000).await;
     let oldest_first: Vec<i64> = (0..36).collect();
     for from in ["start", "end"] {
@@ -174,7 +174,7 @@ async fn a_search_of_large_messages_misses_none() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_long_head_and_a_long_subscription_are_refused() {
+async fn oversized_headers_and_subscriptions_are_refused() {
     let served = Served::start().await;
     let header = format!("X-Long: {}\r\n", "x".repeat(300_000));
     let response = served.exchange("GET /topics", &header, "").await;

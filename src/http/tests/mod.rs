@@ -50,13 +50,13 @@ impl Served {
         let clock = Arc::clone(&broker.seams.clock);
         let http = bound.serve(Health::of_start(&broker.server().configuration().current()));
         let served = Served { broker, http, address };
-        served.answers_while_it_starts().await;
+        served.responds_while_it_starts().await;
         served.http.hand_over(Node::of(served.broker.server(), clock).unwrap());
         served
     }
 
     /// Checks the responses before the node has started.
-    async fn answers_while_it_starts(&self) {
+    async fn responds_while_it_starts(&self) {
         for (path, status, part) in [
             ("/healthz", 200, "ok"),
             ("/readyz", 503, "\"state\":\"starting\""),
@@ -75,8 +75,8 @@ impl Served {
     }
 
     pub async fn send(&self, request: &str, headers: &str, body: &str) -> (u16, String) {
-        let answer = String::from_utf8(self.exchange(request, headers, body).await).unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").expect(&answer);
+        let response = String::from_utf8(self.exchange(request, headers, body).await).unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").expect(&response);
         (head[9..12].parse().unwrap(), body.to_owned())
     }
 
@@ -92,9 +92,9 @@ impl Served {
             );
             // A request that is too long may be refused before all of it is sent.
             let _ = stream.write_all(format!("{head}{body}").as_bytes()).await;
-            let mut answer = Vec::new();
-            let _ = stream.read_to_end(&mut answer).await;
-            answer
+            let mut response = Vec::new();
+            let _ = stream.read_to_end(&mut response).await;
+            response
         };
         tokio::time::timeout(PATIENCE, talking).await.expect("waited for an answer")
     }
@@ -109,14 +109,14 @@ impl Served {
 async fn talk(served: &Served, dialogue: &[(&str, Value, u16, &str)]) {
     for (request, body, status, says) in dialogue {
         let body = Some(body.clone()).filter(|body| !body.is_null());
-        let (found, answer) = served.ask(request, body).await;
-        assert_eq!(found, *status, "{request}: {answer}");
-        assert!(answer.contains(says), "{request}: {answer}");
+        let (found, response) = served.ask(request, body).await;
+        assert_eq!(found, *status, "{request}: {response}");
+        assert!(response.contains(says), "{request}: {response}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn topics_are_made_changed_and_deleted_with_kafkas_errors() {
+async fn topics_are_created_altered_and_deleted_with_kafka_error_codes() {
     let served = Served::start().await;
     let nothing = || Value::Null;
     talk(
@@ -179,7 +179,7 @@ async fn topics_are_made_changed_and_deleted_with_kafkas_errors() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_long_is_packed_for_those_who_can_unpack() {
+async fn large_response_is_gzipped_if_the_client_accepts_it() {
     let served = Served::start().await;
     let plain = served.exchange("GET /main.js", "", "").await;
     let packed = served.exchange("GET /main.js", "Accept-Encoding: gzip\r\n", "").await;
@@ -190,7 +190,7 @@ async fn what_is_long_is_packed_for_those_who_can_unpack() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn messages_are_written_read_in_pages_and_found() {
+async fn messages_are_produced_paged_and_searched() {
     let served = Served::start().await;
     let topic = json!({"name": "t", "partitions": 1});
     assert_eq!(served.ask("POST /api/v1/topics", Some(topic)).await.0, 201);
@@ -200,9 +200,9 @@ async fn messages_are_written_read_in_pages_and_found() {
             "value": {"text": format!("{{\"customer\":{{\"name\":\"Anna {number}\"}}}}")},
             "headers": [["trace", {"base64": "/wA="}]],
         });
-        let (status, answer) = served.ask("POST /api/v1/topics/t/messages", Some(message)).await;
-        assert_eq!(status, 200, "{answer}");
-        assert!(answer.contains(&format!("\"partition\":0,\"offset\":{number},")), "{answer}");
+        let (status, response) = served.ask("POST /api/v1/topics/t/messages", Some(message)).await;
+        assert_eq!(status, 200, "{response}");
+        assert!(response.contains(&format!("\"partition\":0,\"offset\":{number},")), "{response}");
     }
     let messages = "GET /api/v1/topics/t/messages?limit=2";
     let last = "\"next\":null";
@@ -214,10 +214,10 @@ async fn messages_are_written_read_in_pages_and_found() {
         (format!("{messages}&partition=0&offset=4"), vec![4], last),
         (format!("{messages}&timestamp_ms=99999999999999"), vec![], last),
     ] {
-        let (status, answer) = served.ask(&request, None).await;
-        assert_eq!(status, 200, "{request}: {answer}");
-        assert!(answer.contains(next), "{request}: {answer}");
-        let page: Value = serde_json::from_str(&answer).unwrap();
+        let (status, response) = served.ask(&request, None).await;
+        assert_eq!(status, 200, "{request}: {response}");
+        assert!(response.contains(next), "{request}: {response}");
+        let page: Value = serde_json::from_str(&response).unwrap();
         let found = page["messages"].as_array().unwrap();
         let found: Vec<i64> = found.iter().map(|it| it["offset"].as_i64().unwrap()).collect();
         assert_eq!(found, offsets, "{request}");
@@ -234,10 +234,10 @@ async fn messages_are_written_read_in_pages_and_found() {
         ("query=anna&limit=2", 2, "\"reason\":\"limit\",\"unreadable\":[]"),
     ] {
         let request = format!("GET /api/v1/topics/t/search?{query}");
-        let (status, answer) = served.ask(&request, None).await;
-        assert_eq!(status, 200, "{request}: {answer}");
-        assert_eq!(answer.matches("event: match").count(), found, "{request}: {answer}");
-        assert!(answer.contains(says), "{request}: {answer}");
+        let (status, response) = served.ask(&request, None).await;
+        assert_eq!(status, 200, "{request}: {response}");
+        assert_eq!(response.matches("event: match").count(), found, "{request}: {response}");
+        assert!(response.contains(says), "{request}: {response}");
     }
     let refused = served.ask("GET /api/v1/topics/t/search?json_path=a&in=key", None).await;
     assert!(refused.0 == 400 && refused.1.contains("leads into values"), "{refused:?}");
@@ -246,7 +246,7 @@ async fn messages_are_written_read_in_pages_and_found() {
 
 /// An orchestrator would restart a healthy node that does not answer.
 #[tokio::test]
-async fn the_health_is_told_whatever_other_clients_do() {
+async fn healthz_and_readyz_respond_at_the_connection_limit() {
     let served = Served::start().await;
     let mut others = Vec::new();
     for _ in 0..300 {
@@ -266,7 +266,7 @@ async fn the_health_is_told_whatever_other_clients_do() {
 /// Services do this when they start together. Each change is decided once this node has read those
 /// before it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn schemas_are_registered_at_once_by_many() {
+async fn concurrent_schema_registrations_all_succeed() {
     let served = Served::start().await;
     let register = async |number: usize| {
         let schema = format!(r#"{{"type":"fixed","name":"f{number}","size":1}}"#);
@@ -274,15 +274,15 @@ async fn schemas_are_registered_at_once_by_many() {
         served.ask(&request, Some(json!({"schema": schema}))).await
     };
     assert_eq!(register(0).await.0, 200);
-    for (status, answer) in join_all((1..9).map(register)).await {
-        assert_eq!(status, 200, "{answer}");
+    for (status, response) in join_all((1..9).map(register)).await {
+        assert_eq!(status, 200, "{response}");
     }
     served.stop().await;
 }
 
 /// There are so many messages that the search needs several windows.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_search_for_the_newest_misses_nothing_and_tells_nothing_twice() {
+async fn newest_first_search_returns_each_match_once() {
     let served = Served::start().await;
     let topic = json!({"name": "t", "partitions": 1});
     assert_eq!(served.ask("POST /api/v1/topics", Some(topic)).await.0, 201);
@@ -294,18 +294,18 @@ async fn a_search_for_the_newest_misses_nothing_and_tells_nothing_twice() {
     }
     for limit in [1, 3, 6, 7] {
         let request = format!("GET /api/v1/topics/t/search?query=hit&order=newest&limit={limit}");
-        let answer = served.ask(&request, None).await.1;
-        let found = answer.split("\"offset\":").skip(1);
+        let response = served.ask(&request, None).await.1;
+        let found = response.split("\"offset\":").skip(1);
         let found = found.map(|rest| rest.split(',').next().unwrap().parse().unwrap());
         let newest: Vec<i32> = hits.into_iter().rev().take(limit).collect();
-        assert_eq!(found.collect::<Vec<i32>>(), newest, "{answer}");
+        assert_eq!(found.collect::<Vec<i32>>(), newest, "{response}");
     }
     served.stop().await;
 }
 
 /// In a list it is cut. Alone it is returned in full, so that it can be sent again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_long_message_is_told_whole_when_it_is_asked_for_alone() {
+async fn long_message_is_truncated_unless_requested_alone() {
     let served = Served::start().await;
     let topic = json!({"name": "t", "partitions": 1});
     assert_eq!(served.ask("POST /api/v1/topics", Some(topic)).await.0, 201);
@@ -315,15 +315,15 @@ async fn a_long_message_is_told_whole_when_it_is_asked_for_alone() {
     for (limit, is_whole) in [(2, false), (1, true)] {
         let request = format!("GET /api/v1/topics/t/messages?partition=0&offset=0&limit={limit}");
         let page: Value = serde_json::from_str(&served.ask(&request, None).await.1).unwrap();
-        let told = &page["messages"][0]["value"];
-        assert_eq!(told["text"].as_str() == Some(&value), is_whole, "limit={limit}");
-        assert_eq!(told["truncated_from_bytes"].is_null(), is_whole, "limit={limit}");
+        let shown = &page["messages"][0]["value"];
+        assert_eq!(shown["text"].as_str() == Some(&value), is_whole, "limit={limit}");
+        assert_eq!(shown["truncated_from_bytes"].is_null(), is_whole, "limit={limit}");
     }
     served.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_goes_to_the_topic_that_is_there_now() {
+async fn produce_to_a_recreated_topic_uses_fresh_metadata() {
     let served = Served::start().await;
     let message = || json!({"value": {"text": "x"}});
     for (partitions, expected) in [(60, "\"offset\":0"), (1, "\"partition\":0,\"offset\":0")] {
@@ -342,7 +342,7 @@ async fn a_message_goes_to_the_topic_that_is_there_now() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_is_shown_and_goes_on_elsewhere() {
+async fn consumer_group_is_described_reset_and_deleted() {
     let served = Served::start().await;
     let topic = json!({"name": "t", "partitions": 1});
     assert_eq!(served.ask("POST /api/v1/topics", Some(topic)).await.0, 201);
@@ -378,7 +378,7 @@ async fn a_group_is_shown_and_goes_on_elsewhere() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_comes_from_elsewhere_or_is_too_long_is_refused() {
+async fn cross_site_malformed_and_oversized_requests_are_refused() {
     let served = Served::start().await;
     let json = "Content-Type: application/json\r\n";
     let long = format!("{{\"name\":\"{}\"}}", "x".repeat(2 << 20));
@@ -390,16 +390,16 @@ async fn what_comes_from_elsewhere_or_is_too_long_is_refused() {
         (console.as_str(), "[\"t\", null, null, {}]", 400, "expected an object"),
         (console.as_str(), long.as_str(), 413, "MESSAGE_TOO_LARGE"),
     ] {
-        let (found, answer) = served.send("POST /api/v1/topics", headers, body).await;
-        assert_eq!(found, status, "{answer}");
-        assert!(answer.contains(says), "{answer}");
+        let (found, response) = served.send("POST /api/v1/topics", headers, body).await;
+        assert_eq!(found, status, "{response}");
+        assert!(response.contains(says), "{response}");
     }
     assert!(!served.ask("GET /api/v1/topics", None).await.1.contains("\"t\""));
     served.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stream_begins_at_once_and_ends_with_the_node() {
+async fn event_stream_starts_at_once_and_ends_on_shutdown() {
     let served = Served::start().await;
     let mut stream = TcpNetwork.connect(&served.address).await.unwrap();
     let request = format!("GET /api/v1/events HTTP/1.1\r\nHost: {}\r\n\r\n", served.address);

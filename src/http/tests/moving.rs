@@ -10,7 +10,7 @@ fn moves(partition: i32, from: &[i32], to: &[i32]) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_cannot_be_moved_is_refused_with_the_reason() {
+async fn impossible_reassignments_are_refused_with_the_reason() {
     let served = Served::start().await;
     let nothing = || Value::Null;
     let begin = "POST /api/v1/reassignments";

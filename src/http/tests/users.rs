@@ -32,8 +32,8 @@ impl Served {
         };
         let upsertions = vec![password];
         let request = AlterUserScramCredentialsRequest { upsertions, ..Default::default() };
-        let answer = self.broker.connect().await.call(&request).await.unwrap();
-        assert_eq!(answer.results[0].error_code, 0, "{answer:?}");
+        let response = self.broker.connect().await.call(&request).await.unwrap();
+        assert_eq!(response.results[0].error_code, 0, "{response:?}");
     }
 
     /// Makes a user with the password `secret`, who may do these things.
@@ -50,8 +50,8 @@ impl Served {
             permission_type: Permission::Allow.code(),
         });
         let request = CreateAclsRequest { creations: creations.collect() };
-        let answer = connection.call(&request).await.unwrap();
-        assert!(answer.results.iter().all(|result| result.error_code == 0), "{answer:?}");
+        let response = connection.call(&request).await.unwrap();
+        assert!(response.results.iter().all(|result| result.error_code == 0), "{response:?}");
     }
 }
 
@@ -60,7 +60,7 @@ fn signed_in(user: &str, password: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn users_do_over_http_what_the_rules_allow() {
+async fn http_requests_are_authorized_by_acls() {
     let served = Served::start_with(RESTRICTED).await;
     let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER);
     served.with_user("viewer", &[cluster(Operation::Describe)]).await;
@@ -99,25 +99,25 @@ async fn users_do_over_http_what_the_rules_allow() {
             false => "application/json",
         };
         let headers = format!("{user}X-Ottla-Console: 1\r\nContent-Type: {kind}\r\n");
-        let (found, answer) = served.send(request, &headers, body).await;
-        assert_eq!(found, status, "{user}{request}: {answer}");
-        assert!(answer.contains(says), "{user}{request}: {answer}");
+        let (found, response) = served.send(request, &headers, body).await;
+        assert_eq!(found, status, "{user}{request}: {response}");
+        assert!(response.contains(says), "{user}{request}: {response}");
     }
-    let asked = String::from_utf8(served.exchange("GET /metrics", "", "").await).unwrap();
-    assert!(asked.to_lowercase().contains("www-authenticate: basic"), "{asked}");
+    let challenge = String::from_utf8(served.exchange("GET /metrics", "", "").await).unwrap();
+    assert!(challenge.to_lowercase().contains("www-authenticate: basic"), "{challenge}");
     served.stop().await;
 }
 
 /// Returns an answer's body and the cookie that it sets.
-fn with_cookie(answer: &[u8]) -> (String, String) {
-    let text = String::from_utf8_lossy(answer).into_owned();
+fn with_cookie(response: &[u8]) -> (String, String) {
+    let text = String::from_utf8_lossy(response).into_owned();
     let line = text.lines().find_map(|line| line.strip_prefix("set-cookie: "));
     let cookie = line.and_then(|line| line.split(';').next()).unwrap_or_default().to_owned();
     (text, cookie)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn people_sign_in_once_and_out_again() {
+async fn session_lasts_until_sign_out_or_password_change() {
     const SESSION: &str = "/api/v1/session";
     let served = Served::start_with(RESTRICTED).await;
     served.with_user("viewer", &[(Operation::Describe, ResourceType::Cluster, Acl::CLUSTER)]).await;
@@ -131,9 +131,9 @@ async fn people_sign_in_once_and_out_again() {
     let (refused, no_cookie) = sign_in("guessed").await;
     assert!(refused.contains(" 401 ") && no_cookie.is_empty(), "{refused}");
     assert!(!refused.to_lowercase().contains("basic"), "no dialog of the browser: {refused}");
-    let (answer, cookie) = sign_in("secret").await;
-    assert!(answer.contains(r#"{"user":"viewer","may_change":false}"#), "{answer}");
-    assert!(answer.contains("HttpOnly; SameSite=Strict"), "{answer}");
+    let (response, cookie) = sign_in("secret").await;
+    assert!(response.contains(r#"{"user":"viewer","may_change":false}"#), "{response}");
+    assert!(response.contains("HttpOnly; SameSite=Strict"), "{response}");
     let shown = format!("{console}Cookie: {cookie}\r\n");
     let topic = r#"{"name": "orders"}"#;
     for (headers, request, body, status) in [
@@ -146,8 +146,8 @@ async fn people_sign_in_once_and_out_again() {
         (&shown, format!("DELETE {SESSION}"), "", 204),
         (&shown, "GET /api/v1/topics".to_owned(), "", 401),
     ] {
-        let (found, answer) = served.send(&request, headers, body).await;
-        assert_eq!(found, status, "{request}: {answer}");
+        let (found, response) = served.send(&request, headers, body).await;
+        assert_eq!(found, status, "{request}: {response}");
     }
     let (_, cookie) = sign_in("secret").await;
     let shown = format!("{console}Cookie: {cookie}\r\n");
@@ -180,7 +180,7 @@ fn secure_listener() -> (HttpConfig, TlsSettings) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_certificate_says_who_somebody_is() {
+async fn client_certificate_authenticates_the_http_user() {
     let (config, tls) = secure_listener();
     let broker = Broker::start_with(seams(), RESTRICTED).await;
     let bound = BoundHttp::bind(&TcpNetwork, &config).await.unwrap();
@@ -198,19 +198,19 @@ async fn a_certificate_says_who_somebody_is() {
                 "GET /api/v1/{path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n"
             );
             stream.write_all(request.as_bytes()).await.unwrap();
-            let mut answer = Vec::new();
-            let _ = stream.read_to_end(&mut answer).await;
-            String::from_utf8_lossy(&answer).into_owned()
+            let mut response = Vec::new();
+            let _ = stream.read_to_end(&mut response).await;
+            String::from_utf8_lossy(&response).into_owned()
         };
-        let answer = tokio::time::timeout(PATIENCE, talking).await.expect("waited for an answer");
-        assert!(answer.contains(says), "{path}: {answer}");
+        let response = tokio::time::timeout(PATIENCE, talking).await.expect("waited for an answer");
+        assert!(response.contains(says), "{path}: {response}");
     }
     http.stop().await;
     broker.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_listener_with_tls_speaks_nothing_else() {
+async fn tls_listener_refuses_plaintext_http() {
     let (config, tls) = secure_listener();
     let broker = Broker::start().await;
     let bound = BoundHttp::bind(&TcpNetwork, &config).await.unwrap();
@@ -225,12 +225,12 @@ async fn a_listener_with_tls_speaks_nothing_else() {
                 stream = client.connect(stream, &address).await.unwrap();
             }
             stream.write_all(request.as_bytes()).await.unwrap();
-            let mut answer = Vec::new();
-            let _ = stream.read_to_end(&mut answer).await;
-            answer
+            let mut response = Vec::new();
+            let _ = stream.read_to_end(&mut response).await;
+            response
         };
-        let answer = tokio::time::timeout(PATIENCE, talking).await.expect("waited for an answer");
-        assert_eq!(answer.starts_with(b"HTTP/1.1 200"), is_secure, "{answer:?}");
+        let response = tokio::time::timeout(PATIENCE, talking).await.expect("waited for an answer");
+        assert_eq!(response.starts_with(b"HTTP/1.1 200"), is_secure, "{response:?}");
     }
     http.stop().await;
     broker.stop().await;

@@ -14,15 +14,15 @@ impl Served {
                 "partition": 0, "key": key, "value": value, "headers": [["trace", {"base64": "/wA="}]],
             });
             let request = format!("POST /api/v1/topics/{name}/messages");
-            let (status, answer) = self.ask(&request, Some(message)).await;
-            assert_eq!(status, 200, "{answer}");
+            let (status, response) = self.ask(&request, Some(message)).await;
+            assert_eq!(status, 200, "{response}");
         }
     }
 
     async fn json(&self, request: &str) -> Value {
-        let (status, answer) = self.ask(request, None).await;
-        assert_eq!(status, 200, "{request}: {answer}");
-        serde_json::from_str(&answer).expect(&answer)
+        let (status, response) = self.ask(request, None).await;
+        assert_eq!(status, 200, "{request}: {response}");
+        serde_json::from_str(&response).expect(&response)
     }
 }
 
@@ -31,7 +31,7 @@ fn text(text: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_is_emptied_but_not_a_compacted_one() {
+async fn purge_empties_a_topic_but_refuses_a_compacted_one() {
     let served = Served::start().await;
     served.with_topic("t", 2, &[text("a"), text("b")]).await;
     let compacted = json!({"name": "c", "partitions": 1, "configs": {"cleanup.policy": "compact"}});
@@ -93,10 +93,10 @@ async fn a_topic_is_copied_with_its_messages_and_its_configuration() {
     let copy = tokio::time::timeout(PATIENCE, copying).await.expect("waited for the copy");
     assert_eq!((&copy["state"], &copy["records"]), (&json!("done"), &json!(3)), "{copy}");
 
-    let told = async |topic: &str| {
+    let messages_of = async |topic: &str| {
         served.json(&format!("GET /api/v1/topics/{topic}/messages")).await["messages"].take()
     };
-    let (old, new) = (told("old").await, told("new").await);
+    let (old, new) = (messages_of("old").await, messages_of("new").await);
     assert_eq!(old.as_array().unwrap().len(), 3);
     assert_eq!(old, new);
     let set = async |topic: &str| {
@@ -114,7 +114,7 @@ async fn a_topic_is_copied_with_its_messages_and_its_configuration() {
 
 /// The state after the copying node has died: only the consumer group with its progress is left.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_that_was_cut_off_is_told_of() {
+async fn interrupted_topic_copy_is_reported_as_cut_off() {
     let served = Served::start().await;
     served.with_topic("old", 1, &[text("a"), text("b"), text("c")]).await;
     served.with_topic("new", 1, &[text("a")]).await;
@@ -158,18 +158,18 @@ async fn messages_are_exported_whole_and_in_their_order() {
         ("=jsonl&offset=1", 400, "", "say which"),
         ("=jsonl&partition=9", 404, "", "has no partition 9"),
     ] {
-        let answer = served.exchange(&format!("{export}{query}"), "", "").await;
-        let answer = String::from_utf8(answer).unwrap();
-        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{query}: {answer:.999}");
-        assert!(answer.contains(says), "{query}: {answer:.999}");
-        let lines = answer.lines().filter(|line| line.starts_with("{\"partition\""));
+        let response = served.exchange(&format!("{export}{query}"), "", "").await;
+        let response = String::from_utf8(response).unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{query}: {response:.999}");
+        assert!(response.contains(says), "{query}: {response:.999}");
+        let lines = response.lines().filter(|line| line.starts_with("{\"partition\""));
         let found: String = lines
             .map(|line| serde_json::from_str::<Value>(line).unwrap())
             .map(|message| message["key"]["text"].as_str().unwrap().to_owned())
             .collect();
         assert_eq!(found, keys, "{query}");
         // A file that was cut off has no final chunk.
-        assert!(status != 200 || answer.ends_with("\r\n0\r\n\r\n"), "{query}: {answer:.999}");
+        assert!(status != 200 || response.ends_with("\r\n0\r\n\r\n"), "{query}: {response:.999}");
     }
     let packed = "Accept-Encoding: gzip\r\n";
     let packed = served.exchange(&format!("{export}=csv"), packed, "").await;
@@ -178,7 +178,7 @@ async fn messages_are_exported_whole_and_in_their_order() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_long_message_is_found_and_read_to_its_end() {
+async fn long_message_is_searched_and_downloaded_in_full() {
     let served = Served::start().await;
     let long = format!("{}Needle here", "é".repeat(500_000));
     served.with_topic("t", 1, &[text("short needle"), text(&long), Value::Null]).await;
@@ -201,7 +201,7 @@ async fn a_long_message_is_found_and_read_to_its_end() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn brokers_are_configured_while_they_run() {
+async fn dynamic_broker_configs_are_set_and_deleted() {
     let served = Served::start().await;
     let set = |value: &str| json!({"set": {"max.connections": value}});
     let (one, all) = ("PATCH /api/v1/brokers/1/configs", "PATCH /api/v1/brokers/configs");
@@ -223,7 +223,7 @@ async fn brokers_are_configured_while_they_run() {
 
 /// Programs that generate clients from the description follow its references.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_description_refers_to_nothing_that_is_not_in_it() {
+async fn openapi_document_has_no_dangling_references() {
     let served = Served::start().await;
     let text = served.ask("GET /openapi.json", None).await.1;
     let document: Value = serde_json::from_str(&text).unwrap();

@@ -49,16 +49,16 @@ impl Client {
     async fn talk(&self, headers: &[(&str, &str)], dialogue: &[(&str, Value, Value)]) {
         for (request, body, expected) in dialogue {
             let body = if body.is_null() { String::new() } else { body.to_string() };
-            let (status, answer) = self.send(request, headers, &body).await;
-            assert_eq!(status, 200, "{request}: {answer}");
-            assert_eq!(serde_json::from_str::<Value>(&answer).unwrap(), *expected, "{request}");
+            let (status, response) = self.send(request, headers, &body).await;
+            assert_eq!(status, 200, "{request}: {response}");
+            assert_eq!(serde_json::from_str::<Value>(&response).unwrap(), *expected, "{request}");
         }
     }
 }
 
 /// Old Java clients fail on members that they do not know.
 #[tokio::test]
-async fn old_java_clients_get_what_they_know() {
+async fn old_java_clients_get_no_newer_json_fields() {
     let headers = [TYPE, ("user-agent", "Java/1.8.0_292")];
     let string = || json!({"schema": "\"string\""});
     let found = || json!({"subject": "a", "version": 1, "id": 1, "schema": "\"string\""});
@@ -79,7 +79,7 @@ async fn old_java_clients_get_what_they_know() {
 }
 
 #[tokio::test]
-async fn new_members_are_for_those_who_want_them() {
+async fn newer_json_fields_go_to_clients_that_accept_them() {
     let string = || json!({"schema": "\"string\""});
     let guid = "095d71cf-1255-6b9d-5e33-0ad575b3df5d";
     let content = json!({"guid": guid, "schema": "\"string\""});
@@ -102,7 +102,7 @@ async fn new_members_are_for_those_who_want_them() {
 }
 
 #[tokio::test]
-async fn every_resource_answers() {
+async fn every_registry_resource_returns_the_expected_json() {
     let record = |field: &str| {
         let fields = format!("{{\"name\":\"{field}\",\"type\":\"int\"}}");
         json!({"schema": format!("{{\"type\":\"record\",\"name\":\"R\",\"fields\":[{fields}]}}")})
@@ -154,7 +154,7 @@ async fn every_resource_answers() {
 }
 
 #[tokio::test]
-async fn subjects_may_have_any_name_and_a_context() {
+async fn subject_paths_accept_escaped_names_and_contexts() {
     let client = Client::new();
     for path in [
         "/subjects/a%2Fb%20c/versions",
@@ -163,9 +163,9 @@ async fn subjects_may_have_any_name_and_a_context() {
         "/contexts/east/subjects/a/versions",
         "/contexts/:.east:/subjects/:.west:b/versions",
     ] {
-        let (status, answer) =
+        let (status, response) =
             client.send(&format!("POST {path}"), &[], r#"{"schema":"\"int\""}"#).await;
-        assert_eq!(status, 200, "{path}: {answer}");
+        assert_eq!(status, 200, "{path}: {response}");
     }
     let config = || json!({"compatibility": "NONE"});
     let dialogue = [
@@ -185,20 +185,20 @@ async fn subjects_may_have_any_name_and_a_context() {
 
 /// Clients remember the answer in place of the schema that they sent.
 #[tokio::test]
-async fn a_registration_tells_what_was_added_to_the_schema() {
+async fn register_response_includes_default_metadata() {
     let client = Client::new();
     let metadata = r#"{"properties":{"owner":"sales"}}"#;
     let config = format!("{{\"defaultMetadata\":{metadata}}}");
     assert_eq!(client.send("PUT /config/a", &[TYPE], &config).await.0, 200);
     let request = "POST /subjects/a/versions";
-    let answer = client.send(request, &[TYPE], r#"{"schema":"\"int\""}"#).await.1;
+    let response = client.send(request, &[TYPE], r#"{"schema":"\"int\""}"#).await.1;
     let expected = format!("\"metadata\":{metadata},\"schema\":\"\\\"int\\\"\"");
-    assert!(answer.contains(&expected), "{answer}");
+    assert!(response.contains(&expected), "{response}");
 }
 
 /// The JavaScript and Python clients for Protobuf send and read nothing else.
 #[tokio::test]
-async fn protobuf_can_be_asked_for_as_a_descriptor() {
+async fn protobuf_schema_can_be_requested_as_a_serialized_descriptor() {
     let client = Client::new();
     let text = "syntax = \"proto3\";\n\nmessage A {\n  int32 x = 1;\n}\n";
     let schema = |text: &str| json!({"schemaType": "PROTOBUF", "schema": text}).to_string();
@@ -216,7 +216,7 @@ async fn protobuf_can_be_asked_for_as_a_descriptor() {
 }
 
 #[tokio::test]
-async fn what_another_node_has_just_registered_is_found() {
+async fn schema_just_registered_on_another_node_is_found() {
     let client = Client::new();
     assert_eq!(client.send("GET /schemas/ids/1", &[], "").await.0, 404);
     let schema = NewSchema { schema: Some("\"int\"".to_owned()), ..NewSchema::default() };
@@ -227,7 +227,7 @@ async fn what_another_node_has_just_registered_is_found() {
 }
 
 #[tokio::test]
-async fn errors_have_the_codes_on_which_clients_act() {
+async fn registry_errors_have_the_expected_status_and_error_code() {
     let client = Client::new();
     let string = r#"{"schema":"\"string\""}"#;
     assert_eq!(client.send("POST /subjects/a/versions", &[TYPE], string).await.0, 200);
@@ -265,9 +265,9 @@ async fn errors_have_the_codes_on_which_clients_act() {
         ("POST /associations", TYPE, "{}", 404, 404),
         ("POST /associations:batchGet", TYPE, "{}", 404, 404),
     ] {
-        let (found, answer) = client.send(request, &[header], body).await;
-        let error: Value = serde_json::from_str(&answer).unwrap();
-        assert_eq!((found, &error["error_code"]), (status, &json!(code)), "{request}: {answer}");
-        assert!(error["message"].as_str().unwrap().len() > 10, "{request}: {answer}");
+        let (found, response) = client.send(request, &[header], body).await;
+        let error: Value = serde_json::from_str(&response).unwrap();
+        assert_eq!((found, &error["error_code"]), (status, &json!(code)), "{request}: {response}");
+        assert!(error["message"].as_str().unwrap().len() > 10, "{request}: {response}");
     }
 }

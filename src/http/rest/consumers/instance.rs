@@ -19,7 +19,7 @@ use crate::client::consumer::group::{GroupConsumer, Subscription};
 use crate::client::groups::offsets::Offsets;
 use crate::client::{ClientFailure, Cluster};
 use crate::http::memory::pools::Memory;
-use crate::http::rest::consumers::response::{Response, Unconfirmed, Wanted};
+use crate::http::rest::consumers::response::{ReadRequest, Response, Unconfirmed};
 use crate::http::rest::consumers::settings::Settings;
 use crate::http::rest::consumers::source::Source;
 use crate::http::rest::embedded::Decoder;
@@ -39,8 +39,8 @@ const MAX_PATTERN_BYTES: usize = 16 << 10;
 const WRITING: Duration = Duration::from_secs(1);
 
 /// A request to an instance.
-pub(super) enum Order {
-    Read(Wanted),
+pub(super) enum Command {
+    Read(ReadRequest),
     Do(Job),
     /// End, and tell when that is done.
     Close(oneshot::Sender<()>),
@@ -108,7 +108,7 @@ impl Subscribed {
 }
 
 enum Event {
-    Ordered(Option<Order>),
+    Command(Option<Command>),
     Filled(Result<(), ClientFailure>),
     /// The response is due, or interrupted.
     Due,
@@ -147,23 +147,23 @@ impl Instance {
     /// Runs until it is closed, nobody uses it any more, or the node stops.
     pub async fn run(
         mut self,
-        mut orders: mpsc::Receiver<Order>,
+        mut commands: mpsc::Receiver<Command>,
         mut stopping: watch::Receiver<bool>,
     ) {
         let mut response: Option<Response> = None;
         let closed = loop {
-            match self.event(&mut response, &mut orders, &mut stopping).await {
-                Event::Ordered(Some(order)) => {
+            match self.event(&mut response, &mut commands, &mut stopping).await {
+                Event::Command(Some(command)) => {
                     self.last_used = self.now();
-                    if !matches!(order, Order::Do(_)) {
+                    if !matches!(command, Command::Do(_)) {
                         // The older request has waited long enough.
                         self.send(response.take());
                     }
                     self.confirm().await;
-                    match order {
-                        Order::Read(wanted) => response = self.begin(wanted),
-                        Order::Do(job) => job(&mut self).await,
-                        Order::Close(closed) => {
+                    match command {
+                        Command::Read(request) => response = self.begin(request),
+                        Command::Do(job) => job(&mut self).await,
+                        Command::Close(closed) => {
                             self.source.settle();
                             break Some(closed);
                         }
@@ -174,11 +174,11 @@ impl Instance {
                 Event::Filled(Err(failure)) => self.fail(failure, &mut response).await,
                 Event::Due => self.send(response.take()),
                 Event::Pressure => self.release_memory(),
-                Event::Ordered(None) | Event::Unused | Event::Stopping => break None,
+                Event::Command(None) | Event::Unused | Event::Stopping => break None,
             }
             response = self.collect(response).await;
         };
-        orders.close();
+        commands.close();
         self.send(response);
         self.source.close().await;
         // The client may not have waited for it.
@@ -188,7 +188,7 @@ impl Instance {
     async fn event(
         &mut self,
         response: &mut Option<Response>,
-        orders: &mut mpsc::Receiver<Order>,
+        commands: &mut mpsc::Receiver<Command>,
         stopping: &mut watch::Receiver<bool>,
     ) -> Event {
         let Instance {
@@ -227,13 +227,13 @@ impl Instance {
             };
             tokio::select! {
                            biased;
-                           order = orders.recv() => match order {
+                           command = commands.recv() => match command {
                                // Dropping `filling` would begin a join of the group anew.
-                               Some(Order::Read(wanted)) if may_fill && !is_reading => {
+                               Some(Command::Read(request)) if may_fill && !is_reading => {
                                    *last_used = now;
-                                   *response = Some(Response::begin(wanted, now, settings, memory));
+                                   *response = Some(Response::begin(request, now, settings, memory));
                                }
-                               order => return Event::Ordered(order),
+                               command => return Event::Command(command),
                            },
                            () = stopped => return Event::Stopping,
                            outcome = &mut filling => return Event::Filled(outcome),
@@ -256,8 +256,8 @@ impl Instance {
     }
 
     /// Begins a response. The client has handled the records of the one before.
-    fn begin(&mut self, wanted: Wanted) -> Option<Response> {
-        let response = Response::begin(wanted, self.now(), &self.settings, &self.memory);
+    fn begin(&mut self, request: ReadRequest) -> Option<Response> {
+        let response = Response::begin(request, self.now(), &self.settings, &self.memory);
         if let Some(failure) = self.failure.take() {
             response.fail(failure);
             return None;
@@ -329,19 +329,19 @@ impl Instance {
     }
 
     /// Joins the group to read topics.
-    pub async fn subscribe(&mut self, wanted: Subscribed) -> Result<(), RestError> {
-        let subscription = wanted.subscription()?;
+    pub async fn subscribe(&mut self, request: Subscribed) -> Result<(), RestError> {
+        let subscription = request.subscription()?;
         if matches!(self.source, Source::Assigned(_)) {
             return Err(exclusive());
         }
-        if self.subscribed.as_ref() == Some(&wanted) {
+        if self.subscribed.as_ref() == Some(&request) {
             return Ok(());
         }
         self.stop_reading().await;
         let Settings { reading, group, .. } = self.settings.clone();
         let consumer = GroupConsumer::new(Arc::clone(&self.cluster), reading, group, subscription);
         self.source = Source::Member(Box::new(consumer));
-        self.subscribed = Some(wanted);
+        self.subscribed = Some(request);
         Ok(())
     }
 

@@ -12,8 +12,8 @@ use tokio::task::JoinSet;
 use crate::broker::schemas::Schemas;
 use crate::client::Cluster;
 use crate::http::memory::pools::Memory;
-use crate::http::rest::consumers::instance::{Instance, Job, Order};
-use crate::http::rest::consumers::response::{Records, Wanted};
+use crate::http::rest::consumers::instance::{Command, Instance, Job};
+use crate::http::rest::consumers::response::{ReadRequest, Records};
 use crate::http::rest::consumers::settings::Settings;
 use crate::http::rest::error::RestError;
 use crate::http::rest::media::Format;
@@ -22,7 +22,7 @@ use crate::types::watch;
 /// The most instances.
 const MAX_INSTANCES: usize = 100;
 /// The most requests that wait for one instance.
-const MAX_ORDERS: usize = 8;
+const MAX_COMMANDS: usize = 8;
 
 /// The longest time until all instances have committed and left their groups when the node stops.
 const ENDING: Duration = Duration::from_secs(2);
@@ -50,7 +50,7 @@ struct Running {
 #[derive(Debug, Clone)]
 pub(super) struct Handle {
     pub format: Format,
-    orders: mpsc::Sender<Order>,
+    commands: mpsc::Sender<Command>,
 }
 
 impl Handle {
@@ -68,22 +68,22 @@ impl Handle {
                 let _ = reply.send(job(instance).await);
             })
         });
-        self.order(Order::Do(job)).await?;
+        self.send(Command::Do(job)).await?;
         outcome.await.map_err(|_| ended())?
     }
 
     /// Waits for records, as JSON.
     pub async fn read(
         &self,
-        wanted: impl FnOnce(oneshot::Sender<Result<Records, RestError>>) -> Wanted,
+        request: impl FnOnce(oneshot::Sender<Result<Records, RestError>>) -> ReadRequest,
     ) -> Result<Records, RestError> {
         let (reply, records) = oneshot::channel();
-        self.order(Order::Read(wanted(reply))).await?;
+        self.send(Command::Read(request(reply))).await?;
         records.await.map_err(|_| ended())?
     }
 
-    async fn order(&self, order: Order) -> Result<(), RestError> {
-        self.orders.send(order).await.map_err(|_| ended())
+    async fn send(&self, command: Command) -> Result<(), RestError> {
+        self.commands.send(command).await.map_err(|_| ended())
     }
 }
 
@@ -103,7 +103,7 @@ impl Instances {
             return Err(RestError::new(50_302, "this node stops; ask another one"));
         }
         let mut running = self.running.lock();
-        running.handles.retain(|_, handle| !handle.orders.is_closed());
+        running.handles.retain(|_, handle| !handle.commands.is_closed());
         while running.tasks.try_join_next().is_some() {}
         let key = (group.to_owned(), name.to_owned());
         if running.handles.contains_key(&key) {
@@ -116,10 +116,10 @@ impl Instances {
             );
             return Err(RestError::new(50_302, message));
         }
-        let (orders, ordered) = mpsc::channel(MAX_ORDERS);
-        running.handles.insert(key, Handle { format: settings.format, orders });
+        let (commands, received) = mpsc::channel(MAX_COMMANDS);
+        running.handles.insert(key, Handle { format: settings.format, commands });
         let instance = Instance::new(cluster, schemas, memory, settings);
-        running.tasks.spawn(instance.run(ordered, self.is_ending.subscribe()));
+        running.tasks.spawn(instance.run(received, self.is_ending.subscribe()));
         Ok(())
     }
 
@@ -127,7 +127,7 @@ impl Instances {
     pub(super) fn find(&self, group: &str, name: &str) -> Result<Handle, RestError> {
         let running = self.running.lock();
         let found = running.handles.get(&(group.to_owned(), name.to_owned()));
-        found.filter(|handle| !handle.orders.is_closed()).cloned().ok_or_else(|| {
+        found.filter(|handle| !handle.commands.is_closed()).cloned().ok_or_else(|| {
             let message = format!(
                 "this node has no consumer instance '{name}' of group '{group}'. Instances live on the \
                  node that made them (base_uri), and end after 5 minutes without a request"
@@ -140,7 +140,7 @@ impl Instances {
     pub(super) async fn end(&self, group: &str, name: &str) -> Result<(), RestError> {
         let handle = self.find(group, name)?;
         let (closed, done) = oneshot::channel();
-        handle.order(Order::Close(closed)).await?;
+        handle.send(Command::Close(closed)).await?;
         // An error means that it has ended by itself.
         let _ = done.await;
         Ok(())

@@ -36,14 +36,14 @@ pub(super) struct PartitionName {
 }
 
 impl PartitionName {
-    pub fn place(&self) -> TopicPartition {
+    pub fn topic_partition(&self) -> TopicPartition {
         TopicPartition::new(self.topic.as_str(), self.partition)
     }
 }
 
 impl From<&TopicPartition> for PartitionName {
-    fn from(place: &TopicPartition) -> PartitionName {
-        PartitionName { topic: place.topic.as_str().to_owned(), partition: place.partition.0 }
+    fn from(source: &TopicPartition) -> PartitionName {
+        PartitionName { topic: source.topic.as_str().to_owned(), partition: source.partition.0 }
     }
 }
 
@@ -55,8 +55,8 @@ pub(super) struct PartitionNames {
 }
 
 impl PartitionNames {
-    pub fn places(&self) -> BTreeSet<TopicPartition> {
-        self.partitions.iter().map(PartitionName::place).collect()
+    pub fn topic_partitions(&self) -> BTreeSet<TopicPartition> {
+        self.partitions.iter().map(PartitionName::topic_partition).collect()
     }
 }
 
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_record_after_the_handled_one_is_committed() {
+    fn commit_adds_one_to_the_offset_and_seek_does_not() {
         let json = r#"{"offsets": [{"topic": "t", "partition": 0, "offset": 4, "metadata": "x"}]}"#;
         let handled: Handled = serde_json::from_str(json).unwrap();
         assert_eq!(handled.positions().unwrap()[&TopicPartition::new("t", 0)].offset, Offset(5));
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn topics_or_a_pattern_are_subscribed_to() {
+    fn subscription_takes_either_topics_or_a_pattern() {
         for (json, expected) in [
             (
                 r#"{"topics": ["b", "a"]}"#,

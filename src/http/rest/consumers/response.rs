@@ -32,7 +32,7 @@ const QUIET: Duration = Duration::from_millis(100);
 
 /// A request for records.
 #[derive(Debug)]
-pub(super) struct Wanted {
+pub(super) struct ReadRequest {
     /// The longest wait, if the client has given one.
     pub patience: Option<Duration>,
     pub max_bytes: Option<usize>,
@@ -86,22 +86,22 @@ struct Row<'a> {
 
 impl Response {
     pub fn begin(
-        wanted: Wanted,
+        request: ReadRequest,
         now: Monotonic,
         settings: &Settings,
         memory: &Arc<Memory>,
     ) -> Self {
         Response {
-            deadline: now.plus(wanted.patience.unwrap_or(settings.patience)),
+            deadline: now.plus(request.patience.unwrap_or(settings.patience)),
             quiet: None,
             min_bytes: settings.min_bytes,
-            max_bytes: wanted.max_bytes.unwrap_or(MAX_BYTES).min(MAX_BYTES),
+            max_bytes: request.max_bytes.unwrap_or(MAX_BYTES).min(MAX_BYTES),
             json: vec![b'['],
             memory: Arc::clone(memory),
             reservation: memory.responses.charge(0),
             size_bytes: 0,
             firsts: Offsets::new(),
-            reply: wanted.reply,
+            reply: request.reply,
         }
     }
 
@@ -174,9 +174,10 @@ impl Response {
         }
         self.json.extend(row);
         self.reservation.resize(self.json.len());
-        let place = TopicPartition { topic: record.topic.clone(), partition: record.partition };
+        let topic_partition =
+            TopicPartition { topic: record.topic.clone(), partition: record.partition };
         let first = Committed { offset: record.offset, leader_epoch: LeaderEpoch::NONE };
-        self.firsts.entry(place).or_insert(first);
+        self.firsts.entry(topic_partition).or_insert(first);
         Ok(())
     }
 

@@ -18,11 +18,11 @@ use crate::http::rest::base::BaseUrl;
 use crate::http::rest::consumers::request::{
     Handled, NewPositions, NewSubscription, PartitionName, PartitionNames, PartitionOffset,
 };
-use crate::http::rest::consumers::response::{Records, Wanted};
+use crate::http::rest::consumers::response::{ReadRequest, Records};
 use crate::http::rest::consumers::settings::NewInstance;
 use crate::http::rest::error::RestError;
+use crate::http::rest::extract::{InPath, InQuery, RestBody};
 use crate::http::rest::media::V2;
-use crate::http::rest::sent::{InPath, InQuery, Sent};
 use crate::types::random::SystemRandom;
 use crate::types::{LeaderEpoch, Random, TopicPartition};
 
@@ -50,7 +50,7 @@ pub(super) async fn create(
     State(node): State<Arc<Node>>,
     InPath(group): InPath<String>,
     base: BaseUrl,
-    Sent(new): Sent<Option<NewInstance>>,
+    RestBody(new): RestBody<Option<NewInstance>>,
 ) -> Result<V2<Created>, RestError> {
     let new = new.unwrap_or_default();
     let instance_id = new.name()?.unwrap_or_else(|| {
@@ -93,11 +93,11 @@ pub(super) async fn delete(
 pub(super) async fn subscribe(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    Sent(wanted): Sent<NewSubscription>,
+    RestBody(request): RestBody<NewSubscription>,
 ) -> Result<StatusCode, RestError> {
-    let wanted = wanted.read()?;
+    let request = request.read()?;
     let instance = node.instances.find(&group, &name)?;
-    instance.ask(|instance| Box::pin(instance.subscribe(wanted))).await?;
+    instance.ask(|instance| Box::pin(instance.subscribe(request))).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -158,14 +158,14 @@ pub(super) async fn unsubscribe(
 pub(super) async fn assign(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    Sent(wanted): Sent<PartitionNames>,
+    RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
     let instance = node.instances.find(&group, &name)?;
-    for wanted in &wanted.partitions {
-        node.partition(&wanted.topic, wanted.partition)?;
+    for request in &request.partitions {
+        node.partition(&request.topic, request.partition)?;
     }
-    let places = wanted.places();
-    instance.ask(|instance| Box::pin(instance.assign(places))).await?;
+    let partitions = request.topic_partitions();
+    instance.ask(|instance| Box::pin(instance.assign(partitions))).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -214,12 +214,12 @@ pub(super) async fn records(
     // Negative numbers and 0 stand for the default.
     let patience = params.timeout.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0);
     let max_bytes = params.max_bytes.and_then(|max| usize::try_from(max).ok());
-    let wanted = |reply| Wanted {
+    let request = |reply| ReadRequest {
         patience: patience.map(|ms| Duration::from_millis(ms).min(MAX_PATIENCE)),
         max_bytes: max_bytes.filter(|max| *max > 0),
         reply,
     };
-    let Records { json, delivery } = instance.read(wanted).await?;
+    let Records { json, delivery } = instance.read(request).await?;
     let headers = [(header::CONTENT_TYPE, instance.format.content_type())];
     Ok((headers, Extension(delivery), json).into_response())
 }
@@ -235,7 +235,7 @@ pub(super) async fn records(
 pub(super) async fn commit(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    Sent(handled): Sent<Option<Handled>>,
+    RestBody(handled): RestBody<Option<Handled>>,
 ) -> Result<V2<[(); 0]>, RestError> {
     let offsets = handled.map(|handled| handled.positions()).transpose()?;
     let instance = node.instances.find(&group, &name)?;
@@ -259,12 +259,12 @@ pub(super) struct CommittedOffsets {
 pub(super) async fn committed(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    Sent(asked): Sent<Option<PartitionNames>>,
+    RestBody(requested): RestBody<Option<PartitionNames>>,
 ) -> Result<V2<CommittedOffsets>, RestError> {
     node.instances.find(&group, &name)?.ask(|_| Box::pin(async { Ok(()) })).await?;
     let mut committed = node.cluster()?.committed_offsets(&group).await?;
-    if let Some(asked) = asked.map(|asked| asked.places()) {
-        committed.retain(|partition, _| asked.contains(partition));
+    if let Some(requested) = requested.map(|requested| requested.topic_partitions()) {
+        committed.retain(|partition, _| requested.contains(partition));
     }
     let offsets = committed.iter().map(|(partition, committed)| PartitionOffset {
         topic: partition.topic.as_str().to_owned(),
@@ -286,10 +286,10 @@ pub(super) async fn committed(
 pub(super) async fn seek(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    Sent(wanted): Sent<NewPositions>,
+    RestBody(request): RestBody<NewPositions>,
 ) -> Result<StatusCode, RestError> {
-    let mut positions = wanted.offsets()?;
-    for (partition, time) in wanted.times()? {
+    let mut positions = request.offsets()?;
+    for (partition, time) in request.times()? {
         positions.extend(node.find(BTreeSet::from([partition]), LogPoint::At(time)).await?);
     }
     node.move_instance(&group, &name, positions).await
@@ -306,9 +306,9 @@ pub(super) async fn seek(
 pub(super) async fn seek_to_beginning(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    Sent(wanted): Sent<PartitionNames>,
+    RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
-    let positions = node.find(wanted.places(), LogPoint::Start).await?;
+    let positions = node.find(request.topic_partitions(), LogPoint::Start).await?;
     node.move_instance(&group, &name, positions).await
 }
 
@@ -323,9 +323,9 @@ pub(super) async fn seek_to_beginning(
 pub(super) async fn seek_to_end(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    Sent(wanted): Sent<PartitionNames>,
+    RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
-    let positions = node.find(wanted.places(), LogPoint::End).await?;
+    let positions = node.find(request.topic_partitions(), LogPoint::End).await?;
     node.move_instance(&group, &name, positions).await
 }
 
@@ -336,15 +336,15 @@ impl Node {
         partitions: BTreeSet<TopicPartition>,
         point: LogPoint,
     ) -> Result<Offsets, RestError> {
-        for place in &partitions {
-            self.partition(place.topic.as_str(), place.partition.0)?;
+        for topic_partition in &partitions {
+            self.partition(topic_partition.topic.as_str(), topic_partition.partition.0)?;
         }
         let cluster = self.cluster()?;
         let mut found = cluster.log_offsets(&partitions, point, false).await?;
-        let missing = partitions.into_iter().filter(|place| !found.contains_key(place)).collect();
+        let missing = partitions.into_iter().filter(|it| !found.contains_key(it)).collect();
         found.extend(cluster.log_offsets(&missing, LogPoint::End, false).await?);
         let position = |offset| Committed { offset, leader_epoch: LeaderEpoch::NONE };
-        Ok(found.into_iter().map(|(place, offset)| (place, position(offset))).collect())
+        Ok(found.into_iter().map(|(it, offset)| (it, position(offset))).collect())
     }
 
     async fn move_instance(

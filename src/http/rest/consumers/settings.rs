@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_taken_as_text_or_as_what_they_are() {
+    fn instance_settings_accept_strings_and_typed_values() {
         for json in [
             r#"{"format": "JSON", "auto.offset.reset": "earliest", "auto.commit.enable": "false",
                 "fetch.min.bytes": "7", "consumer.request.timeout.ms": 50}"#,
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn invalid_instance_setting_is_named_in_the_error() {
         for (json, code, says) in [
             (r#"{"format": "xml"}"#, 42_204, "'xml'"),
             (r#"{"format": "string"}"#, 42_204, "'string'"),

@@ -14,19 +14,19 @@ use crate::http::rest::media::is_json;
 pub(super) const MAX_BODY_BYTES: usize = 4 << 20;
 
 /// The object in a request's body. An empty body is read as null.
-pub(super) struct Sent<T>(pub T);
+pub(super) struct RestBody<T>(pub T);
 
-impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Sent<T> {
+impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for RestBody<T> {
     type Rejection = RestError;
 
-    async fn from_request(request: Request, state: &S) -> Result<Sent<T>, RestError> {
+    async fn from_request(request: Request, state: &S) -> Result<RestBody<T>, RestError> {
         let has_type = is_json(request.headers());
         let body = whole(request, state).await?;
         if !body.is_empty() && !has_type {
             let message = "send the request as 'Content-Type: application/vnd.kafka.v2+json'";
             return Err(RestError::new(415, message));
         }
-        read(if body.is_empty() { b"null" } else { &body }).map(Sent)
+        read(if body.is_empty() { b"null" } else { &body }).map(RestBody)
     }
 }
 

@@ -8,7 +8,7 @@ use axum::http::header::USER_AGENT;
 use axum::http::request::Parts;
 
 use super::context::Context;
-use super::refusal::Refusal;
+use super::refusal::RegistryRefusal;
 use crate::schema::registry::{Deleted, Page, Version};
 
 /// Clients send this header if they pass over members that they do not know.
@@ -16,7 +16,7 @@ const ACCEPTS_UNKNOWN: &str = "confluent-accept-unknown-properties";
 
 /// The names and parameters of a request.
 #[derive(Debug)]
-pub(super) struct Asked {
+pub(super) struct RequestParams {
     path: Vec<(String, String)>,
     query: Vec<(String, String)>,
     context: Option<Context>,
@@ -24,19 +24,23 @@ pub(super) struct Asked {
     pub accepts_new_members: bool,
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for Asked {
-    type Rejection = Refusal;
+impl<S: Send + Sync> FromRequestParts<S> for RequestParams {
+    type Rejection = RegistryRefusal;
 
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Asked, Refusal> {
+    async fn from_request_parts(
+        parts: &mut Parts,
+        state: &S,
+    ) -> Result<RequestParams, RegistryRefusal> {
         let path = RawPathParams::from_request_parts(parts, state).await;
-        let path = path.map_err(|rejection| Refusal::invalid(rejection.body_text()))?;
+        let path = path.map_err(|rejection| RegistryRefusal::invalid(rejection.body_text()))?;
         let path = path.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let query = Query::try_from_uri(&parts.uri);
-        let Query(query) = query.map_err(|rejection| Refusal::invalid(rejection.body_text()))?;
+        let Query(query) =
+            query.map_err(|rejection| RegistryRefusal::invalid(rejection.body_text()))?;
         let accepts_new_members = accepts_new_members(&parts.headers);
-        let mut asked = Asked { path, query, context: None, accepts_new_members };
-        asked.context = asked.named("context").map(Context::named).transpose()?;
-        Ok(asked)
+        let mut params = RequestParams { path, query, context: None, accepts_new_members };
+        params.context = params.named("context").map(Context::named).transpose()?;
+        Ok(params)
     }
 }
 
@@ -46,7 +50,7 @@ fn accepts_new_members(headers: &HeaderMap) -> bool {
     headers.contains_key(ACCEPTS_UNKNOWN) || !agent.is_some_and(|agent| agent.starts_with("Java/"))
 }
 
-impl Asked {
+impl RequestParams {
     /// A name in the path, as the client wrote it.
     pub fn named(&self, name: &str) -> Option<&str> {
         value(&self.path, name)
@@ -89,7 +93,7 @@ impl Asked {
         }
     }
 
-    pub fn version(&self) -> Result<Version, Refusal> {
+    pub fn version(&self) -> Result<Version, RegistryRefusal> {
         Ok(Version::parse(self.named("version").unwrap_or_default())?)
     }
 
@@ -104,19 +108,19 @@ impl Asked {
     }
 
     /// Whether a parameter is true. The Python client writes `True`.
-    pub fn is_set(&self, name: &str) -> Result<bool, Refusal> {
+    pub fn is_set(&self, name: &str) -> Result<bool, RegistryRefusal> {
         match self.text(name).map(str::to_ascii_lowercase).as_deref() {
             Some("true") => Ok(true),
             Some("false") | None => Ok(false),
             Some(other) => {
                 let message = format!("the parameter '{name}' is true or false, not '{other}'");
-                Err(Refusal::invalid(message))
+                Err(RegistryRefusal::invalid(message))
             }
         }
     }
 
     /// Which of the deleted ones a list shows.
-    pub fn deleted(&self) -> Result<Deleted, Refusal> {
+    pub fn deleted(&self) -> Result<Deleted, RegistryRefusal> {
         Ok(match (self.is_set("deletedOnly")?, self.is_set("deleted")?) {
             (true, _) => Deleted::Only,
             (false, true) => Deleted::Included,
@@ -125,17 +129,17 @@ impl Asked {
     }
 
     /// The part of a list that is asked for.
-    pub fn page(&self) -> Result<Page, Refusal> {
+    pub fn page(&self) -> Result<Page, RegistryRefusal> {
         let offset = self.number::<usize>("offset")?.unwrap_or_default();
         // Clients send -1 for "no limit of mine".
         let limit = self.number::<i64>("limit")?.and_then(|limit| usize::try_from(limit).ok());
         Ok(Page { offset, limit })
     }
 
-    fn number<N: FromStr>(&self, name: &str) -> Result<Option<N>, Refusal> {
+    fn number<N: FromStr>(&self, name: &str) -> Result<Option<N>, RegistryRefusal> {
         let number = self.text(name).map(|text| {
             let invalid = |_| format!("the parameter '{name}' is a number, not '{text}'");
-            text.parse().map_err(invalid).map_err(Refusal::invalid)
+            text.parse().map_err(invalid).map_err(RegistryRefusal::invalid)
         });
         number.transpose()
     }

@@ -13,19 +13,19 @@ use crate::types::TopicName;
 const AROUND_BYTES: usize = 120;
 
 /// The text that was searched for, and the part of the message.
-pub(super) struct Sought {
+pub(super) struct ExcerptFinder {
     /// None if only a JSON path was given.
     text: Option<Regex>,
     place: SearchPlace,
 }
 
-impl Sought {
-    pub fn new(params: &SearchParams) -> Sought {
+impl ExcerptFinder {
+    pub fn new(params: &SearchParams) -> ExcerptFinder {
         let has_path = params.json_path.as_deref().is_some_and(|path| !path.is_empty());
         let text = RegexBuilder::new(&regex::escape(&params.query))
             .case_insensitive(params.case != Some(Case::Exact))
             .build();
-        Sought {
+        ExcerptFinder {
             text: text.ok().filter(|_| !params.query.is_empty()),
             place: match params.place {
                 _ if has_path => SearchPlace::Value,
@@ -36,7 +36,7 @@ impl Sought {
 
     /// Adds an excerpt to the message if the match is not in the part that is shown.
     pub async fn with_excerpt(&self, node: &Node, topic: &TopicName, found: Message) -> Message {
-        if !found.is_cut() || self.is_told(&found) {
+        if !found.is_cut() || self.is_match_shown(&found) {
             return found;
         }
         // If it was deleted meanwhile, the message keeps only its beginning.
@@ -60,7 +60,7 @@ impl Sought {
         }
     }
 
-    fn is_told(&self, message: &Message) -> bool {
+    fn is_match_shown(&self, message: &Message) -> bool {
         let Some(text) = &self.text else { return true };
         let has = |data: &Data| text.is_match(data.content().0.as_bytes());
         let mut headers = message.headers.iter();
@@ -95,9 +95,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_part_around_a_find_is_cut_between_characters() {
-        let sought = |query: &str, place| {
-            Sought::new(&SearchParams { query: query.into(), place, ..Default::default() })
+    fn excerpt_around_a_match_is_cut_between_characters() {
+        let finder = |query: &str, place| {
+            ExcerptFinder::new(&SearchParams { query: query.into(), place, ..Default::default() })
         };
         let long = format!("{}Needle{}", "é".repeat(100), "ü".repeat(100));
         let around = format!("{}Needle{}", "é".repeat(60), "ü".repeat(60));
@@ -108,7 +108,7 @@ mod tests {
             ("thread", None, "value", &long, None),
             ("", None, "value", &long, None),
         ] {
-            let found = sought(query, place).excerpt(of, text.as_bytes());
+            let found = finder(query, place).excerpt(of, text.as_bytes());
             let found = found.as_ref().map(|it| (it.at_bytes, it.text.as_str()));
             assert_eq!(found, expected, "{query}");
         }
