@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_keep_their_order_and_numbers_their_value() {
+    fn document_preserves_key_order_and_number_values() {
         for (text, written) in [
             (
                 r#"{ "b": 1, "a": [true, null, -2, 1.0, "é\n"] }"#,
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_are_told_with_their_place() {
+    fn parse_error_names_the_line_and_deep_nesting_is_refused() {
         let error = Document::parse("{\"a\":\n tru}").unwrap_err().to_string();
         assert!(error.contains("line 2"), "{error}");
         assert!(Document::parse(&"[".repeat(100_000)).is_err());

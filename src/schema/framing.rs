@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_is_split_as_it_was_joined() {
+    fn schema_id_framing_round_trips() {
         let guid = Uuid::from_u128(0x1234);
         let with_guid = [&[1][..], guid.as_bytes(), b"data"].concat();
         for (field, expected) in [

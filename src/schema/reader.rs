@@ -77,7 +77,7 @@ mod tests {
     use crate::schema::registry::{Change, NewSchema};
 
     #[test]
-    fn fields_are_read_by_the_schemas_that_they_name() {
+    fn keys_and_values_are_decoded_by_their_schema_id() {
         let mut registry = Registry::default();
         let schema = NewSchema { schema: Some(r#""long""#.to_owned()), ..NewSchema::default() };
         let subject = "orders-value".to_owned();

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_strategy_has_its_subject() {
+    fn each_subject_name_strategy_derives_its_subject() {
         let subjects = |record_name: Option<&str>| {
             let names = SubjectStrategy::NAMES.iter();
             let strategies = names.map(|name| SubjectStrategy::from_name(name).unwrap());

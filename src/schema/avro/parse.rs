@@ -299,32 +299,32 @@ impl<'a> Parser<'a> {
     }
 
     /// Makes a type known by its name before it is complete.
-    fn reserve(&mut self, name: &Name, unfinished: Kind) -> Result<Place, Invalid> {
+    fn reserve(&mut self, name: &Name, unfinished: Kind) -> Result<TypeSlot, Invalid> {
         if self.open.contains(name) {
             return Err(self.path.fault(format!("`{name}` is defined again within itself")));
         }
         if let Some(earlier) = self.known.names.get(name.full()) {
-            return Ok(Place::Taken(*earlier));
+            return Ok(TypeSlot::Taken(*earlier));
         }
         let id = self.known.types.add(unfinished, vec![]);
         self.known.names.insert(name.full().to_owned(), id);
-        Ok(Place::Free(id))
+        Ok(TypeSlot::Free(id))
     }
 
     /// Puts a type into its place. Two references may both define the same type, if they agree.
     fn define(
         &mut self,
-        place: Place,
+        slot: TypeSlot,
         kind: Kind,
         properties: Properties,
     ) -> Result<TypeId, Invalid> {
         let types = &mut self.known.types;
-        match place {
-            Place::Free(id) => {
+        match slot {
+            TypeSlot::Free(id) => {
                 types.replace(id, kind, properties);
                 Ok(id)
             }
-            Place::Taken(earlier) => {
+            TypeSlot::Taken(earlier) => {
                 let again = types.add(kind, properties);
                 if write::definition(types, earlier) == write::definition(types, again) {
                     return Ok(earlier);
@@ -337,7 +337,7 @@ impl<'a> Parser<'a> {
 }
 
 /// Where a named type belongs.
-enum Place {
+enum TypeSlot {
     Free(TypeId),
     /// The name is defined already, by this type.
     Taken(TypeId),

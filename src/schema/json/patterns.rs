@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn repetitions_multiply() {
+    fn nested_regex_repetitions_multiply_the_step_count() {
         for (pattern, expected) in [
             ("abc", 3),
             ("a{3}b{2,5}", 8),

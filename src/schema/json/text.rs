@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_space_escapes_and_the_order_of_keys_change() {
+    fn compact_and_sorted_change_only_whitespace_escapes_and_key_order() {
         for (json, one_line, by_key) in [
             (
                 r#" { "b" : [ 1 , 2.50 ] , "a" : { } } "#,

@@ -42,7 +42,7 @@ pub(super) fn compile(
         .with_registry(&registry)
         .with_pattern_options(pattern_options)
         .offline();
-    let validator = options.build(&schema).map_err(|error| Invalid(tell(&error)));
+    let validator = options.build(&schema).map_err(|error| Invalid(describe(&error)));
     Ok((shapes, validator))
 }
 
@@ -71,11 +71,11 @@ pub(super) fn check(shapes: &Shapes, validator: &Validator, record: &Value) -> R
         0 => String::new(),
         more => format!("; and {more} more"),
     };
-    let told: Vec<String> = faults.iter().take(MOST_FAULTS).map(tell).collect();
-    Err(Invalid(format!("the record does not fit its schema: {}{more}", told.join("; "))))
+    let messages: Vec<String> = faults.iter().take(MOST_FAULTS).map(describe).collect();
+    Err(Invalid(format!("the record does not fit its schema: {}{more}", messages.join("; "))))
 }
 
 /// Names the place, and leaves out the value there, which can be large.
-fn tell(fault: &ValidationError<'_>) -> String {
+fn describe(fault: &ValidationError<'_>) -> String {
     format!("`#{}`: {}", fault.instance_path(), excerpt(&fault.masked().to_string(), 300))
 }

@@ -58,7 +58,7 @@ impl Registry {
             let known = self.draft(&subject, schema, normalize, Rules::Registered).ok();
             known.filter(|it| self.registered(&subject, it, false).is_some()).ok_or(error)
         });
-        let reasons = draft.and_then(|draft| self.misfits(&subject, &draft, earlier));
+        let reasons = draft.and_then(|draft| self.incompatibilities(&subject, &draft, earlier));
         match reasons {
             Ok(reasons) => Ok(answer(reasons, verbose)),
             Err(error) if verbose && error.code == 42201 => Ok(answer(vec![error.message], true)),
@@ -68,7 +68,7 @@ impl Registry {
 
     /// Why a new schema does not fit these versions, of which the latest stands last; empty if it
     /// does.
-    pub(super) fn misfits(
+    pub(super) fn incompatibilities(
         &self,
         subject: &Subject,
         draft: &Draft,

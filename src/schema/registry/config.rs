@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_change_what_they_name() {
+    fn config_update_changes_only_the_given_keys() {
         let old = r#"{"compatibilityLevel":"FULL","normalize":true}"#;
         for (request, new) in [
             (r#"{"compatibility":"none"}"#, r#"{"normalize":true,"compatibilityLevel":"NONE"}"#),

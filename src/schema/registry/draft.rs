@@ -109,8 +109,8 @@ impl Registry {
     }
 
     /// Are schemas of this subject normalised?
-    pub(super) fn normalizes(&self, subject: &Subject, asked: bool) -> bool {
-        asked || self.config_within(Some(subject)).normalizes()
+    pub(super) fn normalizes(&self, subject: &Subject, requested: bool) -> bool {
+        requested || self.config_within(Some(subject)).normalizes()
     }
 }
 

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_the_md5_of_all_parts_in_a_fixed_order() {
+    fn fingerprint_is_the_md5_of_all_parts_in_a_fixed_order() {
         let reference = Reference { name: "n".into(), subject: "s".into(), version: 2 };
         let metadata = Document::parse(
             r#"{"sensitive":["z","y"],"properties":{"b":"2","a":"1"},"tags":{"f":["t2","t1"]}}"#,
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn known_hashes() {
+    fn fingerprint_of_plain_text_matches_the_md5_test_vector() {
         assert_eq!(
             fingerprint("message digest", &[], None, None).simple().to_string(),
             "f96b697d7cb7938d525a2f31aaf161d0"

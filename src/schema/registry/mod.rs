@@ -5,7 +5,9 @@
 //! takes effect when those are applied: [`Registry::decide`]. Everything else reads.
 //!
 //! - [`subject`], [`content`], [`config`], [`level`], [`mode`]: what is kept
-//! - [`terms`]: how clients ask
+//! - [`metadata`], [`rules`]: a schema's metadata and rule sets; [`fingerprint`]: its GUID
+//! - [`scope`]: which configuration and mode hold for a subject
+//! - [`terms`]: how clients ask; [`error`]: the errors, with their codes
 //! - [`record`], [`versions`], [`apply`]: the state and its stored form
 //! - [`decide`]: one file for each kind of change
 //! - [`draft`]: a new schema; [`references`]: what it needs; [`compatibility`]: whether it fits

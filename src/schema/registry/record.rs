@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_have_the_form_that_other_registries_write() {
+    fn record_keys_round_trip_in_the_form_of_other_registries() {
         for text in [
             r#"{"keytype":"SCHEMA","subject":"orders-value","version":3,"magic":1}"#,
             r#"{"keytype":"CONFIG","subject":":.west:orders","magic":0}"#,
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn other_keys_are_refused() {
+    fn malformed_and_unknown_record_keys_are_refused() {
         for (text, reason) in [
             ("", "no JSON"),
             ("{}", "`keytype`"),

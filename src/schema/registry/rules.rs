@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rules_are_checked() {
+    fn invalid_rule_sets_are_refused() {
         for (rules, fault) in [
             (
                 r#"{"domainRules":[{"name":"a","type":"CEL"},{"name":"b","type":"CEL","mode":"READ"}]}"#,

@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn contexts_are_told_from_names() {
+    fn qualified_subject_splits_into_context_and_name() {
         for (text, context, name, written) in [
             ("orders", ".", "orders", "orders"),
             (":.:orders", ".", "orders", "orders"),
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_without_context_means_a_neighbour() {
+    fn unqualified_name_resolves_in_the_same_context() {
         for (subject, name, meant) in [
             ("a", "b", "b"),
             (":.west:a", "b", ":.west:b"),

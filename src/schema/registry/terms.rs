@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_keeps_to_the_limits() {
+    fn page_size_is_bounded_by_the_default_and_maximum_limit() {
         let limit = Limit { default: 3, max: 4 };
         for (offset, wanted, shown) in [
             (0, None, 3),

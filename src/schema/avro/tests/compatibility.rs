@@ -23,7 +23,7 @@ const NAME: &[&str] = &["NAME_MISMATCH /fields/0/type/name"];
 type Change = (&'static str, &'static str, &'static [&'static str], &'static [&'static str]);
 
 #[test]
-fn changes_of_a_fields_type() {
+fn field_type_changes_are_checked_backward_and_forward() {
     let changes: [Change; 26] = [
         (r#""int""#, r#""int""#, &[], &[]),
         (r#""int""#, r#""long""#, &[], TYPE),
@@ -128,7 +128,7 @@ fn changes_of_a_fields_type() {
 }
 
 #[test]
-fn changes_of_a_records_fields() {
+fn record_field_changes_are_checked_backward_and_forward() {
     let changes: [Change; 7] = [
         ("", r#"{"name":"f","type":"int"}"#, DEFAULT, &[]),
         ("", r#"{"name":"f","type":"int","default":1}"#, &[], &[]),
@@ -161,7 +161,7 @@ fn changes_of_a_records_fields() {
 }
 
 #[test]
-fn the_whole_schema_may_differ() {
+fn top_level_type_or_name_mismatch_is_incompatible() {
     assert_eq!(kinds(r#""int""#, r#""string""#), ["TYPE_MISMATCH /"]);
     assert_eq!(
         kinds(&record(""), r#"{"type":"record","name":"S","fields":[]}"#),
@@ -170,7 +170,7 @@ fn the_whole_schema_may_differ() {
 }
 
 #[test]
-fn sentences_name_the_place_and_both_schemas() {
+fn incompatibility_message_names_the_path_and_both_schemas() {
     let items = |fields: &str| {
         let item = format!(r#"{{"type":"record","name":"Item","fields":[{fields}]}}"#);
         field(&format!(r#"{{"type":"array","items":{item}}}"#))
@@ -216,7 +216,7 @@ fn sentences_name_the_place_and_both_schemas() {
 }
 
 #[test]
-fn types_that_contain_themselves_are_compared_to_the_end() {
+fn recursive_types_are_compared_completely() {
     let list = |value: &str, next: &str| {
         record(&format!(r#"{{"name":"next","type":{next}}},{{"name":"value","type":"{value}"}}"#))
     };
@@ -232,12 +232,12 @@ fn types_that_contain_themselves_are_compared_to_the_end() {
 }
 
 #[test]
-fn every_difference_is_told_up_to_a_hundred() {
+fn at_most_a_hundred_differences_are_reported() {
     let fields = |count: usize, kind: &str| {
         let fields = (0..count).map(|index| format!(r#"{{"name":"f{index}","type":"{kind}"}}"#));
         record(&fields.collect::<Vec<_>>().join(","))
     };
-    for (count, told) in [(3, 3), (100, 100), (500, 100)] {
-        assert_eq!(kinds(&fields(count, "int"), &fields(count, "string")).len(), told);
+    for (count, reported) in [(3, 3), (100, 100), (500, 100)] {
+        assert_eq!(kinds(&fields(count, "int"), &fields(count, "string")).len(), reported);
     }
 }

@@ -19,7 +19,7 @@ fn schemas_that_are_nested_too_deeply_are_refused() {
 }
 
 #[test]
-fn types_that_lie_deep_by_their_names_are_compared() {
+fn long_chains_of_named_types_are_compared() {
     const COUNT: usize = 5_000;
     let chain = |end: &str| {
         let record = |index: usize| {
@@ -40,7 +40,7 @@ fn types_that_lie_deep_by_their_names_are_compared() {
 }
 
 #[test]
-fn large_unions_are_compared_or_given_up() {
+fn large_unions_are_compared_or_reported_as_too_large() {
     let branches = |count: usize| {
         let branch = |index| format!(r#"{{"type":"enum","name":"n{index}.E","symbols":["A"]}}"#);
         schema(&format!("[{}]", (0..count).map(branch).collect::<Vec<_>>().join(",")))
@@ -51,7 +51,7 @@ fn large_unions_are_compared_or_given_up() {
 }
 
 #[test]
-fn a_default_cannot_keep_the_parser_busy() {
+fn default_that_takes_exponential_time_to_check_is_refused() {
     // Each level of the default can belong to two records, which both have two for the next level.
     let records = r#"["null",{"type":"record","name":"A","fields":[{"name":"f","type":["null","A",
         {"type":"record","name":"B","fields":[{"name":"f","type":["null","A","B"]}]}]}]},"B"]"#;
@@ -61,7 +61,7 @@ fn a_default_cannot_keep_the_parser_busy() {
 }
 
 #[test]
-fn defaults_cannot_fill_the_memory() {
+fn endless_or_huge_defaults_fail_to_encode() {
     let endless = schema(&record(r#"{"name":"f","type":"R","default":{}}"#));
     assert!(fault(endless.encode("{}")).contains("levels deep"));
     // Thirty records, each with two of the next by default.
@@ -86,7 +86,7 @@ fn defaults_cannot_fill_the_memory() {
 }
 
 #[test]
-fn a_record_cannot_claim_more_than_it_has() {
+fn counts_and_lengths_beyond_the_input_fail_to_decode() {
     /// 2^60 as a count.
     const MANY: [u8; 9] = [0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x20];
     let empty = r#"{"type":"record","name":"E","fields":[]}"#;
@@ -110,7 +110,7 @@ fn a_record_cannot_claim_more_than_it_has() {
 }
 
 #[test]
-fn records_within_records_have_an_end() {
+fn record_nesting_depth_is_limited() {
     let list = schema(&record(r#"{"name":"next","type":["null","R"]}"#));
     assert!(fault(list.decode(&[2; 1_000_000])).contains("more than 127 levels deep"));
     let endless = schema(&field(r#""R""#));
@@ -120,7 +120,7 @@ fn records_within_records_have_an_end() {
 }
 
 #[test]
-fn references_that_need_each_other_are_refused() {
+fn circular_references_are_refused() {
     let one =
         reference("one", r#"{"type":"record","name":"A","fields":[{"name":"b","type":"B"}]}"#);
     let two =

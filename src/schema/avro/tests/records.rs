@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::{fault, field, record, schema};
 
 #[test]
-fn values_have_avros_bytes_and_avros_json() {
+fn values_match_avro_binary_and_json_encoding() {
     let list = record(r#"{"name":"v","type":"int"},{"name":"next","type":["null","R"]}"#);
     let decimal = r#"{"type":"bytes","logicalType":"decimal","precision":4}"#;
     let rows: [(&str, &str, &[u8]); 28] = [
@@ -46,13 +46,13 @@ fn values_have_avros_bytes_and_avros_json() {
 }
 
 #[test]
-fn blocks_may_name_their_size() {
+fn array_blocks_with_a_byte_size_are_decoded() {
     let array = schema(r#"{"type":"array","items":"long"}"#);
     assert_eq!(array.decode(&[3, 4, 6, 0x36, 2, 2, 0]).as_deref(), Ok("[3,27,1]"));
 }
 
 #[test]
-fn people_may_write_plain_json() {
+fn encode_accepts_plain_json_without_union_tags() {
     let order = record(
         r#"{"name":"a","type":["null","string"],"default":null},
            {"name":"b","type":"int","default":7},
@@ -75,7 +75,7 @@ fn people_may_write_plain_json() {
 }
 
 #[test]
-fn json_that_does_not_fit_is_refused_with_the_fields_name() {
+fn encode_error_names_the_mismatched_field() {
     let fixed = r#"{"type":"fixed","name":"F","size":2}"#;
     let symbols = r#"{"type":"enum","name":"E","symbols":["A"]}"#;
     for (kind, json, sentence) in [
@@ -111,7 +111,7 @@ fn json_that_does_not_fit_is_refused_with_the_fields_name() {
 }
 
 #[test]
-fn bytes_of_another_schema_are_refused_with_the_fields_name() {
+fn decode_error_names_the_mismatched_field() {
     let rows: [(&str, &[u8], &str); 11] = [
         (r#""int""#, &[], "field `f`: the record ends too early"),
         (r#""int""#, &[0x80], "field `f`: the record ends too early"),
@@ -145,7 +145,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn whatever_can_be_read_can_be_written_again(
+    fn every_decoded_record_can_be_encoded_again(
         bytes in proptest::collection::vec(prop_oneof![3 => 0..20_u8, 1 => any::<u8>()], 0..40),
     ) {
         let schema = everything();
@@ -162,7 +162,7 @@ proptest! {
     }
 
     #[test]
-    fn numbers_keep_their_value(double in any::<f64>(), float in any::<f32>(), long in any::<i64>()) {
+    fn numbers_round_trip_through_json(double in any::<f64>(), float in any::<f32>(), long in any::<i64>()) {
         let numbers = schema(&record(
             r#"{"name":"d","type":"double"},{"name":"f","type":"float"},{"name":"l","type":"long"}"#,
         ));

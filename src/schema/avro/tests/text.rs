@@ -3,7 +3,7 @@
 use super::{Schema, fault, field, record, reference, schema};
 
 #[test]
-fn the_canonical_text_keeps_everything_in_the_order_that_clients_know() {
+fn canonical_text_keeps_all_attributes_in_the_order_clients_expect() {
     for (text, canonical) in [
         (r#" "string" "#, r#""string""#),
         (r#"{"type": "string"}"#, r#""string""#),
@@ -70,7 +70,7 @@ fn names_are_written_as_short_as_their_namespace_allows() {
 }
 
 #[test]
-fn schemas_that_mean_the_same_have_one_normalized_text() {
+fn equivalent_schemas_have_one_normalized_text() {
     for (one, other) in [
         (r#"{"type":"int","b":{"y":1,"x":2},"a":1}"#, r#"{"a":1,"type":"int","b":{"x":2,"y":1}}"#),
         (
@@ -107,7 +107,7 @@ fn schemas_that_mean_the_same_have_one_normalized_text() {
 }
 
 #[test]
-fn types_of_references_are_mentioned_and_not_repeated() {
+fn referenced_types_are_written_by_name_only() {
     let inner = reference("i", r#"{"type":"enum","name":"n.Inner","symbols":["A"]}"#);
     let outer = reference(
         "o",
@@ -129,7 +129,7 @@ fn types_of_references_are_mentioned_and_not_repeated() {
 }
 
 #[test]
-fn faults_are_told_with_their_place_and_the_mend() {
+fn parse_errors_name_the_path_and_the_fix() {
     let two_fields = r#"{"name":"f","type":"int"},{"name":"f","type":"int"}"#;
     let nested = r#"{"type":"record","name":"S","fields":[{"name":"g","type":"strin"}]}"#;
     for (text, sentence) in [

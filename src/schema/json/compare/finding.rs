@@ -55,7 +55,7 @@ impl At<'_> {
 }
 
 impl Fault<'_> {
-    pub fn tell(&self, above: &str, roles: Roles<'_>) -> Difference {
+    pub fn to_difference(&self, above: &str, roles: Roles<'_>) -> Difference {
         let place = self.at.below(above);
         let (new, old) = (excerpt(&self.new, MOST_CHARACTERS), excerpt(&self.old, MOST_CHARACTERS));
         let mut message = String::new();

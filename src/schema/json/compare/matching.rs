@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn as_many_as_possible_get_a_partner() {
+    fn matching_of_alternatives_is_maximum() {
         for (allowed, pairs) in [
             (vec![vec![0, 1], vec![0]], 2),
             (vec![vec![0], vec![0], vec![0, 1]], 2),

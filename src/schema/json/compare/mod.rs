@@ -12,8 +12,13 @@
 //! - It differs in two points, where the specification leaves no doubt: `{}` means the same as
 //!   `true`, and `const` the same as an `enum` with one value.
 //!
-//! [`verdicts`] decides which pairs of subschemas are compatible; [`judge`] has the rules for one
-//! pair; this file walks through the pairs that are not, and tells why.
+//! This file walks through the pairs of subschemas that are not compatible, and reports why.
+//!
+//! - [`verdicts`]: decides which pairs are compatible
+//! - [`judge`]: the rules for one pair; [`finding`]: what they find
+//! - [`limits`]: the rules for texts and numbers; [`object`], [`array`](mod@array): for those;
+//!   [`rest`]: for properties and items that a schema does not name
+//! - [`combined`]: the rules for `allOf`, `anyOf` and `oneOf`; [`matching`]: pairs their alternatives
 
 mod array;
 mod combined;
@@ -77,7 +82,7 @@ fn explain(verdicts: &mut Verdicts<'_>, root: Pair, roles: Roles<'_>) -> Vec<Dif
         }
         for finding in findings {
             match finding {
-                Finding::Fault(fault) => differences.push(fault.tell(&place, roles)),
+                Finding::Fault(fault) => differences.push(fault.to_difference(&place, roles)),
                 // It may not have been judged yet: one fault was enough for the verdict.
                 Finding::Inner { pair, at, .. } if matches!(verdicts.settle(pair), Ok(false)) => {
                     inner.push(Step::Enter(pair, at.below(&place)));

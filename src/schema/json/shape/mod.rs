@@ -4,6 +4,10 @@
 //! itself. Each shape is about values of one type. Where a schema has keywords of several types, or
 //! alternatives, its shape combines others: `{"type": "string", "enum": ["a"]}` is both a text and
 //! one of the listed values.
+//!
+//! - [`read`]: from a schema's JSON to its shapes; [`typed`]: the keywords of each type
+//! - [`cycles`]: the shapes at which a recursive type begins again
+//! - [`visits`]: how much work a record makes for the validator
 
 mod cycles;
 mod read;

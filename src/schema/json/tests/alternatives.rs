@@ -3,7 +3,7 @@
 use super::{check, differences, schema};
 
 #[test]
-fn alternatives_come_and_go() {
+fn added_and_removed_alternatives_are_checked_backward_and_forward() {
     check(&[
         (r#"{"type":"string"}"#, r#"{"type":["string","null"]}"#, &[], &["TYPE_CHANGED #"]),
         (r#"{"type":["string"]}"#, r#"{"type":["null","string"]}"#, &[], &["SUM_TYPE_NARROWED #"]),
@@ -42,7 +42,7 @@ fn alternatives_come_and_go() {
 }
 
 #[test]
-fn the_difference_within_an_alternative_is_told_too() {
+fn difference_within_an_alternative_is_reported() {
     check(&[
         (
             r#"{"properties":{"a":{"oneOf":[{"type":"null"},{"properties":{"b":{"type":"string"}}}]}}}"#,
@@ -73,7 +73,7 @@ fn the_difference_within_an_alternative_is_told_too() {
 
 /// T contains U, and U contains T. So whether the two T are compatible depends on themselves.
 #[test]
-fn types_that_contain_themselves_are_compared() {
+fn recursive_types_are_compared() {
     let tree = |kind: &str| {
         schema(&format!(
             r##"{{"$ref":"#/definitions/T","definitions":{{

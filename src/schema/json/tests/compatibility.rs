@@ -3,7 +3,7 @@
 use super::{ROLES, check, schema};
 
 #[test]
-fn types_and_limits() {
+fn type_and_limit_changes_are_checked_backward_and_forward() {
     check(&[
         (r#"{"type":"string"}"#, r#"{"type":"number"}"#, &["TYPE_CHANGED #"], &["TYPE_CHANGED #"]),
         (r#"{"type":"integer"}"#, r#"{"type":"number"}"#, &[], &["TYPE_NARROWED #"]),
@@ -77,7 +77,7 @@ fn types_and_limits() {
 }
 
 #[test]
-fn properties_of_open_and_closed_objects() {
+fn property_changes_depend_on_the_open_or_closed_content_model() {
     check(&[
         (
             r#"{"properties":{"a":{"type":"string"}}}"#,
@@ -132,7 +132,7 @@ fn properties_of_open_and_closed_objects() {
 }
 
 #[test]
-fn the_rest_of_an_object() {
+fn required_dependencies_and_other_object_keywords_are_compared() {
     check(&[
         (
             r#"{"properties":{"a":{"type":"null"}}}"#,
@@ -204,7 +204,7 @@ fn the_rest_of_an_object() {
 }
 
 #[test]
-fn items_of_arrays() {
+fn array_item_changes_are_checked_backward_and_forward() {
     check(&[
         (
             r#"{"type":"array","items":{"type":"null"}}"#,
@@ -255,7 +255,7 @@ fn items_of_arrays() {
 }
 
 #[test]
-fn sentences_name_the_place_and_both_schemas() {
+fn incompatibility_message_names_the_path_and_both_schemas() {
     for (old, new, message) in [
         (
             r#"{"properties":{"a":{"maxLength":5}}}"#,
@@ -273,7 +273,7 @@ fn sentences_name_the_place_and_both_schemas() {
             r##"`#/enum` in the new schema lacks what version 3 allows: "b""##,
         ),
     ] {
-        let told = schema(new).cannot_read(&schema(old), ROLES);
-        assert_eq!(told.iter().map(|told| told.message.as_str()).collect::<Vec<_>>(), [message]);
+        let found = schema(new).cannot_read(&schema(old), ROLES);
+        assert_eq!(found.iter().map(|it| it.message.as_str()).collect::<Vec<_>>(), [message]);
     }
 }

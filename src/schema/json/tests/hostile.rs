@@ -41,7 +41,7 @@ fn long_chains_of_properties_need_no_stack() {
 
 /// Each level checks the same property twice, so the ways to the deepest value double.
 #[test]
-fn doubling_references_take_no_endless_time() {
+fn exponential_reference_expansion_is_refused() {
     let record = |inner: &str| r#"{"a":"#.repeat(100) + inner + &"}".repeat(100);
     let own = schema(
         r##"{"type":"object","properties":{"a":{"$ref":"#"}},"allOf":[{"properties":{"a":{"$ref":"#"}}}]}"##,
@@ -59,7 +59,7 @@ fn doubling_references_take_no_endless_time() {
 }
 
 #[test]
-fn many_alternatives_are_not_compared_for_ever() {
+fn too_many_alternatives_give_comparison_too_large() {
     let many = |from: usize| {
         let alternatives: Vec<String> =
             (from..from + 2_000).map(|number| format!(r#"{{"const":{number}}}"#)).collect();
@@ -69,7 +69,7 @@ fn many_alternatives_are_not_compared_for_ever() {
 }
 
 #[test]
-fn at_most_a_hundred_differences_are_told() {
+fn at_most_a_hundred_differences_are_reported() {
     let wide = |kind: &str| {
         let properties: Vec<String> =
             (0..1000).map(|number| format!(r#""p{number}":{{"type":"{kind}"}}"#)).collect();

@@ -4,7 +4,7 @@ use super::{ROLES, Schema, differences, schema};
 use crate::schema::Rules;
 
 #[test]
-fn a_schema_is_returned_as_it_was_given() {
+fn canonical_text_keeps_key_order_and_normalized_text_sorts_it() {
     let given = schema(
         "{ \"type\": \"object\",\n \"title\": \"Order\", \"properties\": {\"b\": true, \"a\": {\"maximum\": 1.50}} }",
     );
@@ -23,7 +23,7 @@ fn a_schema_is_returned_as_it_was_given() {
 }
 
 #[test]
-fn a_schema_that_breaks_the_rules_of_its_draft_is_refused_with_the_place() {
+fn schema_invalid_for_its_draft_is_refused_with_the_path() {
     for (text, message) in [
         (r#"{"properties":{"a":{"type":"strnig"}}}"#, "`#/properties/a/type`"),
         (r#"{"pattern":"("}"#, "`#/pattern`"),
@@ -42,7 +42,7 @@ fn a_schema_that_breaks_the_rules_of_its_draft_is_refused_with_the_place() {
 }
 
 #[test]
-fn a_schema_that_is_registered_already_may_break_the_rules_of_its_draft() {
+fn registered_schema_may_be_invalid_for_its_draft() {
     let known = |text: &str| Schema::parse_by(Rules::Registered, text, &[]);
     let a = r#"{"type":"object","properties":{"a":{"type":"string"}},"additionalProperties":false"#;
     for fault in [r#""required":["a","a"]"#, r#""examples":1"#, r#""minProperties":-1"#] {
@@ -63,8 +63,8 @@ fn a_schema_that_is_registered_already_may_break_the_rules_of_its_draft() {
     let lost = known(r#"{"properties":{"a":{"$ref":"https://example.com/gone.json"}}}"#).unwrap();
     assert_eq!(lost.decode(b"{}").unwrap(), "{}");
     for (old, new) in [(&lost, &schema("{}")), (&schema("{}"), &lost)] {
-        let told = new.cannot_read(old, ROLES);
-        assert!(told.len() == 1 && told[0].message.contains("gone.json"), "{told:?}");
+        let found = new.cannot_read(old, ROLES);
+        assert!(found.len() == 1 && found[0].message.contains("gone.json"), "{found:?}");
     }
     assert!(known("{").is_err());
 }
@@ -87,7 +87,7 @@ fn a_record_is_validated_when_it_is_encoded() {
 }
 
 #[test]
-fn a_record_that_is_no_json_is_refused() {
+fn record_that_is_not_json_fails_to_decode() {
     for (bytes, message) in [
         (&b"{\"a\":\xff}"[..], "byte 5 is not UTF-8"),
         (b"{\"a\":", "line 1 column 5"),
@@ -99,7 +99,7 @@ fn a_record_that_is_no_json_is_refused() {
 }
 
 #[test]
-fn each_draft_has_its_own_keywords() {
+fn records_are_validated_by_the_keywords_of_their_draft() {
     for (dialect, record) in [
         (
             r#""$schema":"http://json-schema.org/draft-04/schema#","maximum":3,"exclusiveMaximum":true"#,

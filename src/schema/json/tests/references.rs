@@ -40,7 +40,7 @@ fn a_reference_is_found_by_its_name_or_id() {
 }
 
 #[test]
-fn references_refer_to_others() {
+fn transitive_references_are_resolved() {
     let given = [
         referenced("text.json", r#"{"definitions":{"short":{"type":"string"}}}"#),
         referenced(
@@ -56,7 +56,7 @@ fn references_refer_to_others() {
 }
 
 #[test]
-fn references_within_a_schema() {
+fn local_references_are_resolved() {
     for text in [
         r##"{"properties":{"a":{"$ref":"#/definitions/t"}},"definitions":{"t":{"type":"string"}}}"##,
         r##"{"properties":{"a":{"$ref":"#t"}},"definitions":{"t":{"$id":"#t","type":"string"}}}"##,
@@ -72,7 +72,7 @@ fn references_within_a_schema() {
 }
 
 #[test]
-fn a_reference_that_leads_nowhere_is_refused_with_its_name() {
+fn unresolvable_reference_is_refused_with_its_name() {
     for (text, message) in [
         (r#"{"$ref":"other.json"}"#, "`other.json`, which is not among its references"),
         (r#"{"$ref":"http://x/other.json"}"#, "`http://x/other.json`, which is not among"),

@@ -3,6 +3,9 @@
 //! The rules are those of Confluent's registry, also where the language allows more: a message may
 //! not disappear, nor may the package change, since consumers look messages up by name. Types that
 //! refer to each other are compared once, however often and deeply they are used.
+//!
+//! - [`message`]: the fields of two messages, found by their numbers
+//! - [`field`]: two fields of the same number
 
 mod field;
 mod message;
@@ -56,7 +59,7 @@ pub(super) fn compare(
         comparison.pairs[next].found = differences;
         next += 1;
     }
-    comparison.tell_users();
+    comparison.propagate_to_users();
     found.extend(comparison.pairs.into_iter().flat_map(|pair| pair.found));
     found.truncate(DIFFERENCES);
     found
@@ -125,7 +128,7 @@ impl Comparison<'_> {
     }
 
     /// A message that cannot be read is a difference of all fields that have its type.
-    fn tell_users(&mut self) {
+    fn propagate_to_users(&mut self) {
         let mut users: Vec<Vec<Use>> = self.pairs.iter().map(|_| Vec::new()).collect();
         for one in std::mem::take(&mut self.uses) {
             users[one.used].push(one);
@@ -133,11 +136,12 @@ impl Comparison<'_> {
         let unreadable = |(index, pair): (usize, &Pair)| (!pair.found.is_empty()).then_some(index);
         let mut waiting: Vec<usize> =
             self.pairs.iter().enumerate().filter_map(unreadable).collect();
-        let mut told: Vec<bool> = self.pairs.iter().map(|pair| !pair.found.is_empty()).collect();
+        let mut is_marked: Vec<bool> =
+            self.pairs.iter().map(|pair| !pair.found.is_empty()).collect();
         while let Some(used) = waiting.pop() {
             for one in std::mem::take(&mut users[used]) {
                 self.pairs[one.user].found.extend(one.difference);
-                if !std::mem::replace(&mut told[one.user], true) {
+                if !std::mem::replace(&mut is_marked[one.user], true) {
                     waiting.push(one.user);
                 }
             }

@@ -1,5 +1,9 @@
 //! A file as text, in the layout of Confluent's registry: clients compare texts, and those of a
 //! registry that was moved here stay the same.
+//!
+//! - [`message`]: messages, enums and extensions; [`field`]: their fields; [`reserved`]: their
+//!   reserved and extensible numbers
+//! - [`page`]: lines, blocks in braces, and the empty lines between them
 
 mod field;
 mod message;

@@ -13,7 +13,7 @@ fn fault(text: &str) -> String {
 }
 
 #[test]
-fn faults_in_texts_are_told_with_their_place() {
+fn parse_errors_name_their_location() {
     for (text, part) in [
         ("message A {\n  int32 a 1;\n}", "line 2, column 11: expected "),
         ("syntax = \"proto3\"; message A { B b = 1; }", "`A.b`: name 'B' is not defined"),
@@ -102,7 +102,7 @@ fn huge_and_deep_texts_are_read_or_refused() {
 }
 
 #[test]
-fn faults_in_records_are_told_with_their_place() {
+fn decode_errors_name_their_location() {
     let schema =
         proto3("message M { M m = 1; string s = 2; repeated int32 r = 3; repeated M l = 4; }");
     for (bytes, part) in [
@@ -150,7 +150,7 @@ fn deep_records_are_refused() {
 }
 
 #[test]
-fn json_grows_with_the_record_only() {
+fn decoded_json_size_is_bounded_by_the_record_size() {
     let fields: String =
         (1..1_000).map(|number| format!("int32 field{number} = {number};")).collect();
     let schema = proto3(&format!("message M {{ repeated M list = 1000; {fields} }}"));

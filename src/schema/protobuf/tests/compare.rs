@@ -100,7 +100,7 @@ const PROTO2: &[Change] = &[
 ];
 
 #[test]
-fn changes_are_judged_like_in_other_registries() {
+fn compatibility_verdicts_match_other_registries() {
     let proto3 = PROTO3.iter().map(|change| (proto3(change.0), proto3(change.1), change));
     let proto2 = PROTO2.iter().map(|change| (schema(change.0), schema(change.1), change));
     for (old, new, (.., backward, forward)) in proto3.chain(proto2) {
@@ -116,7 +116,7 @@ fn changes_are_judged_like_in_other_registries() {
 }
 
 #[test]
-fn imports_are_compared_by_what_they_say() {
+fn imported_types_are_compared_by_content() {
     let text =
         "syntax = \"proto3\"; import \"b.proto\"; message A { b.B x = 1; repeated b.B y = 2; }";
     let with = |imported: &str| {
@@ -142,7 +142,7 @@ fn imports_are_compared_by_what_they_say() {
 }
 
 #[test]
-fn sentences_name_the_place_and_both_schemas() {
+fn incompatibility_message_names_the_path_and_both_schemas() {
     let old = proto3("message A { message B { int32 price = 1; } }");
     let new = proto3("message A { message B { string price = 1; } }");
     let message = |reader: &Schema, writer| reader.cannot_read(writer, ROLES)[0].message.clone();
@@ -157,7 +157,7 @@ fn sentences_name_the_place_and_both_schemas() {
 }
 
 #[test]
-fn at_most_a_hundred_differences_are_told() {
+fn at_most_a_hundred_differences_are_reported() {
     let fields =
         |kind| (1..500).map(|number| format!("{kind} f{number} = {number};")).collect::<String>();
     let old = proto3(&format!("message A {{ {} }}", fields("int32")));

@@ -82,7 +82,7 @@ const IMPORTS: &str = "import \"google/protobuf/any.proto\"; import \"google/pro
     import \"google/protobuf/wrappers.proto\";";
 
 #[test]
-fn values_have_the_bytes_and_the_json_of_other_libraries() {
+fn values_match_protobuf_binary_and_json_encoding() {
     for (fields, json, bytes) in VALUES {
         let schema = proto3(&format!("{IMPORTS} message M {{ {fields} }}"));
         let encoded =
@@ -101,7 +101,7 @@ fn values_have_the_bytes_and_the_json_of_other_libraries() {
 }
 
 #[test]
-fn records_say_which_message_they_are() {
+fn message_indexes_select_the_message_type() {
     let text = "package p; message A { map<int32, B> m = 1; message B { message C {} message D { int32 a = 1; } } } \
                 message E {}";
     let schema = proto3(text);
@@ -124,7 +124,7 @@ fn records_say_which_message_they_are() {
 }
 
 #[test]
-fn parts_of_a_message_are_put_together() {
+fn repeated_occurrences_of_a_field_are_merged() {
     let text = "message M { M m = 1; repeated int32 r = 2; oneof o { int32 a = 3; int32 b = 4; } map<int32, int32> x = 5; }";
     for (bytes, json) in [
         // Numbers lie together or alone, and the last field of a oneof counts.
@@ -147,7 +147,7 @@ fn groups_are_read_and_written() {
 }
 
 #[test]
-fn faults_in_json_name_the_field() {
+fn encode_errors_name_the_field() {
     let text = "syntax = \"proto2\"; message M { optional M m = 1; repeated int32 r = 2; optional E e = 3; \
                 map<int32, bytes> x = 4; oneof o { int32 a = 5; int32 b = 6; } enum E { X = 0; } } \
                 message R { required int32 a = 1; }";
@@ -180,7 +180,7 @@ static MESSAGE: LazyLock<Schema> = LazyLock::new(|| {
 
 proptest! {
     #[test]
-    fn all_bytes_are_read_or_refused(bytes: Vec<u8>) {
+    fn arbitrary_bytes_round_trip_or_are_refused(bytes: Vec<u8>) {
         if let Ok(json) = MESSAGE.decode(&[b"\0", &bytes[..]].concat()) {
             // What was read can be written, and is then read the same.
             let again = MESSAGE.encode(&json).and_then(|bytes| MESSAGE.decode(&bytes));

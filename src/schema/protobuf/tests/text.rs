@@ -128,7 +128,7 @@ fn texts_have_the_layout_of_other_registries() {
 }
 
 #[test]
-fn a_text_says_the_same_when_it_is_read_again() {
+fn printed_schema_parses_back_to_the_same_schema() {
     for text in [
         "",
         "message A {}",
@@ -150,7 +150,7 @@ fn a_text_says_the_same_when_it_is_read_again() {
 }
 
 #[test]
-fn kafka_connect_annotates_without_an_import() {
+fn confluent_field_meta_option_needs_no_import() {
     let text = "message A { optional int32 a = 1 [(confluent.field_meta) = { params: { key: \"scale\" } }]; }";
     let annotated = schema(text);
     assert!(!annotated.canonical().contains("import"));
@@ -160,7 +160,7 @@ fn kafka_connect_annotates_without_an_import() {
 }
 
 #[test]
-fn descriptors_are_read_like_texts() {
+fn serialized_descriptor_parses_like_its_text() {
     let order = schema(ORDER);
     let sent = schema(&order.serialized());
     assert_eq!(sent.normalized(), NORMALIZED);
@@ -197,7 +197,7 @@ fn imports_are_found_among_the_references_and_the_known_files() {
 }
 
 #[test]
-fn a_file_that_only_passes_another_one_on_has_its_messages() {
+fn file_with_only_a_public_import_has_the_imported_messages() {
     let inner = referenced("b.proto", "package b; message B { optional int32 a = 1; }");
     let outer = Schema::parse("import public \"b.proto\";", &[inner]).unwrap();
     assert_eq!(outer.record_name().as_deref(), Some("b.B"));

@@ -63,7 +63,7 @@ impl Registry {
             }
             if !force {
                 let earlier = self.shown_versions(&subject).collect();
-                let reasons = self.misfits(&subject, &draft, earlier)?;
+                let reasons = self.incompatibilities(&subject, &draft, earlier)?;
                 if !reasons.is_empty() {
                     return Err(RegistryError::incompatible(&subject, &reasons));
                 }

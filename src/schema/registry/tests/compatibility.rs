@@ -5,7 +5,7 @@ use crate::schema::registry::{CompatibilityLevel, Version};
 
 /// May the schema come after versions with the fields `a b=` and `a`?
 #[test]
-fn each_level_looks_where_it_should() {
+fn each_compatibility_level_checks_its_directions() {
     for (level, new, fits) in [
         ("NONE", "z", true),
         // Reads version 2, which has only `a`, but not the other way round.
@@ -24,8 +24,8 @@ fn each_level_looks_where_it_should() {
         let mut bench =
             Bench::play(&[("register s a b=", "version 1"), ("register s a", "version 2")]);
         bench.go_on(&[(&format!(r#"config s {{"compatibility":"{level}"}}"#), "")]);
-        let told = bench.change(&format!("register s tag:new {new}"));
-        assert_eq!(told.starts_with("version 3"), fits, "{level} {new}: {told}");
+        let outcome = bench.change(&format!("register s tag:new {new}"));
+        assert_eq!(outcome.starts_with("version 3"), fits, "{level} {new}: {outcome}");
     }
 }
 
@@ -39,19 +39,19 @@ fn only_transitive_levels_look_beyond_the_latest_version() {
             (&format!(r#"config * {{"compatibility":"{}"}}"#, level.name()), ""),
         ]);
         // It reads version 2, but not version 1; and both read it.
-        let told = bench.change("register s x y z=");
+        let outcome = bench.change("register s x y z=");
         let looks_at_first = matches!(
             level,
             CompatibilityLevel::BackwardTransitive | CompatibilityLevel::FullTransitive
         );
-        assert_eq!(told.starts_with("40901"), looks_at_first, "{}: {told}", level.name());
-        assert_eq!(told.contains("missing in version 1"), looks_at_first, "{told}");
+        assert_eq!(outcome.starts_with("40901"), looks_at_first, "{}: {outcome}", level.name());
+        assert_eq!(outcome.contains("missing in version 1"), looks_at_first, "{outcome}");
         assert!(bench.change("register s x y z= force").starts_with("version 3"));
     }
 }
 
 #[test]
-fn tests_tell_the_reasons_if_asked() {
+fn verbose_compatibility_test_returns_the_reasons() {
     let bench = Bench::play(&[("register s a", "version 1"), ("register s a b=", "version 2")]);
     let test = |version, words, verbose| match bench.registry.test_compatibility(
         "s",
@@ -85,7 +85,7 @@ fn tests_tell_the_reasons_if_asked() {
 }
 
 #[test]
-fn groups_are_compared_within_themselves() {
+fn compatibility_is_checked_within_a_compatibility_group() {
     Bench::play(&[
         (r#"config s {"compatibilityGroup":"tag"}"#, ""),
         ("register s a tag:1", "version 1"),

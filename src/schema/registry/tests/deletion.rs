@@ -4,7 +4,7 @@ use super::{Bench, compact, replay};
 use crate::schema::registry::Deleted;
 
 #[test]
-fn versions_are_hidden_before_they_are_forgotten() {
+fn version_needs_a_soft_delete_before_a_permanent_delete() {
     let mut bench = Bench::play(&[
         ("delete a 1", "40401"),
         ("register a x", "version 1"),
@@ -28,7 +28,7 @@ fn versions_are_hidden_before_they_are_forgotten() {
 }
 
 #[test]
-fn subjects_are_hidden_before_they_are_forgotten() {
+fn subject_needs_a_soft_delete_before_a_permanent_delete() {
     let mut bench = Bench::play(&[
         ("delete-subject a", "40401"),
         ("register a x", "version 1"),
@@ -50,7 +50,7 @@ fn subjects_are_hidden_before_they_are_forgotten() {
 }
 
 #[test]
-fn a_schema_that_comes_back_keeps_its_id_as_a_new_version() {
+fn soft_deleted_schema_registers_again_with_its_id_and_a_new_version() {
     let bench = Bench::play(&[
         ("register a x", "version 1 id 1"),
         ("delete-subject a", "deleted [1]"),
@@ -60,7 +60,7 @@ fn a_schema_that_comes_back_keeps_its_id_as_a_new_version() {
 }
 
 #[test]
-fn ids_are_not_given_again_even_after_compaction() {
+fn schema_ids_are_not_reused_even_after_compaction() {
     let mut bench = Bench::play(&[
         ("register a x", "version 1 id 1"),
         ("register b y", "version 1 id 2"),
@@ -72,7 +72,7 @@ fn ids_are_not_given_again_even_after_compaction() {
 }
 
 #[test]
-fn what_is_hidden_stays_hidden_after_compaction() {
+fn soft_deletes_survive_compaction() {
     let bench = Bench::play(&[
         ("register a x", "version 1"),
         ("register a x y=", "version 2"),

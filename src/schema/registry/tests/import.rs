@@ -30,7 +30,7 @@ fn record(key: &str, value: &str) -> Record {
 }
 
 #[test]
-fn a_foreign_dump_can_be_taken_over() {
+fn schemas_topic_of_another_registry_can_be_loaded() {
     let dump = [
         // An old form of the key, and members that are unknown here.
         record(
@@ -73,7 +73,7 @@ fn schema(schema_type: &str, text: &str, id: Option<i32>) -> NewSchema {
 }
 
 #[test]
-fn what_broke_no_rule_when_it_was_registered_goes_on_working() {
+fn stored_schema_that_is_invalid_today_keeps_working() {
     let avro = |namespace: &str, fields: &str| {
         format!(r#"{{"type":"record","name":"R","namespace":"{namespace}","fields":[{fields}]}}"#)
     };
@@ -105,7 +105,7 @@ fn what_broke_no_rule_when_it_was_registered_goes_on_working() {
 }
 
 #[test]
-fn the_next_version_is_compared_with_one_that_breaks_a_rule() {
+fn new_version_is_compared_with_an_invalid_stored_one() {
     let fields = r#"{"name":"x","type":"string","default":null}"#;
     let old = format!(r#"{{"type":"record","name":"R","fields":[{fields}]}}"#);
     let mut bench = taken_over("AVRO", &old);
@@ -117,7 +117,7 @@ fn the_next_version_is_compared_with_one_that_breaks_a_rule() {
 }
 
 #[test]
-fn what_only_another_registry_understands_is_found_by_its_text() {
+fn unparsable_stored_schema_is_looked_up_by_its_text() {
     let text = "edition = \"2099\"; message A {}";
     let mut bench = taken_over("PROTOBUF", text);
     let same = schema("PROTOBUF", text, None);
@@ -129,7 +129,7 @@ fn what_only_another_registry_understands_is_found_by_its_text() {
 }
 
 #[test]
-fn producers_can_register_what_is_there_in_every_mode() {
+fn registering_an_existing_schema_succeeds_in_every_mode() {
     for mode in ["READONLY", "READONLY_OVERRIDE", "IMPORT force"] {
         let mut bench = Bench::play(&[("register a x", "version 1 id 1")]);
         bench.go_on(&[
@@ -142,7 +142,7 @@ fn producers_can_register_what_is_there_in_every_mode() {
 }
 
 #[test]
-fn records_that_cannot_be_understood_change_nothing() {
+fn malformed_records_leave_the_state_unchanged() {
     let bench = Bench::play(&[("register a x", "version 1")]);
     let schema = r#"{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}"#;
     for (key, value) in [

@@ -58,7 +58,7 @@ fn schemas_are_listed_with_their_versions() {
 }
 
 #[test]
-fn an_id_tells_its_versions() {
+fn schema_id_lists_its_subjects_and_versions() {
     let registry = bench().registry;
     let versions = registry.versions_of_id(1, None, false, Page::default()).unwrap();
     let expected = ["orders", "payments"]

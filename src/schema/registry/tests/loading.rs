@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Bench, Version};
 
 #[test]
-fn equal_schemas_are_shared() {
+fn equal_schemas_share_one_allocation() {
     let bench =
         Bench::play(&[("register a x", ""), ("register b x", ""), ("register :.w:c x", "")]);
     let content =

@@ -50,7 +50,7 @@ impl Bench {
                 }
                 self.log.extend(decided.records);
                 let answer = serde_json::to_string(&decided.answer).unwrap();
-                told(&serde_json::from_str(&answer).unwrap())
+                describe(&serde_json::from_str(&answer).unwrap())
             }
             Err(error) => format!("{} {}", error.code, error.message),
         }
@@ -65,8 +65,8 @@ impl Bench {
 
     fn go_on(&mut self, lines: &[(&str, &str)]) {
         for (line, expected) in lines {
-            let told = self.change(line);
-            assert!(told.starts_with(expected), "{line}\n  gave {told}\n  not {expected}");
+            let outcome = self.change(line);
+            assert!(outcome.starts_with(expected), "{line}\n  gave {outcome}\n  not {expected}");
         }
     }
 
@@ -99,7 +99,7 @@ fn compact(log: &[Record], keeps_deletions: bool) -> Vec<Record> {
     kept.filter(|record| keeps_deletions || record.value.is_some()).cloned().collect()
 }
 
-fn told(answer: &Answer) -> String {
+fn describe(answer: &Answer) -> String {
     match answer {
         Answer::Schema(schema) => format!("version {} id {}", schema.version, schema.id),
         Answer::Version(version) => format!("deleted {version}"),

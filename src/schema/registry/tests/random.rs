@@ -50,7 +50,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
     #[test]
-    fn the_topic_holds_the_whole_state(lines in lines(), percent in 0..=100_usize) {
+    fn replay_restores_the_state_also_after_compaction(lines in lines(), percent in 0..=100_usize) {
         let mut bench = Bench::default();
         let mut given = BTreeMap::new();
         let mut imports = false;

@@ -4,7 +4,7 @@ use super::{Bench, schema};
 use crate::schema::registry::{Page, Version};
 
 #[test]
-fn referenced_versions_stay() {
+fn referenced_versions_cannot_be_deleted() {
     let mut bench = Bench::play(&[
         ("register money x name:Money", "version 1 id 1"),
         ("register order a needs:Money@money/1", "version 1 id 2"),
@@ -32,7 +32,7 @@ fn referenced_versions_stay() {
 }
 
 #[test]
-fn references_are_followed_through_others() {
+fn transitive_references_are_resolved() {
     let mut bench = Bench::play(&[
         ("register a x name:A", "version 1"),
         ("register b needs:A@a/1 name:B", "version 1"),
@@ -48,7 +48,7 @@ fn references_are_followed_through_others() {
 }
 
 #[test]
-fn a_schema_is_found_when_its_references_are_written_out() {
+fn lookup_finds_a_schema_with_inlined_references() {
     let mut bench = Bench::play(&[
         ("register money x name:Money", "version 1 id 1"),
         ("register order a needs:Money@money/1", "version 1 id 2"),
@@ -66,7 +66,7 @@ fn a_schema_is_found_when_its_references_are_written_out() {
 }
 
 #[test]
-fn loops_are_refused() {
+fn reference_loops_are_refused() {
     // Only an import can make one.
     let text = |version: i32, target: &str, name: &str| {
         format!("register {name} needs:{target}@{}/1 name:{name} id:{version} version:1", target)

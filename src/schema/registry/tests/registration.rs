@@ -52,7 +52,7 @@ fn contexts_have_ids_of_their_own() {
 }
 
 #[test]
-fn faults_are_told() {
+fn invalid_schemas_and_subjects_are_refused_with_their_error_codes() {
     let long = "x".repeat(1_100_000);
     let many = "needs:N@a/1 ".repeat(101);
     for (words, fault) in [
@@ -75,14 +75,14 @@ fn faults_are_told() {
 }
 
 #[test]
-fn a_record_must_fit_into_the_topic() {
+fn schema_too_large_for_a_record_is_refused() {
     // Quotes take two bytes in a record's JSON.
     let name = "\"".repeat(600_000);
     let mut new = schema("x");
     let note = Document::Object(vec![("note".to_owned(), Document::Text(name))]);
     new.metadata = Some(Document::Object(vec![("properties".to_owned(), note)]));
-    let told = Bench::default().register("a", new);
-    assert!(told.starts_with("42209"), "{told}");
+    let outcome = Bench::default().register("a", new);
+    assert!(outcome.starts_with("42209"), "{outcome}");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn lookups_find_what_was_registered() {
 }
 
 #[test]
-fn schemas_are_shown_as_the_api_shows_them() {
+fn schema_version_serializes_as_the_api_json() {
     let mut bench = Bench::play(&[("register a x", "")]);
     let mut other = schema("needs:R@a/1 tag:t type:JSON");
     other.schema = Some("{ }".to_owned());

@@ -4,7 +4,7 @@ use super::{Bench, level};
 use crate::schema::registry::Version;
 
 #[test]
-fn the_narrowest_configuration_holds() {
+fn subject_config_overrides_context_and_global_config() {
     let mut bench = Bench::play(&[
         (r#"config * {"compatibility":"full"}"#, r#"{"compatibility":"FULL"}"#),
         (r#"config :.west: {"compatibility":"NONE"}"#, r#"{"compatibility":"NONE"}"#),
@@ -56,7 +56,7 @@ fn modes_permit_or_refuse_changes() {
 }
 
 #[test]
-fn configurations_complete_metadata() {
+fn config_defaults_and_overrides_are_merged_into_metadata() {
     let mut bench = Bench::play(&[
         (r#"config a {"defaultMetadata":{"properties":{"tag":"d","owner":"me"}}}"#, ""),
         ("register a x tag:own", "version 1"),
