@@ -282,7 +282,7 @@ MANPvQPAETUE3DfQE5vIE07syQuiAUuMzJYCIQDrxOz6+OrI5RzVf5Io8+eiqo4PFTcmCA2VKILFGE4G
     }
 
     #[test]
-    fn facts_are_those_that_java_prints() {
+    fn certificate_subject_and_validity_match_java() {
         for (subject, not_before, not_after, encoded) in CERTIFICATES {
             let der = STANDARD.decode(encoded).unwrap();
             let expected = CertificateFacts { subject: subject.to_owned(), not_before, not_after };
@@ -294,7 +294,7 @@ MANPvQPAETUE3DfQE5vIE07syQuiAUuMzJYCIQDrxOz6+OrI5RzVf5Io8+eiqo4PFTcmCA2VKILFGE4G
     }
 
     #[test]
-    fn strings_are_read_by_their_kind() {
+    fn subject_strings_are_decoded_by_their_der_tag() {
         let times = [(UTC_TIME, "250101000000Z"); 2];
         for (value, expected) in [
             (&b"\x0c\x03\xc3\xa4\xff"[..], "CN=ä\u{fffd}"),
@@ -310,7 +310,7 @@ MANPvQPAETUE3DfQE5vIE07syQuiAUuMzJYCIQDrxOz6+OrI5RzVf5Io8+eiqo4PFTcmCA2VKILFGE4G
     }
 
     #[test]
-    fn times_are_read_to_the_second() {
+    fn validity_times_are_parsed_to_the_second() {
         for (tag, time, expected) in [
             (UTC_TIME, "700101000000Z", Some(0)),
             (UTC_TIME, "491231235959Z", Some(2_524_607_999)),

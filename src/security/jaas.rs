@@ -216,7 +216,7 @@ mod tests {
 
     /// What the class `JaasContext` of Kafka 4.4.0 reads.
     #[test]
-    fn options_are_read_as_kafka_reads_them() {
+    fn jaas_options_are_parsed_as_in_kafka() {
         for (text, expected) in [
             ("", vec![]),
             (
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_refused_without_quoting_them() {
+    fn invalid_jaas_config_is_refused_without_quoting_it() {
         for (text, expected) in [
             ("", JaasError::NoModule),
             ("\"\" required;", JaasError::NoModule),
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn users_are_found_and_secrets_are_not_shown() {
+    fn jaas_users_are_listed_and_debug_hides_passwords() {
         let text = r#"x required username="admin" user_admin="secret" user_ada="secret2";"#;
         let config = JaasConfig::parse(text).unwrap();
         assert_eq!(config.option("username"), Some("admin"));

@@ -382,7 +382,7 @@ mod tests {
 
     /// What the class `SslPrincipalMapper` of Kafka 4.4.0 answers. None if no rule matches.
     #[test]
-    fn names_are_those_that_kafka_finds() {
+    fn ssl_principal_mapping_matches_kafka() {
         for (rules, subject, expected) in [
             ("DEFAULT", ADA, Some(ADA)),
             ("", ADA, None),
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_cannot_be_kept_are_refused() {
+    fn invalid_principal_mapping_rules_are_refused() {
         for (rules, expected) in [
             ("DEFAULT,default", "mapping rule 2 is neither DEFAULT nor"),
             ("DEFAULT DEFAULT", "mapping rule 1 is neither"),
@@ -438,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_bounded_and_rules_equal_by_text() {
+    fn mapped_name_length_is_limited_and_rules_compare_by_text() {
         let rules = MappingRules::parse("RULE:(.*)/$1$1$1/").unwrap();
         assert_eq!(rules.name(&"a".repeat(6000)), Err(UnmappedSubject::TooLong));
         assert_eq!(MappingRules::parse("DEFAULT").unwrap(), MappingRules::default());

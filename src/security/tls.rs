@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn stores_are_files_or_texts() {
+    fn ssl_stores_are_configured_by_location_or_inline_pem() {
         let settings = read(&[
             ("ssl.keystore.location", "/k.jks"),
             ("ssl.keystore.password", "secret"),
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_settings_are_named() {
+    fn invalid_ssl_setting_is_named_in_the_error() {
         for (pairs, said) in [
             (&[("ssl.client.auth", "yes")][..], "ssl.client.auth: 'yes' is none of"),
             (&[("ssl.enabled.protocols", "TLSv1")], "neither TLSv1.2 nor TLSv1.3"),

@@ -20,7 +20,7 @@ pub struct Wish<'a> {
     pub name: &'a str,
 }
 
-/// What the rules say about a wish.
+/// What the rules say about a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ruling<'a> {
     /// This rule allows it, and none denies it.
@@ -81,16 +81,16 @@ impl AclIndex {
         patterns.push(first, start..self.rules.len());
     }
 
-    /// Rules on a wish.
+    /// Rules on a request.
     #[must_use]
-    pub fn rule(&self, wish: &Wish<'_>) -> Ruling<'_> {
-        let Some(patterns) = self.patterns.get(&wish.resource_type) else {
+    pub fn rule(&self, request: &Wish<'_>) -> Ruling<'_> {
+        let Some(patterns) = self.patterns.get(&request.resource_type) else {
             return Ruling::NoRules;
         };
-        let clients = self.clients.applying(wish.principal, wish.host);
+        let clients = self.clients.applying(request.principal, request.host);
         let mut ruling = Ruling::NoRules;
-        for rules in patterns.applying(wish.name) {
-            match (self.decisive(rules, &clients, wish.operation), ruling) {
+        for rules in patterns.applying(request.name) {
+            match (self.decisive(rules, &clients, request.operation), ruling) {
                 (Some(rule), _) if rule.permission == Permission::Deny => {
                     return Ruling::Denied(rule);
                 }

@@ -2,7 +2,8 @@
 //!
 //! `message` reads what the client sends, `token` checks a signed token and `unsecured` one without
 //! a signature. They share `claims`. `keys` holds the issuer's public keys, and `algorithm` says
-//! which of them fits. The caller fetches the keys and brings the time.
+//! which of them fits. `error` has the errors of all of them. The caller fetches the keys and brings
+//! the time.
 
 mod algorithm;
 mod claims;

@@ -46,7 +46,7 @@ fn claim(name: &str) -> String {
 }
 
 #[test]
-fn a_valid_token_says_who_and_what() {
+fn valid_token_yields_principal_scopes_and_expiry() {
     for (name, key_id, scopes) in [
         ("RS256", Some("rsa"), &["read", "write"][..]),
         ("RS384", Some("rsa"), &["read", "write"]),
@@ -74,7 +74,7 @@ fn a_valid_token_says_who_and_what() {
 }
 
 #[test]
-fn each_fault_has_its_error() {
+fn each_invalid_token_has_its_own_error() {
     for (name, expected) in [
         ("expired", Expired),
         ("not_yet_valid", NotYetValid),
@@ -123,7 +123,7 @@ fn each_fault_has_its_error() {
 }
 
 #[test]
-fn no_cut_or_changed_token_is_valid() {
+fn truncated_tampered_and_oversized_tokens_are_refused() {
     let keys = Keys::parse(KEYS).unwrap();
     let valid = token("ES256");
     for place in 0..valid.len() {
@@ -138,7 +138,7 @@ fn no_cut_or_changed_token_is_valid() {
 }
 
 #[test]
-fn the_clock_may_differ_by_the_skew() {
+fn token_times_allow_for_clock_skew() {
     let keys = Keys::parse(KEYS).unwrap();
     for (name, now_ms, expected) in [
         ("ES256", EXPIRES_AT_MS + 29_999, None),
@@ -153,7 +153,7 @@ fn the_clock_may_differ_by_the_skew() {
 }
 
 #[test]
-fn any_issuer_and_audience_will_do_if_none_is_expected() {
+fn any_issuer_and_audience_are_accepted_if_none_is_expected() {
     let keys = Keys::parse(KEYS).unwrap();
     let terms = Terms { audiences: vec![], issuer: None, ..terms() };
     for name in ["other_issuer", "no_iss", "other_audience", "no_aud"] {
@@ -162,7 +162,7 @@ fn any_issuer_and_audience_will_do_if_none_is_expected() {
 }
 
 #[test]
-fn keys_are_known_by_their_ids() {
+fn jwks_keys_are_found_by_id_and_malformed_sets_refused() {
     let keys = Keys::parse(KEYS).unwrap();
     assert_eq!(keys.len(), 7);
     assert!(keys.has("p256") && keys.has("damaged") && !keys.has("new"));
@@ -178,7 +178,7 @@ fn unsecured(header: &str, claims: &str) -> String {
 }
 
 #[test]
-fn an_unsecured_token_needs_a_name_and_an_end() {
+fn unsecured_token_needs_sub_and_exp_claims() {
     for (claims, expected) in [
         (r#"{"sub":"ada","exp":4000000000,"scope":" a b "}"#, Ok(&["a", "b"][..])),
         (r#"{"sub":"ada","exp":4e9,"scope":["a","","a"]}"#, Ok(&["a"])),
@@ -199,7 +199,7 @@ fn an_unsecured_token_needs_a_name_and_an_end() {
 }
 
 #[test]
-fn a_first_message_has_a_token() {
+fn oauthbearer_first_message_yields_token_and_extensions() {
     let long = format!("n,,\x01auth=Bearer {}\x01\x01", "a".repeat(2 * TOKEN_LIMIT_BYTES));
     assert_eq!(read_first_message(long.as_bytes()).err(), Some(TooLong));
     for (text, expected) in [
@@ -232,7 +232,7 @@ fn a_first_message_has_a_token() {
 }
 
 #[test]
-fn messages_are_written_as_kafka_does() {
+fn oauthbearer_messages_are_written_as_in_kafka() {
     let extensions = BTreeMap::from([("k".to_owned(), "v".to_owned())]);
     assert_eq!(write_first_message("t", &extensions), b"n,,\x01auth=Bearer t\x01k=v\x01\x01");
     assert_eq!(write_first_message("t", &BTreeMap::new()), b"n,,\x01auth=Bearer t\x01\x01");

@@ -1,7 +1,8 @@
 //! TLS key stores and trust stores as Kafka's users have them: PEM, PKCS12 and JKS.
 //!
 //! `pem`, `pkcs12` and `jks` each read one format. They share `encryption`, `private_key` and
-//! `certificate`. Nothing here opens a file.
+//! `certificate`, and the errors in `error`. `derivation` turns a password into keys as PKCS12 does.
+//! Nothing here opens a file.
 
 mod certificate;
 mod derivation;

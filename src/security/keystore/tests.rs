@@ -88,7 +88,7 @@ fn the_first_of_two_keys_is_taken() {
 }
 
 #[test]
-fn wrong_and_missing_passwords_are_told_apart() {
+fn wrong_and_missing_passwords_have_distinct_errors() {
     use KeyStoreError::{MissingKeyPassword, MissingPassword, WrongKeyPassword, WrongPassword};
     for (bytes, store_type, store, key, expected) in [
         (fixture!("ec-encrypted.pem"), Pem, None, WRONG, WrongKeyPassword),
@@ -133,7 +133,7 @@ fn trusted_certificates_are_read() {
 }
 
 #[test]
-fn a_store_of_another_type_is_named() {
+fn wrong_store_type_error_names_the_actual_type() {
     for (bytes, found, ..) in KEY_STORES {
         for expected in [Pem, Pkcs12, Jks].into_iter().filter(|expected| *expected != found) {
             let error = KeyStoreError::OtherType { expected, found };
@@ -146,7 +146,7 @@ fn a_store_of_another_type_is_named() {
 }
 
 #[test]
-fn a_store_cut_anywhere_is_an_error() {
+fn truncated_key_store_is_an_error() {
     for (bytes, store_type, store, key, _) in KEY_STORES {
         for length in 0..bytes.trim_ascii_end().len() {
             assert!(read_key_store(&bytes[..length], store_type, store, key).is_err(), "{length}");
@@ -155,7 +155,7 @@ fn a_store_cut_anywhere_is_an_error() {
 }
 
 #[test]
-fn damage_never_panics() {
+fn corrupt_key_store_never_panics() {
     for (bytes, store_type, store, key, _) in KEY_STORES {
         // Deriving keys takes its time, so encrypted stores are damaged in fewer places.
         let derives = store_type != Jks && store.or(key).is_some();
@@ -172,7 +172,7 @@ fn damage_never_panics() {
 }
 
 #[test]
-fn a_pem_may_stand_on_one_line() {
+fn pem_is_read_with_any_line_breaks_or_none() {
     let text = str::from_utf8(EC).unwrap();
     let expected = read_key_store(EC, Pem, None, None).unwrap();
     for newline in ["", " ", "\r\n", "\n\n"] {
@@ -183,7 +183,7 @@ fn a_pem_may_stand_on_one_line() {
 }
 
 #[test]
-fn what_a_pem_lacks_is_named() {
+fn incomplete_pem_error_names_the_missing_part() {
     let text = str::from_utf8(EC).unwrap();
     let (certificates, key) = text.split_at(text.find("-----BEGIN PRIVATE").unwrap());
     let old =
@@ -206,7 +206,7 @@ fn what_a_pem_lacks_is_named() {
 }
 
 #[test]
-fn the_first_version_of_jks_names_no_kind_of_certificate() {
+fn jks_version_1_is_read_without_certificate_types() {
     let mut bytes = fixture!("keytool.jks").to_vec();
     bytes[7] = 1;
     while let Some(at) = bytes.windows(7).position(|part| part == b"\x00\x05X.509") {
@@ -216,7 +216,7 @@ fn the_first_version_of_jks_names_no_kind_of_certificate() {
 }
 
 #[test]
-fn too_many_rounds_are_refused() {
+fn too_many_key_derivation_iterations_are_refused() {
     let read = |number: u32| {
         let bytes = der::encode(der::INTEGER, &[&number.to_be_bytes()]);
         derivation::iterations(&mut Reader::new(&bytes)).map(u32::from)
@@ -227,7 +227,7 @@ fn too_many_rounds_are_refused() {
 }
 
 #[test]
-fn the_key_is_never_shown() {
+fn debug_output_hides_the_private_key() {
     let entry = read_key_store(EC, Pem, None, None).unwrap();
     assert_eq!(format!("{entry:?}"), "KeyEntry { certificates: 2, .. }");
 }

@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_burst_is_paid_back_at_the_limit() {
+    fn token_bucket_throttles_until_a_burst_is_paid_back() {
         let mut bucket = Bucket::default();
         assert_eq!(bucket.try_record(ms(70), 55.0, LIMIT), Ok(()), "a new bucket is full");
         assert_eq!(bucket.try_record(ms(70), 60.0, LIMIT), Ok(()), "an empty one may be overdrawn");
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_holds_no_more_than_its_burst() {
+    fn token_bucket_holds_no_more_than_its_burst() {
         let mut bucket = Bucket::default();
         bucket.record(ms(0), 1.0, LIMIT);
         bucket.record(ms(3_600_000), 56.0, LIMIT);

@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entity_is_a_user_a_client_both_or_an_address() {
+    fn quota_entity_is_a_user_a_client_id_both_or_an_ip() {
         for (words, expected) in [
             (["alice", "-", "-"], Ok(())),
             (["*", "reader", "-"], Ok(())),
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_parts_have_the_names_of_the_protocol() {
+    fn quota_entity_parts_have_the_protocol_type_names() {
         let entity = entity(["alice", "*", "-"]);
         let parts: Vec<_> = entity.parts().map(|(kind, part)| (kind, part.name())).collect();
         assert_eq!(parts, [("user", Some("alice")), ("client-id", None)]);

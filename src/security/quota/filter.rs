@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_picks_what_kafka_picks() {
+    fn quota_filter_matches_the_same_entities_as_kafka() {
         let name = || Some(Match::Name("a".into()));
         for (user, client_id, strict, expected) in [
             (None, None, false, "-/* -/a */- */* */a a/- a/* a/a"),
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_asked_for_alone() {
+    fn ip_quota_filter_cannot_be_combined_with_a_user() {
         let address = Filter { ip: Some(Match::Any), ..Filter::default() };
         assert_eq!(address.check(), Ok(()));
         assert!(address.matches(&Entity { ip: Some(Named::Default), ..Entity::default() }));

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_steady_client_below_its_limit_never_waits() {
+    fn steady_client_below_its_quota_is_never_throttled() {
         // One that sends once a second has eleven of its amounts in ten seconds, as in Kafka.
         for (amount, pause) in [(0.99, 1), (9.9, 10), (99.0, 100), (900.0, 1000), (3300.0, 5000)] {
             let (_, longest) = converse(amount, ms(pause), 5);
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_above_its_limit_gets_its_limit_if_it_waits_as_told() {
+    fn client_that_honours_throttle_time_gets_its_quota() {
         for (amount, pause) in [(2.0, 1), (20.0, 10), (200.0, 100), (12.0, 10)] {
             let (by_minute, _) = converse(amount, ms(pause), 5);
             let mut before = 0.0;
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_is_as_long_as_kafka_says() {
+    fn throttle_time_matches_kafka() {
         for (records, now_ms, limit, expected_ms) in [
             (&[][..], 0, 1.0, 0),
             (&[(0, 10_000.0)][..], 0, LIMIT, 0),

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_quantity_is_found_by_its_name() {
+    fn quota_key_is_found_by_its_exact_name() {
         for quantity in Quantity::ALL {
             assert_eq!(Quantity::from_name(quantity.name()), Some(quantity));
         }
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn only_addresses_have_a_rate_of_connections_and_they_have_nothing_else() {
+    fn connection_creation_rate_is_only_for_ips_and_their_only_quota() {
         let user = Entity { user: Some(Named::Default), ..Entity::default() };
         let client = Entity { client_id: Some(Named::Default), ..Entity::default() };
         let address = Entity { ip: Some(Named::Default), ..Entity::default() };
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_checked_as_kafka_checks_them() {
+    fn quota_values_are_validated_as_in_kafka() {
         let finite = "must be a finite number";
         let positive = "must be greater than 0";
         let fractional = "cannot be a fractional value.";

@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn of_any_quotas_the_first_in_kafkas_order_counts() {
+    fn quota_precedence_follows_kafkas_order() {
         for chosen in 0..1_usize << LEVELS.len() {
             let levels = || (0..LEVELS.len()).filter(|level| chosen >> level & 1 == 1);
             let quotas: Quotas =
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_gets_the_quota_that_is_meant_for_it() {
+    fn client_gets_its_most_specific_quota() {
         let quotas = Quotas::from_iter([
             set("alice", "app", 1.0),
             set("alice", "-", 2.0),
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_has_its_own_rate_or_the_default() {
+    fn ip_gets_its_own_connection_rate_or_the_default() {
         let set = |ip, rate| {
             let entity = Entity { ip: part(ip), ..Entity::default() };
             (entity, ConnectionCreationRate, rate)
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_checks_refuse_is_left_out() {
+    fn invalid_quotas_are_left_out_of_the_table() {
         let (user, _, _) = set("alice", "-", 1.0);
         let ip = Entity { ip: part("nowhere"), ..Entity::default() };
         let quotas = Quotas::from_iter([

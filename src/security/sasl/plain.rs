@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_has_three_parts() {
+    fn plain_message_needs_three_parts_with_user_and_password() {
         let bytes = write("ada", "se\u{e9}cret");
         let read = PlainMessage::read(&bytes).map(|it| (it.authorization_id, it.user, it.password));
         assert_eq!(read, Ok(("", "ada", "se\u{e9}cret")));

@@ -19,7 +19,7 @@ pub const MIN_ITERATIONS: u32 = 4_096;
 /// The most rounds that Kafka accepts.
 pub const MAX_ITERATIONS: u32 = 16_384;
 /// A client does no more work than this for a server that it does not know yet.
-const MAX_ITERATIONS_ASKED: u32 = 1_000_000;
+const MAX_SERVER_ITERATIONS: u32 = 1_000_000;
 /// Kafka's extension: the name is the id of a delegation token (KIP-48).
 const IS_TOKEN: &str = "tokenauth=true";
 
@@ -330,7 +330,7 @@ impl ScramClient {
         let salt = salt.ok_or_else(|| wrong("has no salt"))?;
         let iterations = attribute(text, 'i').and_then(|count| count.parse().ok());
         let iterations = iterations
-            .filter(|count| (MIN_ITERATIONS..=MAX_ITERATIONS_ASKED).contains(count))
+            .filter(|count| (MIN_ITERATIONS..=MAX_SERVER_ITERATIONS).contains(count))
             .ok_or_else(|| wrong("asks for too few or too many iterations"))?;
         let salted = salted(self.mechanism, &self.password, &salt, iterations);
         let client_key = sign(self.mechanism, &salted, b"Client Key");
@@ -379,7 +379,7 @@ mod tests {
 
     /// The example of RFC 7677.
     #[test]
-    fn the_specifications_example_comes_out() {
+    fn scram_matches_the_rfc_7677_example() {
         let salt = BASE64.decode("W22ZaJ0SNY7soEsUEjb6gQ==").unwrap();
         let mechanism = Mechanism::ScramSha256;
         let known = One("user", ScramCredential::of_password(mechanism, "pencil", &salt, 4096));
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_right_password_of_a_known_user_gets_in() {
+    fn scram_accepts_only_the_right_password_of_a_known_user() {
         for mechanism in [Mechanism::ScramSha256, Mechanism::ScramSha512] {
             let stored = ScramCredential::of_password(mechanism, "right", b"salt", 4096);
             let known = One("a,b=c", stored);
@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_a_token_acts_for_its_owner() {
+    fn delegation_token_authenticates_as_its_owner() {
         let mechanism = Mechanism::ScramSha512;
         let known = One("bob", ScramCredential::of_password(mechanism, "right", b"salt", 4096));
         let sign_in = |(mut client, first): (ScramClient, Vec<u8>)| {
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_user_is_answered_like_a_known_one() {
+    fn unknown_user_gets_a_challenge_like_a_known_one() {
         let mechanism = Mechanism::ScramSha512;
         let known = One("ada", ScramCredential::of_password(mechanism, "x", &[7; 32], 4096));
         let answer = |user: &str| {
@@ -464,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn strange_messages_are_refused() {
+    fn malformed_scram_messages_are_refused() {
         let mechanism = Mechanism::ScramSha256;
         let known = One("ada", ScramCredential::of_password(mechanism, "x", b"salt", 4096));
         for (first, said) in [

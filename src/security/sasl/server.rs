@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn each_mechanism_lets_in_whom_it_should() {
+    fn each_mechanism_accepts_right_and_refuses_wrong_credentials() {
         for mechanism in Mechanism::ALL {
             let credential = |secret: &str| match mechanism {
                 Mechanism::OAuthBearer => {
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_after_the_end_is_refused() {
+    fn message_after_a_failure_and_foreign_authorization_id_are_refused() {
         let mut server = Exchange::new(Mechanism::Plain);
         assert!(server.answer(b"\0ada\0wrong", "", &Ada).is_err());
         assert!(server.answer(b"\0ada\0right", "", &Ada).is_err());

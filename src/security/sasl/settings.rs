@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_of_clients_are_read() {
+    fn client_sasl_settings_are_parsed() {
         let module = "x.ScramLoginModule required username=\"ada\" password=\"p\";";
         let read_in = read(&[("sasl.mechanism", "SCRAM-SHA-512"), ("sasl.jaas.config", module)]);
         let expected = Credential::Password {
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_said() {
+    fn missing_sasl_setting_is_named_in_the_error() {
         for (pairs, said) in [
             (&[][..], "GSSAPI (Kerberos) is not supported"),
             (&[("sasl.mechanism", "PLAIN")], "sasl.jaas.config is not set; PLAIN needs it"),

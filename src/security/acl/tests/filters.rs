@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn pattern_filters_are_found_by_their_numbers_and_names() {
+fn pattern_filters_are_found_by_code_and_name() {
     for (code, name, filter) in [
         (1, "any", PatternFilter::Any),
         (2, "Match", PatternFilter::Match),
@@ -17,7 +17,7 @@ fn pattern_filters_are_found_by_their_numbers_and_names() {
 }
 
 #[test]
-fn a_filter_selects_patterns() {
+fn acl_filter_selects_by_pattern_type_and_name() {
     use PatternFilter::{Any, Exactly, Match};
     const PATTERNS: [(PatternType, &str); 6] = [
         (PatternType::Literal, "shop"),
@@ -54,7 +54,7 @@ fn a_filter_selects_patterns() {
 }
 
 #[test]
-fn other_fields_are_compared_as_they_are_written() {
+fn acl_filter_compares_other_fields_literally() {
     let rule = acl("allow User:ada 10.0.0.7 Read Topic Literal orders");
     let any = AclFilter::default();
     let text = |text: &str| Some(text.to_owned());

@@ -1,4 +1,4 @@
-//! Compares the index with a plain reading of all rules, over generated rules and wishes.
+//! Compares the index with a plain reading of all rules, over generated rules and requests.
 
 use super::*;
 
@@ -68,34 +68,34 @@ const OPERATIONS: [Operation; 5] = [
     Operation::DescribeConfigs,
 ];
 
-fn is_about_client(rule: &Acl, wish: &Wish<'_>) -> bool {
-    let operations = match (wish.operation, rule.permission) {
+fn is_about_client(rule: &Acl, request: &Wish<'_>) -> bool {
+    let operations = match (request.operation, rule.permission) {
         (Operation::Describe, Permission::Allow) => vec![Operation::Read, Operation::Describe],
         (Operation::DescribeConfigs, Permission::Allow) => {
             vec![Operation::AlterConfigs, Operation::DescribeConfigs]
         }
         (operation, _) => vec![operation],
     };
-    [wish.principal, "User:*"].contains(&&*rule.principal)
-        && is_from(&rule.host, wish.host)
+    [request.principal, "User:*"].contains(&&*rule.principal)
+        && is_from(&rule.host, request.host)
         && (rule.operation == Operation::All || operations.contains(&rule.operation))
 }
 
-fn is_about_name(rule: &Acl, wish: &Wish<'_>) -> bool {
-    rule.resource_type == wish.resource_type
+fn is_about_name(rule: &Acl, request: &Wish<'_>) -> bool {
+    rule.resource_type == request.resource_type
         && match rule.pattern_type {
-            PatternType::Literal => rule.name == "*" || rule.name == wish.name,
-            PatternType::Prefixed => wish.name.starts_with(&rule.name),
+            PatternType::Literal => rule.name == "*" || rule.name == request.name,
+            PatternType::Prefixed => request.name.starts_with(&rule.name),
         }
 }
 
-fn assert_same_ruling(rules: &[Acl], index: &AclIndex, wish: &Wish<'_>) {
-    let applying: Vec<&Acl> = rules.iter().filter(|rule| is_about_name(rule, wish)).collect();
+fn assert_same_ruling(rules: &[Acl], index: &AclIndex, request: &Wish<'_>) {
+    let applying: Vec<&Acl> = rules.iter().filter(|rule| is_about_name(rule, request)).collect();
     let says = |permission| {
-        applying.iter().any(|rule| rule.permission == permission && is_about_client(rule, wish))
+        applying.iter().any(|rule| rule.permission == permission && is_about_client(rule, request))
     };
     let (denied, allowed) = (says(Permission::Deny), says(Permission::Allow));
-    let same = match index.rule(wish) {
+    let same = match index.rule(request) {
         Ruling::Denied(rule) => {
             denied && applying.contains(&rule) && rule.permission == Permission::Deny
         }
@@ -105,15 +105,15 @@ fn assert_same_ruling(rules: &[Acl], index: &AclIndex, wish: &Wish<'_>) {
         Ruling::NotAllowed => !denied && !allowed && !applying.is_empty(),
         Ruling::NoRules => applying.is_empty(),
     };
-    assert!(same, "{wish:?}: {:?} of {applying:?}", index.rule(wish));
+    assert!(same, "{request:?}: {:?} of {applying:?}", index.rule(request));
 }
 
-fn is_allowed_somewhere(rules: &[Acl], wish: &Wish<'_>) -> bool {
+fn is_allowed_somewhere(rules: &[Acl], request: &Wish<'_>) -> bool {
     let about_client = |permission| {
         rules.iter().filter(move |rule| {
-            rule.resource_type == wish.resource_type
+            rule.resource_type == request.resource_type
                 && rule.permission == permission
-                && is_about_client(rule, wish)
+                && is_about_client(rule, request)
         })
     };
     let every = (PatternType::Literal, "*");
@@ -131,7 +131,7 @@ fn is_allowed_somewhere(rules: &[Acl], wish: &Wish<'_>) -> bool {
 }
 
 #[test]
-fn the_index_rules_as_a_plain_reading_of_all_rules() {
+fn acl_index_agrees_with_a_linear_scan_of_generated_acls() {
     for seed in 1..=300_u64 {
         let mut numbers = Numbers(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15));
         let count = numbers.pick(&[0, 1, 3, 10, 30, 100]);
@@ -139,19 +139,19 @@ fn the_index_rules_as_a_plain_reading_of_all_rules() {
         let index = AclIndex::new(&rules);
         for _ in 0..100 {
             let name = numbers.name();
-            let wish = Wish {
+            let request = Wish {
                 principal: numbers.pick(&["User:ada", "User:bob", "User:zoe"]),
                 host: numbers.pick(&CLIENTS),
                 operation: numbers.pick(&OPERATIONS),
                 resource_type: numbers.pick(&TYPES),
                 name: &name,
             };
-            assert_same_ruling(&rules, &index, &wish);
-            let Wish { principal, host, operation, resource_type, .. } = wish;
+            assert_same_ruling(&rules, &index, &request);
+            let Wish { principal, host, operation, resource_type, .. } = request;
             assert_eq!(
                 index.allows_somewhere(principal, host, operation, resource_type),
-                is_allowed_somewhere(&rules, &wish),
-                "seed {seed}: {wish:?} of {rules:?}",
+                is_allowed_somewhere(&rules, &request),
+                "seed {seed}: {request:?} of {rules:?}",
             );
         }
     }

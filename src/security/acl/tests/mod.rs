@@ -1,5 +1,5 @@
 //! One file for each question: what is a valid rule, which addresses are in a range, what does a filter select, what do rules say
-//! about a wish, and does the index say the same as a plain reading of generated rules?
+//! about a request, and does the index say the same as a plain reading of generated rules?
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 

@@ -6,12 +6,12 @@ use super::*;
 fn is_denied(range: &str, host: &str) -> bool {
     let rules = [acl(&format!("deny User:* {range} Read Topic Literal t"))];
     let (operation, resource_type) = (Operation::Read, ResourceType::Topic);
-    let wish = Wish { principal: "User:ada", host, operation, resource_type, name: "t" };
-    matches!(AclIndex::new(&rules).rule(&wish), Ruling::Denied(_))
+    let request = Wish { principal: "User:ada", host, operation, resource_type, name: "t" };
+    matches!(AclIndex::new(&rules).rule(&request), Ruling::Denied(_))
 }
 
 #[test]
-fn a_range_denies_the_addresses_in_it() {
+fn cidr_deny_acl_applies_to_the_addresses_in_its_range() {
     const V6: &str = "2001:db8:0:0:0:0:0:1";
     for (range, inside, outside) in [
         ("127.0.0.0/8", &["127.0.0.1", "127.0.0.0", "127.255.255.255"][..], &["128.0.0.0", V6][..]),
@@ -38,7 +38,7 @@ fn a_range_denies_the_addresses_in_it() {
 }
 
 #[test]
-fn a_range_that_is_not_valid_is_refused_and_contains_nobody() {
+fn invalid_cidr_range_is_refused_and_matches_no_host() {
     for (range, mistake) in [
         ("10.0.0.0/99", "from 0 to 32"),
         ("10.0.0.0/33", "from 0 to 32"),

@@ -17,7 +17,7 @@ macro_rules! assert_found_again {
 }
 
 #[test]
-fn kinds_are_found_by_their_numbers_and_names() {
+fn acl_enums_are_found_by_code_and_name() {
     assert_found_again!(ResourceType, (2..=7).collect::<Vec<i8>>());
     assert_found_again!(PatternType, [3, 4]);
     assert_found_again!(Operation, (2..=15).collect::<Vec<i8>>());
@@ -27,7 +27,7 @@ fn kinds_are_found_by_their_numbers_and_names() {
 }
 
 #[test]
-fn a_rule_reads_as_a_sentence() {
+fn acl_is_displayed_as_a_sentence() {
     for (line, expected) in [
         (
             "allow User:ada * Read Topic Prefixed shop.",
@@ -51,7 +51,7 @@ fn a_rule_reads_as_a_sentence() {
 }
 
 #[test]
-fn a_new_rule_is_checked() {
+fn invalid_acl_is_refused_with_the_reason() {
     for (line, mistake) in [
         ("allow User:ada * Read Topic Literal orders", None),
         ("allow User:ada * All User Literal User:bob", None),

@@ -1,15 +1,15 @@
-//! Sets of rules, each with wishes and what becomes of them.
+//! Sets of rules, each with requests and what becomes of them.
 
 use super::*;
 
 /// Describes a ruling by one word. A wish is written `User:ada 10.0.0.7 Read Topic orders`.
-fn ruling(rules: &[&str], wish: &str) -> &'static str {
-    let words: Vec<&str> = wish.split(' ').collect();
-    let [principal, host, operation, resource_type, name] = words[..] else { panic!("{wish}") };
-    let operation = Operation::from_name(operation).expect(wish);
-    let resource_type = ResourceType::from_name(resource_type).expect(wish);
-    let wish = Wish { principal, host, operation, resource_type, name };
-    match AclIndex::new(&acls(rules)).rule(&wish) {
+fn ruling(rules: &[&str], request: &str) -> &'static str {
+    let words: Vec<&str> = request.split(' ').collect();
+    let [principal, host, operation, resource_type, name] = words[..] else { panic!("{request}") };
+    let operation = Operation::from_name(operation).expect(request);
+    let resource_type = ResourceType::from_name(resource_type).expect(request);
+    let request = Wish { principal, host, operation, resource_type, name };
+    match AclIndex::new(&acls(rules)).rule(&request) {
         Ruling::Allowed(_) => "allowed",
         Ruling::Denied(_) => "denied",
         Ruling::NotAllowed => "not allowed",
@@ -18,8 +18,8 @@ fn ruling(rules: &[&str], wish: &str) -> &'static str {
 }
 
 #[test]
-fn one_rule_decides_about_a_wish() {
-    for (rule, wish, expected) in [
+fn single_acl_allows_denies_or_ignores_a_request() {
+    for (rule, request, expected) in [
         // The client
         ("allow User:ada * Read Topic Literal t", "User:ada h Read Topic t", "allowed"),
         ("allow User:ada * Read Topic Literal t", "User:bob h Read Topic t", "not allowed"),
@@ -57,13 +57,13 @@ fn one_rule_decides_about_a_wish() {
         ("deny User:ada * Read Topic Literal t", "User:ada h Describe Topic t", "not allowed"),
         ("deny User:ada * All Topic Literal t", "User:ada h Describe Topic t", "denied"),
     ] {
-        assert_eq!(ruling(&[rule], wish), expected, "{rule} / {wish}");
+        assert_eq!(ruling(&[rule], request), expected, "{rule} / {request}");
     }
     assert_eq!(ruling(&[], "User:ada h Read Topic t"), "no rules");
 }
 
 #[test]
-fn a_rule_that_denies_wins_wherever_it_stands() {
+fn deny_acl_wins_over_allow_for_every_pattern() {
     const PATTERNS: [&str; 5] = [
         "Literal shop.orders",
         "Literal *",
@@ -86,7 +86,7 @@ fn a_rule_that_denies_wins_wherever_it_stands() {
 }
 
 #[test]
-fn something_is_allowed_somewhere_unless_a_rule_dominates() {
+fn authorize_by_resource_type_allows_unless_a_deny_dominates() {
     for (expected, rules) in [
         (false, &[][..]),
         (true, &["allow User:ada * Write Topic Literal t"]),
@@ -129,7 +129,7 @@ fn something_is_allowed_somewhere_unless_a_rule_dominates() {
 }
 
 #[test]
-fn a_rule_given_twice_counts_once() {
+fn duplicate_acl_is_indexed_once() {
     let rules = acls(&["allow User:ada * Write Topic Literal t"; 2]);
     assert_eq!(AclIndex::new(&rules).len(), 1);
 }
