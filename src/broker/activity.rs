@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_are_those_since_the_sample_before() {
+    fn traffic_rates_are_measured_since_the_previous_sample() {
         let (traffic, activity) = (Traffic::default(), Activity::default());
         let orders = traffic.of(&TopicPartition::new("orders", 0));
         orders.pass(Flow::Produced, 1_000_000);
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn lags_are_those_of_groups_that_are_here() {
+    fn lag_samples_are_kept_only_for_groups_coordinated_here() {
         let activity = Activity::default();
         let committed = |group: &str, partition, lag| CommittedOffset {
             group: GroupId::from(group),
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_are_taken_when_the_clock_shows_a_multiple() {
+    fn samples_are_aligned_to_multiples_of_the_interval() {
         for (wall_ms, pause_ms) in
             [(10_000, 5_000), (10_020, 4_980), (14_990, 5_010), (12_499, 2_501), (12_500, 7_500)]
         {

@@ -9,8 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::broker::config::{BrokerConfig, GroupsConfig, TransactionsConfig};
+use crate::broker::reported_deletions::ReportedDeletions;
 use crate::broker::start::controller_link::ControllerLink;
-use crate::broker::told_deletions::ToldDeletions;
 use crate::controller::machine::{Command, NewTopic, Reply};
 use crate::metadata::{Image, topic_name};
 use crate::net::server::RequestContext;
@@ -36,7 +36,7 @@ pub(crate) struct AutoCreate {
     /// The number of voters if they are brokers too, as this node is. While a cluster starts, more brokers will come than
     /// are registered.
     combined_nodes: usize,
-    deletions: Arc<ToldDeletions>,
+    deletions: Arc<ReportedDeletions>,
     /// The topics being created, so that a crowd of clients asks the controller only once.
     under_way: Arc<Mutex<BTreeSet<TopicName>>>,
     /// The topics that cannot be created, and since when.
@@ -68,7 +68,7 @@ impl AutoCreate {
     /// are not to be created again so soon.
     pub fn leave_out_deleted(&self, image: &Image, missing: &mut Vec<TopicName>) {
         if self.enabled && !missing.is_empty() {
-            self.deletions.leave_out_news(image, missing);
+            self.deletions.leave_out_unreported(image, missing);
         }
     }
 
@@ -87,7 +87,7 @@ impl AutoCreate {
         };
         let claim = Claim { topics: claimed, under_way: &self.under_way };
         if !claim.topics.is_empty() {
-            self.ask(&claim.topics, context, wait).await;
+            self.submit_creation(&claim.topics, context, wait).await;
         }
         drop(claim);
         let all_there = |image: &Image| {
@@ -103,7 +103,12 @@ impl AutoCreate {
         refused.contains_key(topic)
     }
 
-    async fn ask(&self, topics: &[TopicName], context: &RequestContext, wait: Duration) {
+    async fn submit_creation(
+        &self,
+        topics: &[TopicName],
+        context: &RequestContext,
+        wait: Duration,
+    ) {
         let new = topics.iter().map(|topic| self.new_topic(topic));
         let command = Command::CreateTopics { topics: new.collect(), validate_only: false };
         match self.link.submit(command, context, wait).await {

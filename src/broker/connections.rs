@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nobody_waits_for_a_broker_once_it_is_fenced() {
+    async fn callers_waiting_to_connect_fail_once_the_broker_is_fenced() {
         let metadata = Arc::new(Seen::default());
         metadata.image.store(world::image(&[]));
         let network = Arc::new(Silent::default());

@@ -5,6 +5,7 @@
 //! - [`config`]: `server.properties`, checked and typed
 //! - [`start`]: brings a node into service, and stops it
 //! - `handlers`: answers requests, one file per API
+//! - `security`: who may connect, and do what
 //! - `background`: tasks that run without being asked
 //! - [`logging`]: the node's own log
 //! - [`history`]: writes and reads the rebalances of groups
@@ -12,8 +13,8 @@
 //!   half hour
 //! - [`search`]: searches logs for records
 //! - [`schemas`]: the schema registry's state, and its changes
-//! - `auto_create`, `told_deletions`: topics that are created on first use; `producer_ids`: ids for
-//!   idempotent producers
+//! - `auto_create`, `reported_deletions`: topics that are created on first use; `producer_ids`:
+//!   ids for idempotent producers
 //! - `transactions`: the part of brokers in transactions beside their coordinator's; `connections`: to
 //!   other brokers; [`own_client`]: a whole client
 //! - [`unsafe_recovery`]: makes a stopped controller the only survivor of its quorum
@@ -30,13 +31,13 @@ pub mod logging;
 pub mod metrics;
 pub mod own_client;
 mod producer_ids;
+mod reported_deletions;
 pub mod schemas;
 pub mod search;
 pub(crate) mod security;
 pub mod start;
 #[cfg(test)]
 pub(crate) mod tests;
-mod told_deletions;
 mod transactions;
 pub mod unsafe_recovery;
 

@@ -83,7 +83,7 @@ mod tests {
     use crate::types::NodeId;
 
     #[tokio::test]
-    async fn nobody_waits_until_others_have_given_up() {
+    async fn producer_id_request_times_out_while_another_holds_the_block() {
         let node = world::Node::start().await;
         let (controller, clock) =
             (Arc::clone(node.server().controller()), Arc::clone(&node.seams.clock));
@@ -93,8 +93,8 @@ mod tests {
         let held = ids.block.lock().await;
         tokio::time::pause();
         let context = world::context();
-        let asked = tokio::time::timeout(BLOCK_TIMEOUT * 2, ids.next(&context)).await;
-        assert_eq!(asked, Ok(Err(ErrorCode::RequestTimedOut)));
+        let result = tokio::time::timeout(BLOCK_TIMEOUT * 2, ids.next(&context)).await;
+        assert_eq!(result, Ok(Err(ErrorCode::RequestTimedOut)));
         tokio::time::resume();
         drop(held);
         ids.next(&context).await.unwrap();

@@ -160,10 +160,10 @@ impl Balancer {
     async fn weights(&self) -> Result<(LogSizes, Weights), ClientFailure> {
         let cluster = self.client.cluster()?;
         let brokers = cluster.live_brokers().await?;
-        let asked = brokers.keys().map(|broker| cluster.log_dirs(*broker));
+        let requests = brokers.keys().map(|broker| cluster.log_dirs(*broker));
         let mut sizes = LogSizes::default();
-        for (broker, told) in brokers.keys().zip(try_join_all(asked).await?) {
-            sizes.add(*broker, &told);
+        for (broker, log_dirs) in brokers.keys().zip(try_join_all(requests).await?) {
+            sizes.add(*broker, &log_dirs);
         }
         let bandwidth = cluster.bandwidth().await?;
         let weights = Weights { bytes: sizes.largest(), bandwidth };
@@ -172,7 +172,7 @@ impl Balancer {
 
     /// Has a step decided. Returns true if all of it was done.
     async fn take(&self, step: BalanceStep) -> bool {
-        tell(&step);
+        log_step(&step);
         let deadline = self.clock.monotonic().plus(PATIENCE);
         let command = Command::Balance(step);
         match self.controller.submit(command, Submitter::internal(deadline)).await {
@@ -196,7 +196,7 @@ impl Balancer {
 }
 
 /// Says in the log what is about to happen, and why.
-fn tell(step: &BalanceStep) {
+fn log_step(step: &BalanceStep) {
     match step {
         BalanceStep::Move(moves) => {
             for OwnMove { topic_partition, from, to, cause } in moves {

@@ -261,7 +261,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_passes_together_keep_to_the_rate() {
+    fn cleaner_throttle_is_shared_by_all_passes() {
         let throttle = Throttle::default();
         let start = Monotonic::default();
         let mut now = start;
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_limit_nobody_waits() {
+    fn cleaner_throttle_without_a_limit_never_waits() {
         let throttle = Throttle::default();
         let now = Monotonic::default();
         assert!(throttle.note(SLICE_BYTES, f64::MAX, now).is_zero());

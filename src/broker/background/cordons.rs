@@ -34,11 +34,11 @@ impl Cordons {
         let mut versions = self.metadata.subscribe();
         loop {
             versions.borrow_and_update();
-            let is_told = self.tell().await;
+            let is_reported = self.report().await;
             let changed = tokio::select! {
                 biased;
                 changed = versions.changed() => changed,
-                () = tokio::time::sleep(PATIENCE), if !is_told => Ok(()),
+                () = tokio::time::sleep(PATIENCE), if !is_reported => Ok(()),
             };
             if changed.is_err() {
                 return;
@@ -50,7 +50,7 @@ impl Cordons {
     pub async fn are_known(&self) {
         let mut versions = self.metadata.subscribe();
         let known = async {
-            while self.untold(&self.metadata.image()).is_some() {
+            while self.unreported(&self.metadata.image()).is_some() {
                 if versions.changed().await.is_err() {
                     return;
                 }
@@ -62,8 +62,8 @@ impl Cordons {
     }
 
     /// Tells the controller if it does not know. Returns false if it has to be told again.
-    async fn tell(&self) -> bool {
-        let Some((broker_epoch, directories)) = self.untold(&self.metadata.image()) else {
+    async fn report(&self) -> bool {
+        let Some((broker_epoch, directories)) = self.unreported(&self.metadata.image()) else {
             return true;
         };
         let (node_id, count) = (self.node_id, directories.len());
@@ -90,7 +90,7 @@ impl Cordons {
     }
 
     /// Returns what is cordoned, with the broker's epoch, if `image` shows something else.
-    fn untold(&self, image: &Image) -> Option<(BrokerEpoch, Vec<DirectoryId>)> {
+    fn unreported(&self, image: &Image) -> Option<(BrokerEpoch, Vec<DirectoryId>)> {
         let broker = image.broker(self.node_id)?;
         if image.metadata_level() < CORDONS_ARE_STORED {
             return None;

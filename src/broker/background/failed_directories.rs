@@ -47,12 +47,12 @@ impl FailedDirectories {
                 }
             }
             versions.borrow_and_update();
-            let is_told = self.tell().await;
+            let is_reported = self.report().await;
             tokio::select! {
                 biased;
                 directory = failures.next(), if !failures.is_empty() => next = directory,
                 changed = versions.changed() => if changed.is_err() { return },
-                () = tokio::time::sleep(PATIENCE), if !is_told => {}
+                () = tokio::time::sleep(PATIENCE), if !is_reported => {}
             }
         }
     }
@@ -73,8 +73,8 @@ impl FailedDirectories {
 
     /// Tells the controller of failed directories that the metadata still lists as online. Returns
     /// true if there are none.
-    async fn tell(&self) -> bool {
-        let Some((broker_epoch, directories)) = self.untold() else { return true };
+    async fn report(&self) -> bool {
+        let Some((broker_epoch, directories)) = self.unreported() else { return true };
         let node_id = self.node_id;
         let command = Command::DirectoriesOffline { node_id, broker_epoch, directories };
         let deadline = self.clock.monotonic().plus(PATIENCE);
@@ -87,7 +87,7 @@ impl FailedDirectories {
 
     /// Returns the failed directories that the metadata still lists as online, with the broker's
     /// epoch. Directories of an earlier registration do not matter.
-    fn untold(&self) -> Option<(BrokerEpoch, Vec<DirectoryId>)> {
+    fn unreported(&self) -> Option<(BrokerEpoch, Vec<DirectoryId>)> {
         let image = self.metadata.image();
         let broker = image.broker(self.node_id)?;
         let failed = self.directories.data.iter().filter(|directory| directory.is_offline());

@@ -68,7 +68,7 @@ impl FullDirectories {
             versions.borrow_and_update();
             let full = self.fullness.look();
             let dispensable = self.dispensable(&full);
-            let is_asked = dispensable.is_some();
+            let is_leaving_isr = dispensable.is_some();
             if let Some(broker_epoch) = dispensable {
                 self.leave(broker_epoch, full.clone()).await;
             }
@@ -76,7 +76,7 @@ impl FullDirectories {
                 biased;
                 () = self.fullness.changed() => Ok(()),
                 changed = versions.changed(), if !full.is_empty() => changed,
-                () = tokio::time::sleep(SHOWN_WITHIN), if is_asked => Ok(()),
+                () = tokio::time::sleep(SHOWN_WITHIN), if is_leaving_isr => Ok(()),
             };
             if changed.is_err() {
                 return;

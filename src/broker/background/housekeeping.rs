@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_shorter_interval_holds_for_the_pause_that_has_begun() {
+    async fn shorter_retention_check_interval_applies_to_the_running_pause() {
         let live = LiveConfig::new(config(600_000));
         let whole = tokio::time::sleep(Duration::from_secs(7));
         let end = whole.deadline();

@@ -51,10 +51,11 @@ impl LogEndReports {
 
     fn awaited(&self, image: &Image) -> Vec<LogEnd> {
         let ends = awaits_log_end(image, self.node_id).filter_map(|(topic, index, partition)| {
-            let place = TopicPartition { topic: topic.name.clone(), partition: index };
+            let topic_partition = TopicPartition { topic: topic.name.clone(), partition: index };
             let mut online = self.directories.iter().filter(|directory| !directory.is_offline());
             let hosting = online.find_map(|directory| {
-                let log = directory.log(&place).filter(|log| log.topic_id() == topic.id)?;
+                let log =
+                    directory.log(&topic_partition).filter(|log| log.topic_id() == topic.id)?;
                 Some((directory.directory_id(), log))
             });
             let (directory, last_epoch, log_end) = match hosting {

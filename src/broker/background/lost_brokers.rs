@@ -30,7 +30,7 @@ const LISTED_FOR: Duration = SPREADING;
 pub(crate) struct LostBrokers {
     clock: Arc<dyn Clock>,
     /// The number of losses that consumers here hear of.
-    told: AtomicU64,
+    losses: AtomicU64,
     seen: Mutex<Seen>,
 }
 
@@ -58,7 +58,7 @@ impl Seen {
 
 impl LostBrokers {
     pub fn new(clock: Arc<dyn Clock>) -> LostBrokers {
-        LostBrokers { clock, told: AtomicU64::default(), seen: Mutex::default() }
+        LostBrokers { clock, losses: AtomicU64::default(), seen: Mutex::default() }
     }
 
     /// Looks for losses until the node stops.
@@ -70,7 +70,7 @@ impl LostBrokers {
             let lost = self.lately(&metadata.image());
             if !lost.is_subset(&known) {
                 tokio::time::sleep(SPREADING).await;
-                self.told.fetch_add(1, Ordering::Relaxed);
+                self.losses.fetch_add(1, Ordering::Relaxed);
             }
             known = lost;
             if versions.changed().await.is_err() {
@@ -94,11 +94,11 @@ impl LostBrokers {
         if client.is_some_and(is_librdkafka) { self.lately(image) } else { BTreeSet::new() }
     }
 
-    /// True if a broker was lost since the last call with the same `told`, which belongs to one
+    /// True if a broker was lost since the last call with the same `reported`, which belongs to one
     /// connection. The first call returns false.
-    pub fn is_news(&self, told: &AtomicU64) -> bool {
-        let now = self.told.load(Ordering::Relaxed) + 1;
-        let before = told.swap(now, Ordering::Relaxed);
+    pub fn is_news(&self, reported: &AtomicU64) -> bool {
+        let now = self.losses.load(Ordering::Relaxed) + 1;
+        let before = reported.swap(now, Ordering::Relaxed);
         before != 0 && before != now
     }
 }
@@ -115,15 +115,15 @@ mod tests {
     use crate::types::clock::ManualClock;
 
     #[test]
-    fn everybody_is_told_once_of_what_was_lost_in_its_time() {
+    fn broker_loss_is_reported_once_to_each_earlier_connection() {
         let lost = LostBrokers::new(Arc::new(ManualClock::default()));
         let (early, late) = (AtomicU64::default(), AtomicU64::default());
         assert!(!lost.is_news(&early));
-        lost.told.fetch_add(1, Ordering::Relaxed);
+        lost.losses.fetch_add(1, Ordering::Relaxed);
         assert!(!lost.is_news(&late), "it has just come, and knows who leads");
         assert!(lost.is_news(&early));
         assert!(!lost.is_news(&early));
-        lost.told.fetch_add(2, Ordering::Relaxed);
+        lost.losses.fetch_add(2, Ordering::Relaxed);
         assert!(lost.is_news(&early) && lost.is_news(&late));
     }
 

@@ -48,7 +48,7 @@ impl Pace {
     }
 
     /// Returns the pause after reading `bytes`.
-    fn rest(self, bytes: u64) -> Duration {
+    fn throttle_time(self, bytes: u64) -> Duration {
         match self.0 {
             Some(rate) => Duration::from_micros(bytes.saturating_mul(1_000_000) / rate.max(1)),
             None => Duration::ZERO,
@@ -74,7 +74,7 @@ pub(crate) async fn read_on(
         }
     };
     // Even without a limit, this lets other tasks have the thread.
-    tokio::time::sleep(pace.rest(bytes)).await;
+    tokio::time::sleep(pace.throttle_time(bytes)).await;
     Some(check)
 }
 
@@ -100,8 +100,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pace_is_kept_in_slices_of_a_size_that_disks_like() {
-        for (rate, slice, rest_ms) in [
+    fn scrub_rate_sets_slice_size_and_throttle_time() {
+        for (rate, slice, throttle_ms) in [
             (Some(8 << 20), 2 << 20, 250),
             (Some(1 << 30), 4 << 20, 3),
             (Some(64 << 10), 64 << 10, 1000),
@@ -110,7 +110,7 @@ mod tests {
         ] {
             let pace = Pace(rate);
             assert_eq!(pace.slice_bytes(), slice, "{rate:?}");
-            assert_eq!(pace.rest(slice).as_millis(), rest_ms, "{rate:?}");
+            assert_eq!(pace.throttle_time(slice).as_millis(), throttle_ms, "{rate:?}");
         }
     }
 }

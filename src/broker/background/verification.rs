@@ -20,7 +20,7 @@ use crate::types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
 /// The most verifications that are remembered, finished ones included.
 const MAX_KNOWN: usize = 8;
 /// The most findings that are reported of one verification.
-const MAX_TOLD: usize = 10_000;
+const MAX_REPORTED: usize = 10_000;
 /// Mending may have to wait for a checkpoint or for its turn: it is tried this often, with this
 /// pause.
 const MEND_ATTEMPTS: usize = 20;
@@ -105,10 +105,10 @@ impl Job {
     }
 }
 
-fn is_meant(scope: &Scope, place: &TopicPartition) -> bool {
+fn is_meant(scope: &Scope, topic_partition: &TopicPartition) -> bool {
     scope.as_ref().is_none_or(|topics| {
-        topics.get(&place.topic).is_some_and(|partitions| {
-            partitions.is_empty() || partitions.contains(&place.partition)
+        topics.get(&topic_partition.topic).is_some_and(|partitions| {
+            partitions.is_empty() || partitions.contains(&topic_partition.partition)
         })
     })
 }
@@ -225,10 +225,10 @@ impl Verifications {
             return;
         }
         let first = {
-            let mut told = job.findings.lock();
-            let first = told.len();
-            let room = MAX_TOLD.saturating_sub(first);
-            told.extend(findings.into_iter().take(room).map(|finding| Reported {
+            let mut kept = job.findings.lock();
+            let first = kept.len();
+            let room = MAX_REPORTED.saturating_sub(first);
+            kept.extend(findings.into_iter().take(room).map(|finding| Reported {
                 log_dir: log_dir.to_owned(),
                 topic_partition: log.topic_partition().clone(),
                 finding,

@@ -67,7 +67,7 @@ const BITNAMI: &str = "node.id=0\nprocess.roles=controller,broker\ncontroller.qu
     sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512\nsasl.mechanism.inter.broker.protocol=\n";
 
 #[test]
-fn they_start() {
+fn properties_of_kafka_confluent_and_bitnami_load() {
     for (text, voters, addresses) in [
         (server(), "1@localhost:9093", "localhost:9092 localhost:9093"),
         (controller(), "1@localhost:9093", "localhost:9093"),
@@ -86,13 +86,13 @@ fn they_start() {
         assert_eq!(found.collect::<Vec<_>>(), [voters]);
         let found = config.listeners.all.iter().map(|listener| listener.advertised.to_string());
         assert!(found.collect::<Vec<_>>().join(" ").starts_with(addresses), "{config:?}");
-        let told = ignored::summary(&config.values.ignored);
-        assert!(told.len() <= 5, "{told:#?}");
+        let summary = ignored::summary(&config.values.ignored);
+        assert!(summary.len() <= 5, "{summary:#?}");
     }
 }
 
 #[test]
-fn a_broker_finds_the_controllers_by_their_addresses() {
+fn kafkas_broker_properties_give_bootstrap_servers_and_no_voters() {
     let config = BrokerConfig::load(&broker(), &[], |_| None).unwrap();
     assert_eq!(config.voters, []);
     assert_eq!(config.bootstrap_servers, [HostPort::new("localhost", 9093)]);

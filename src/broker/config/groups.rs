@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn kafkas_defaults_are_the_rooms_defaults() {
+    fn group_key_defaults_equal_the_coordinators_defaults() {
         let config = with(&[]).unwrap();
         assert_eq!(config.group, GroupConfig::default());
         assert_eq!(config.shard, ShardOptions::default());
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_contradicts_itself_is_refused() {
+    fn group_keys_are_read_and_contradicting_ones_refused() {
         let config = with(&[
             ("offsets.retention.minutes", "2"),
             ("group.consumer.migration.policy", "UPGRADE"),

@@ -32,7 +32,7 @@ pub struct HttpConfig {
 
 /// Who may come from other machines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Guests {
+enum RemoteAccess {
     Local,
     Users,
     All,
@@ -40,12 +40,12 @@ enum Guests {
 
 pub(super) fn read(review: &mut Review<'_>, has_authorizer: bool) -> HttpConfig {
     let values = review.values;
-    let guests = match (values.is_true(ALLOW_ANONYMOUS), has_authorizer) {
-        (true, _) => Guests::All,
-        (false, true) => Guests::Users,
-        (false, false) => Guests::Local,
+    let remote_access = match (values.is_true(ALLOW_ANONYMOUS), has_authorizer) {
+        (true, _) => RemoteAccess::All,
+        (false, true) => RemoteAccess::Users,
+        (false, false) => RemoteAccess::Local,
     };
-    let listeners = review.items(LISTENERS, |item| listener(item, guests));
+    let listeners = review.items(LISTENERS, |item| listener(item, remote_access));
     let is_secure = |item: &&str| item.trim().starts_with("https://");
     let secure = values.list(LISTENERS).iter().filter(|item| is_secure(item)).count();
     if secure > 0 && secure < listeners.len() {
@@ -85,18 +85,18 @@ fn tls(review: &mut Review<'_>) -> Option<TlsSettings> {
     }
 }
 
-fn listener(item: &str, guests: Guests) -> Result<HostPort, String> {
+fn listener(item: &str, remote_access: RemoteAccess) -> Result<HostPort, String> {
     let address = parse_address(item)?;
     let is_secure = item.trim().starts_with("https://");
-    match guests {
+    match remote_access {
         _ if is_loopback(&address.host) => Ok(address),
-        Guests::All => Ok(address),
-        Guests::Users if is_secure => Ok(address),
-        Guests::Users => Err(format!(
+        RemoteAccess::All => Ok(address),
+        RemoteAccess::Users if is_secure => Ok(address),
+        RemoteAccess::Users => Err(format!(
             "other machines reach {address}, and passwords would pass in clear text; write it as \
              https://{address}"
         )),
-        Guests::Local => Err(format!(
+        RemoteAccess::Local => Err(format!(
             "other machines reach {address}, and whoever reaches it may read and change \
              everything; use 127.0.0.1, or say {ALLOW_ANONYMOUS}=true if that is meant"
         )),
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read_with_and_without_their_scheme() {
+    fn http_address_parses_with_and_without_a_scheme() {
         for (text, expected) in [
             ("http://127.0.0.1:8080", Some(("127.0.0.1", 8080))),
             ("http://localhost:80/", Some(("localhost", 80))),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_names_alone() {
+    fn http_host_names_with_a_scheme_are_refused() {
         let read = |text: &str| {
             Review::of(text, |review| read(review, false)).map(|config| config.host_names)
         };
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_do_not_pass_in_clear_text() {
+    fn remote_http_listener_with_an_authorizer_needs_https() {
         let key = "ssl.keystore.location=/k.pem";
         for (text, says) in [
             ("ottla.http.listeners=http://:8080", Some("write it as https://:8080")),
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn what_other_machines_reach_must_be_meant() {
+    fn remote_http_listener_without_an_authorizer_needs_allow_anonymous() {
         let local = || HostPort::new("127.0.0.1", 8080);
         for (text, expected) in [
             ("", Ok((vec![local(), HostPort::new("127.0.0.1", 8081)], true))),

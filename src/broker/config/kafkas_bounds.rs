@@ -67,7 +67,7 @@ fn too_wide(
 }
 
 #[test]
-fn what_kafka_refuses_in_a_file_is_refused_or_remarked() {
+fn static_values_outside_kafkas_bounds_are_refused_or_remarked() {
     let is_used =
         |number: &Number| !matches!(keys::find(number.name), Some(Known::Ignored(_)) | None);
     let found = too_wide(numbers("broker").filter(is_used), |name, value| {
@@ -81,7 +81,7 @@ fn what_kafka_refuses_in_a_file_is_refused_or_remarked() {
 }
 
 #[test]
-fn what_kafka_refuses_is_refused_while_a_node_runs() {
+fn dynamic_values_outside_kafkas_bounds_are_refused() {
     let config = BrokerConfig::load(NODE, &[], |_| None).unwrap();
     let live = LiveConfig::new(Arc::new(config));
     let image = Image::default();
@@ -99,7 +99,7 @@ fn what_kafka_refuses_is_refused_while_a_node_runs() {
 }
 
 #[test]
-fn what_kafka_refuses_for_topics_and_groups_is_refused() {
+fn topic_and_group_values_outside_kafkas_bounds_are_refused() {
     let is_known = |number: &Number| topic_config::key(number.name).is_some();
     let found = too_wide(numbers("topic").filter(is_known), |name, value| {
         topic_config::validate([(name, Some(value.as_str()))]).is_ok()
@@ -114,7 +114,7 @@ fn what_kafka_refuses_for_topics_and_groups_is_refused() {
 }
 
 #[test]
-fn every_key_of_kafkas_is_known() {
+fn every_kafka_config_key_is_known() {
     let is_missing = |line: &&str| {
         let mut words = line.split(' ');
         let (kind, name) = (words.next().unwrap(), words.next().unwrap());
@@ -135,7 +135,7 @@ fn every_key_of_kafkas_is_known() {
 }
 
 #[test]
-fn texts_that_kafka_takes_are_taken_in_the_same_letter_cases() {
+fn string_values_are_accepted_in_the_same_letter_cases_as_by_kafka() {
     for line in
         LIST.lines().filter(|line| [" STRING ", " LIST "].iter().any(|it| line.contains(it)))
     {

@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tables_are_sorted_documented_and_their_defaults_are_valid() {
+    fn key_table_is_sorted_and_documented_with_valid_defaults() {
         assert!(KEYS.windows(2).all(|pair| pair[0].name < pair[1].name));
         assert!(KEYS.iter().all(|key| ignored::why_ignored(key.name).is_none()));
         for key in KEYS {
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_change_while_the_node_runs() {
+    fn update_mode_is_read_only_per_broker_or_cluster_wide_by_key() {
         for (name, mode) in [
             ("max.connections", Some(Update::ClusterWide)),
             ("ottla.scrub.bytes.per.second", Some(Update::ClusterWide)),
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_name_is_suggested() {
+    fn misspelt_key_gets_the_nearest_name_suggested() {
         for (typed, meant) in [
             ("num.partition", Some("num.partitions")),
             ("log.retension.ms", Some("log.retention.ms")),

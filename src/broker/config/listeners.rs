@@ -141,14 +141,15 @@ fn inter_broker(
     roles: Roles,
 ) -> String {
     let mut brokers = all.iter().filter(|listener| !listener.is_controller);
-    let asked = review.values.explicit(INTER_BROKER_PROTOCOL).and_then(SecurityProtocol::from_name);
+    let wanted_protocol =
+        review.values.explicit(INTER_BROKER_PROTOCOL).and_then(SecurityProtocol::from_name);
     let name = match review.values.explicit(INTER_BROKER) {
         Some(name) => name.to_uppercase(),
         None => brokers
             .clone()
-            .find(|listener| asked.is_none_or(|protocol| listener.protocol == protocol))
+            .find(|listener| wanted_protocol.is_none_or(|protocol| listener.protocol == protocol))
             .map_or_else(
-                || asked.unwrap_or(SecurityProtocol::Plaintext).name().to_owned(),
+                || wanted_protocol.unwrap_or(SecurityProtocol::Plaintext).name().to_owned(),
                 |listener| listener.name.clone(),
             ),
     };

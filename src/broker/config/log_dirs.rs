@@ -104,14 +104,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_name_can_be_written() {
+    fn escaped_log_dir_names_round_trip() {
         for name in ["/plain", "/a,b", "/a\\,b", "/a\\", "/,", "/a, b ,c/d", "/Müller/Straße"] {
             assert_eq!(split(&escape(name)), [PathBuf::from(name)], "{name}");
         }
     }
 
     #[test]
-    fn cordoned_directories_are_among_the_others() {
+    fn cordoned_log_dirs_must_be_among_log_dirs() {
         let here = std::env::current_dir().unwrap().join("here").display().to_string();
         for (value, expected) in [
             ("", Ok(&[][..])),
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_read_as_kafka_reads_them() {
+    fn log_dirs_are_split_and_trimmed_as_in_kafka() {
         for (list, directories) in [
             ("/a,/b", &["/a", "/b"][..]),
             (" /a , /b ,", &["/a", "/b"]),

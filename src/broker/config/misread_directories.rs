@@ -51,7 +51,7 @@ mod tests {
     use crate::log::META_PROPERTIES;
 
     #[test]
-    fn data_under_a_misread_name_is_found() {
+    fn log_dir_misread_as_windows_1252_is_still_used() {
         let root = tempfile::tempdir().unwrap();
         let [right, misread] = ["Jürgen €/data", "JÃ¼rgen â‚¬/data"].map(|it| root.path().join(it));
         assert_eq!(lies_at(&right), right, "nothing is there");

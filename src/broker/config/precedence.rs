@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_before_what() {
+    fn precedence_is_broker_cluster_override_environment_file() {
         // The values of max.connections in the file, the environment, an override, the cluster and
         // the broker.
         let cases: [([Option<&str>; 5], usize); 7] = [
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_does_not_fit_is_passed_over_and_told() {
+    fn invalid_dynamic_value_is_skipped_and_reported() {
         let config = BrokerConfig::load(FILE, &[], |_| None).unwrap();
         let cluster = map(&[("log.retention.ms", "soon"), ("max.connections", "7")]);
         let broker = map(&[("num.io.threads", "3"), ("max.connections.per.ip.overrides", "x")]);
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stored_value_that_is_out_of_bounds_by_now_deletes_nothing() {
+    fn stored_dynamic_value_out_of_bounds_is_not_applied() {
         let config = BrokerConfig::load(FILE, &[], |_| None).unwrap();
         for (key, value) in [("log.retention.ms", "0"), ("max.connections.per.ip", "0")] {
             let (config, faults) = effective(&config, &map(&[(key, value)]), &map(&[]));
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_not_be_set_is_refused_in_kafkas_words() {
+    fn read_only_or_invalid_dynamic_update_gets_kafkas_message() {
         for (set, fault) in [
             (
                 &[("node.id", "2"), ("log.dirs", "x"), ("max.connections", "y")][..],

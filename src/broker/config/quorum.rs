@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn several_bootstrap_servers_say_who_the_voters_are() {
+    fn bootstrap_servers_with_other_nodes_leave_the_voters_unknown() {
         let combined = "process.roles=broker,controller\n\
                         listeners=PLAINTEXT://:9092,CONTROLLER://b:9093\n";
         let broker = "process.roles=broker\nlisteners=PLAINTEXT://:9092\n";
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn voters_go_before_bootstrap_servers() {
+    fn quorum_voters_win_over_bootstrap_servers() {
         let text = "process.roles=broker\nlisteners=PLAINTEXT://:9092\nnode.id=4\n\
                     controller.quorum.voters=1@a:9093\ncontroller.quorum.bootstrap.servers=b:1,c:2\n";
         assert_eq!(voters(text), "1@a:9093");

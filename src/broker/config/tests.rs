@@ -26,7 +26,7 @@ fn with(line: &str) -> String {
 }
 
 #[test]
-fn a_good_file_gives_kafkas_defaults_and_what_it_sets() {
+fn valid_properties_give_their_values_and_kafkas_defaults() {
     let config = load(GOOD).unwrap();
     assert_eq!(config.node_id, NodeId(1));
     assert_eq!(config.log_dirs, [PathBuf::from("/one"), PathBuf::from("/two")]);
@@ -40,8 +40,8 @@ fn a_good_file_gives_kafkas_defaults_and_what_it_sets() {
 }
 
 #[test]
-fn what_is_wrong_is_said_in_a_line() {
-    for (line, said) in [
+fn each_invalid_config_value_gets_a_one_line_error() {
+    for (line, message) in [
         ("num.partition=3", "did you mean num.partitions?"),
         ("num.partitions=0", "Value must be at least 1"),
         ("num.partitions=many", "Not a number of type INT"),
@@ -89,7 +89,7 @@ fn what_is_wrong_is_said_in_a_line() {
         ("cleanup.policy=delete", "not a configuration key"),
     ] {
         let error = load(&with(line)).expect_err(line).to_string();
-        assert!(error.lines().any(|fault| fault.contains(said)), "{line}: {error}");
+        assert!(error.lines().any(|fault| fault.contains(message)), "{line}: {error}");
     }
 }
 
@@ -99,8 +99,8 @@ fn faults(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn all_that_is_wrong_is_told_at_once_and_nothing_that_only_follows_from_it() {
-    for (text, told) in [
+fn all_config_errors_are_reported_at_once_without_follow_up_errors() {
+    for (text, expected) in [
         // Bad values, names and relations, in the file's order; missing keys come last.
         (
             "node.id=one\nnum.partition=3\nprocess.roles=broker,controller\nlisteners=PLAINTEXT://:1,CONTROLLER://:1\n\
@@ -152,9 +152,9 @@ fn all_that_is_wrong_is_told_at_once_and_nothing_that_only_follows_from_it() {
         ),
     ] {
         let found = faults(text);
-        assert_eq!(found.len(), told.len(), "{found:#?}");
-        for (found, told) in found.iter().zip(told) {
-            assert!(found.starts_with(told), "{found}\n{told}");
+        assert_eq!(found.len(), expected.len(), "{found:#?}");
+        for (found, expected) in found.iter().zip(expected) {
+            assert!(found.starts_with(expected), "{found}\n{expected}");
         }
     }
 }
@@ -181,8 +181,8 @@ fn broker_id_is_another_name_for_node_id() {
 }
 
 #[test]
-fn an_error_says_where_the_value_was_set() {
-    let said = |text: &str, overrides: &[(&str, &str)], variable: Option<(&str, &str)>| {
+fn config_error_names_the_line_variable_or_override() {
+    let error_of = |text: &str, overrides: &[(&str, &str)], variable: Option<(&str, &str)>| {
         let overrides: Vec<(String, String)> =
             overrides.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let environment = |name: &str| {
@@ -191,8 +191,8 @@ fn an_error_says_where_the_value_was_set() {
         let error = BrokerConfig::load(text, &overrides, environment).unwrap_err();
         error.in_file("s.properties").join("\n")
     };
-    let in_file = |text: &str| said(text, &[], None);
-    for (line, place) in [
+    let in_file = |text: &str| error_of(text, &[], None);
+    for (line, start) in [
         // Found as the keys are read: bad values, unknown keys, refused keys.
         ("num.partitions=0", "s.properties:8: num.partitions=0: Value must be at least 1"),
         ("num.partition=3", "s.properties:8: num.partition is not a configuration key"),
@@ -217,7 +217,7 @@ fn an_error_says_where_the_value_was_set() {
         ("process.roles=", "s.properties:7: process.roles is not set"),
     ] {
         let error = in_file(&(with(line).trim_end().to_owned() + "\n"));
-        assert!(error.lines().any(|fault| fault.starts_with(place)), "{line}: {error}");
+        assert!(error.lines().any(|fault| fault.starts_with(start)), "{line}: {error}");
     }
     let missing = GOOD.replace("process.roles=broker,controller\n", "");
     assert!(in_file(&missing).starts_with("s.properties: process.roles is not set"));
@@ -235,16 +235,16 @@ fn an_error_says_where_the_value_was_set() {
     let error = in_file(&unreadable);
     assert!(error.starts_with("s.properties:8: broker.rack: '\\u12' is no"), "{error}");
 
-    let error = said(&with("num.partitions=3"), &[("num.partitions", "0")], None);
+    let error = error_of(&with("num.partitions=3"), &[("num.partitions", "0")], None);
     assert!(error.starts_with("--override: num.partitions=0: "), "{error}");
-    let error = said(GOOD, &[("listeners", "PLAINTEXT://:1,PLAINTEXT://:2")], None);
+    let error = error_of(GOOD, &[("listeners", "PLAINTEXT://:1,PLAINTEXT://:2")], None);
     assert!(error.starts_with("--override: listeners names PLAINTEXT twice"), "{error}");
-    let error = said(GOOD, &[], Some(("OTTLA_NUM_PARTITIONS", "0")));
+    let error = error_of(GOOD, &[], Some(("OTTLA_NUM_PARTITIONS", "0")));
     assert!(error.starts_with("OTTLA_NUM_PARTITIONS: num.partitions=0: "), "{error}");
     let variable = "OTTLA_LISTENER_NAME_PLAINTEXT_SCRAM_SHA_256_CONNECTIONS_MAX_REAUTH_MS";
-    let error = said(GOOD, &[], Some((variable, "soon")));
+    let error = error_of(GOOD, &[], Some((variable, "soon")));
     assert!(error.starts_with(&format!("{variable}: listener.name.plaintext.scram-")), "{error}");
-    let error = said(GOOD, &[], Some(("OTTLA_LISTENERS", "PLAINTEXT://:1,PLAINTEXT://:2")));
+    let error = error_of(GOOD, &[], Some(("OTTLA_LISTENERS", "PLAINTEXT://:1,PLAINTEXT://:2")));
     assert!(error.starts_with("OTTLA_LISTENERS: listeners names PLAINTEXT twice"), "{error}");
     let latin: OsString = std::os::unix::ffi::OsStringExt::from_vec(b"/J\xfcrgen".to_vec());
     let environment = |name: &str| (name == "OTTLA_LOG_DIRS").then(|| latin.clone());
@@ -253,7 +253,7 @@ fn an_error_says_where_the_value_was_set() {
 }
 
 #[test]
-fn overrides_go_before_the_environment_and_that_before_the_file() {
+fn override_wins_over_environment_and_environment_over_file() {
     let environment =
         |name: &str| ["OTTLA_NUM_PARTITIONS", "OTTLA_LOG_DIRS"].contains(&name).then(|| "7".into());
     let overrides = [("num.partitions".to_owned(), "5".to_owned())];
@@ -263,7 +263,7 @@ fn overrides_go_before_the_environment_and_that_before_the_file() {
 }
 
 #[test]
-fn kafkas_other_keys_are_told_and_topic_defaults_kept() {
+fn ignored_keys_are_listed_and_topic_defaults_kept() {
     let text = with("zookeeper.connect=z:2181") + "\nlog.retention.hours=5\nnum.io.threads=8";
     let config = load(&text).unwrap();
     assert_eq!(config.values.ignored, ["zookeeper.connect", "num.io.threads"]);
@@ -272,14 +272,14 @@ fn kafkas_other_keys_are_told_and_topic_defaults_kept() {
 }
 
 #[test]
-fn a_broker_does_not_listen_for_the_quorum() {
+fn controller_listener_without_the_controller_role_is_refused() {
     let text = with("process.roles=broker").replace("node.id=1", "node.id=3");
     let error = load(&text).unwrap_err().to_string();
     assert!(error.contains("a controller's, but process.roles has no controller"), "{error}");
 }
 
 #[test]
-fn keys_of_kafka_without_effect_say_why() {
+fn ignored_keys_have_a_reason() {
     let text = with("listener.name.internal.max.connections=9") + "\nssl.provider=x";
     assert_eq!(load(&text).unwrap().values.ignored.len(), 2);
     for (name, part) in [
@@ -293,7 +293,7 @@ fn keys_of_kafka_without_effect_say_why() {
 }
 
 #[test]
-fn keys_without_effect_are_told_in_a_line_for_each_reason() {
+fn ignored_keys_are_summarised_in_one_line_per_reason() {
     let many = (0..12).map(|number| format!("confluent.key.{number}"));
     let keys: Vec<String> = ["num.io.threads", "zookeeper.connect", "num.network.threads"]
         .into_iter()
@@ -308,7 +308,7 @@ fn keys_without_effect_are_told_in_a_line_for_each_reason() {
 }
 
 #[test]
-fn the_servers_limits_are_those_of_the_keys() {
+fn server_limits_follow_the_connection_keys() {
     assert_eq!(load(GOOD).unwrap().server_limits(), ServerLimits::default());
     let text = with("max.connections.per.ip.overrides=10.0.0.1:5, ::1:7")
         + "\nconnections.max.idle.ms=-1\nqueued.max.request.bytes=-1\nmax.connections=9";
@@ -322,7 +322,7 @@ proptest::proptest! {
     // Each case reads two whole configurations.
     #![proptest_config(proptest::prelude::ProptestConfig::with_cases(64))]
     #[test]
-    fn no_text_makes_it_panic(text in "[ -~\n\r\\\\üß]{0,300}", at in 0..keys::KEYS.len(), value in "[ -~]{0,30}") {
+    fn loading_arbitrary_properties_never_panics(text in "[ -~\n\r\\\\üß]{0,300}", at in 0..keys::KEYS.len(), value in "[ -~]{0,30}") {
         let _ = load(&text);
         let _ = load(&with(&format!("{}={value}", keys::KEYS[at].name)));
     }
@@ -361,15 +361,15 @@ fn every_file_in_cluster_configs_loads_and_each_set_fits_together() {
 }
 
 #[test]
-fn a_misspelt_variable_is_told_and_another_programs_is_not() {
-    let told = |variables: &[&str]| misspelt(variables.iter().map(|it| (*it).to_owned()));
+fn misspelt_environment_variable_is_reported_and_foreign_one_is_not() {
+    let suggestions = |variables: &[&str]| misspelt(variables.iter().map(|it| (*it).to_owned()));
     let pair = |one: &str, other: &str| (one.to_owned(), other.to_owned());
     let near = ["OTTLA_NUM_PARTITONS", "OTTLA_HTTP_LISTENER"];
     let expected = [
         pair("OTTLA_NUM_PARTITONS", "OTTLA_NUM_PARTITIONS"),
         pair("OTTLA_HTTP_LISTENER", "OTTLA_HTTP_LISTENERS"),
     ];
-    assert_eq!(told(&near), expected);
+    assert_eq!(suggestions(&near), expected);
     // If a service is called ottla, every container beside it has such variables.
     let others = [
         "OTTLA_SERVICE_HOST",
@@ -377,16 +377,16 @@ fn a_misspelt_variable_is_told_and_another_programs_is_not() {
         "OTTLA_PORT_9092_TCP_ADDR",
         "OTTLA_SERVICE_PORT_KAFKA",
     ];
-    assert_eq!(told(&others), []);
+    assert_eq!(suggestions(&others), []);
     assert_eq!(
-        told(&["OTTLA_LOG", "OTTLA_BOOTSTRAP_SERVER", "OTTLA_LOG_DIRS", "KAFKA_LOG_DIR"]),
+        suggestions(&["OTTLA_LOG", "OTTLA_BOOTSTRAP_SERVER", "OTTLA_LOG_DIRS", "KAFKA_LOG_DIR"]),
         []
     );
 }
 
 #[test]
-fn files_with_harmless_values_out_of_bounds_still_start_and_say_what_is_used() {
-    for (lines, said) in [
+fn harmless_out_of_bounds_values_load_with_a_remark() {
+    for (lines, message) in [
         ("log.retention.hours=0\nlog.retention.ms=5", None),
         ("max.connections.per.ip=0\nmax.connections.per.ip.overrides=10.0.0.1:5", None),
         ("socket.request.max.bytes=300000000", None),
@@ -397,7 +397,7 @@ fn files_with_harmless_values_out_of_bounds_still_start_and_say_what_is_used() {
         ("replica.socket.timeout.ms=9", Some("replica.fetch.wait.max.ms (500) is used instead")),
     ] {
         let remarks = load(&format!("{GOOD}{lines}\n")).expect(lines).remarks;
-        assert_eq!(remarks.len(), usize::from(said.is_some()), "{lines}: {remarks:?}");
-        assert!(said.is_none_or(|said| remarks[0].contains(said)), "{lines}: {remarks:?}");
+        assert_eq!(remarks.len(), usize::from(message.is_some()), "{lines}: {remarks:?}");
+        assert!(message.is_none_or(|message| remarks[0].contains(message)), "{lines}: {remarks:?}");
     }
 }

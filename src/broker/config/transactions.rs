@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kafkas_defaults_are_the_rooms_defaults() {
+    fn transaction_key_defaults_equal_the_coordinators_defaults() {
         let config = Review::of("", read).unwrap();
         assert_eq!(config.transaction, TransactionConfig::default());
         assert_eq!(config.shard, ShardOptions::default());

@@ -46,10 +46,10 @@ pub fn misspelt(variables: impl Iterator<Item = String>) -> Vec<(String, String)
 
 /// Returns the part of Kafka's sentence that follows the value and the key.
 fn reason(sentence: &str) -> &str {
-    let said = sentence
+    let parts = sentence
         .strip_prefix("Invalid value ")
         .and_then(|rest| rest.split_once(" for configuration "));
-    said.and_then(|(_, rest)| rest.split_once(": ")).map_or(sentence, |(_, reason)| reason)
+    parts.and_then(|(_, rest)| rest.split_once(": ")).map_or(sentence, |(_, reason)| reason)
 }
 
 /// Returns the providers of values that stand elsewhere, and what is wrong with them.

@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_target_is_there() {
+    fn every_kafka_logger_name_maps_to_an_existing_module() {
         let source = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
         for (name, target) in KAFKA_NAMES {
             let path =

@@ -54,11 +54,11 @@ impl LogFormat {
     }
 }
 
-/// A place in the code: its target, and its name, which holds file and line.
-type Place = (&'static str, &'static str);
+/// A place in the code that logs: its target, and its name, which holds file and line.
+type Callsite = (&'static str, &'static str);
 
 #[derive(Debug)]
-struct Said {
+struct WindowCount {
     since: Monotonic,
     written: u32,
     /// The first line beyond those written, which is held back.
@@ -82,7 +82,7 @@ pub struct LogLines {
     text: Format<Full>,
     json: Format<Json>,
     clock: Arc<dyn Clock>,
-    said: Arc<Mutex<BTreeMap<Place, Said>>>,
+    counts: Arc<Mutex<BTreeMap<Callsite, WindowCount>>>,
 }
 
 impl LogLines {
@@ -94,7 +94,7 @@ impl LogLines {
             // Spans are left out: their fields are formatted for people.
             json: format::json().flatten_event(true).with_current_span(false).with_span_list(false),
             clock,
-            said: Arc::default(),
+            counts: Arc::default(),
         }
     }
 
@@ -102,24 +102,24 @@ impl LogLines {
     /// places that have fallen silent. With `all`, also those that are not due yet.
     pub fn take_held(&self, all: bool) -> String {
         let now = self.clock.monotonic();
-        let mut said = self.said.lock();
+        let mut counts = self.counts.lock();
         let mut lines = String::new();
-        said.retain(|_, place| {
-            let is_over = all || now.since(place.since) >= WINDOW;
-            if is_over && let Some(held) = place.held.take() {
-                lines.push_str(&self.format.line(held, place.more));
+        counts.retain(|_, count| {
+            let is_over = all || now.since(count.since) >= WINDOW;
+            if is_over && let Some(held) = count.held.take() {
+                lines.push_str(&self.format.line(held, count.more));
             }
             !is_over
         });
         lines
     }
 
-    /// Returns what to do with a line of `place`, and the line that is due before it.
-    fn turn(&self, place: Place) -> (Turn, Option<String>) {
+    /// Returns what to do with a line of `callsite`, and the line that is due before it.
+    fn turn(&self, callsite: Callsite) -> (Turn, Option<String>) {
         let now = self.clock.monotonic();
-        let mut said = self.said.lock();
-        let fresh = || Said { since: now, written: 0, held: None, more: 0 };
-        let known = said.entry(place).or_insert_with(fresh);
+        let mut counts = self.counts.lock();
+        let fresh = || WindowCount { since: now, written: 0, held: None, more: 0 };
+        let known = counts.entry(callsite).or_insert_with(fresh);
         let mut due = None;
         if now.since(known.since) >= WINDOW {
             let before = std::mem::replace(known, fresh());
@@ -138,8 +138,8 @@ impl LogLines {
         (turn, due)
     }
 
-    fn hold(&self, place: Place, line: String) {
-        if let Some(known) = self.said.lock().get_mut(&place) {
+    fn hold(&self, callsite: Callsite, line: String) {
+        if let Some(known) = self.counts.lock().get_mut(&callsite) {
             known.held = Some(line);
         }
     }
@@ -177,8 +177,8 @@ where
         if *metadata.level() > Level::INFO {
             return self.write(context, writer, event);
         }
-        let place = (metadata.target(), metadata.name());
-        let (turn, due) = self.turn(place);
+        let callsite = (metadata.target(), metadata.name());
+        let (turn, due) = self.turn(callsite);
         if let Some(due) = due {
             writer.write_str(&due)?;
         }
@@ -187,7 +187,7 @@ where
             Turn::Hold => {
                 let mut line = String::new();
                 self.write(context, Writer::new(&mut line), event)?;
-                self.hold(place, line);
+                self.hold(callsite, line);
                 Ok(())
             }
             Turn::Count => Ok(()),
@@ -225,14 +225,14 @@ mod tests {
         }
 
         /// Returns the lines since the last call, without times.
-        fn said(&self) -> Vec<String> {
+        fn output(&self) -> Vec<String> {
             let text = self.kept.take();
             text.lines().map(|line| line.split_once("Z ").unwrap().1.trim().to_owned()).collect()
         }
     }
 
     #[test]
-    fn what_is_said_again_and_again_is_counted() {
+    fn repeated_log_lines_are_suppressed_and_counted() {
         let logging = Logging::new(LogFormat::Text);
         logging.run(|| {
             let flood = |peers: std::ops::Range<u32>| {
@@ -242,18 +242,18 @@ mod tests {
             };
             flood(0..58);
             tracing::info!(target: "net", "something else");
-            let said = logging.said();
-            assert_eq!(said.len(), 21);
+            let output = logging.output();
+            assert_eq!(output.len(), 21);
             assert_eq!(
-                (&*said[19], &*said[20]),
+                (&*output[19], &*output[20]),
                 ("WARN net: refused peer=19", "INFO net: something else")
             );
             logging.clock.advance(WINDOW);
             flood(58..59);
             let rest = "WARN net: refused peer=20 (37 more like this in 10 s)";
-            assert_eq!(logging.said(), [rest, "WARN net: refused peer=58"]);
+            assert_eq!(logging.output(), [rest, "WARN net: refused peer=58"]);
             flood(59..80);
-            assert_eq!(logging.said().len(), 19);
+            assert_eq!(logging.output().len(), 19);
             assert_eq!(logging.lines.take_held(false), "");
             logging.clock.advance(WINDOW);
             let held = logging.lines.take_held(false);
@@ -263,14 +263,14 @@ mod tests {
     }
 
     #[test]
-    fn whoever_asks_for_more_than_usual_gets_it_all() {
+    fn debug_log_lines_are_never_suppressed() {
         let logging = Logging::new(LogFormat::Text);
         logging.run(|| (0..100).for_each(|number| tracing::debug!(target: "net", number, "reads")));
-        assert_eq!(logging.said().len(), 100);
+        assert_eq!(logging.output().len(), 100);
     }
 
     #[test]
-    fn json_is_one_object_a_line() {
+    fn json_log_format_writes_one_object_per_line() {
         let logging = Logging::new(LogFormat::Json);
         logging.run(|| {
             for number in 0..23 {

@@ -433,7 +433,7 @@ pub(in crate::broker) mod tests {
     }
 
     #[test]
-    fn levels_are_inherited_from_the_nearest_above() {
+    fn log_level_is_inherited_from_the_nearest_parent_logger() {
         for (directives, expected) in [
             (DEFAULT_DIRECTIVES, [("root", "INFO"), ("openraft", "OFF"), ("ottla.log", "INFO")]),
             ("ottla=debug", [("root", "OFF"), ("openraft", "OFF"), ("ottla.log", "DEBUG")]),
@@ -482,7 +482,7 @@ pub(in crate::broker) mod tests {
     }
 
     #[test]
-    fn kafkas_names_mean_the_same_loggers() {
+    fn kafka_logger_names_are_aliases_of_own_loggers() {
         let loggers = unheard("info");
         let changes = [set("kafka", "DEBUG"), set("kafka.server.ReplicaManager", "ERROR")];
         loggers.alter(&changes, false).unwrap();
@@ -500,7 +500,7 @@ pub(in crate::broker) mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_refused_in_kafkas_words_and_nothing_changes() {
+    fn invalid_logger_change_gets_kafkas_message_and_changes_nothing() {
         let loggers = unheard(DEFAULT_DIRECTIVES);
         let before = loggers.all();
         let other = |operation: &str| ("root".to_owned(), LevelChange::Other(operation.to_owned()));
@@ -523,7 +523,7 @@ pub(in crate::broker) mod tests {
     }
 
     #[test]
-    fn directives_about_spans_stay() {
+    fn span_directives_survive_a_log_level_change() {
         let loggers = Loggers::new("info,[request{key=1,other}]=debug", |directives| {
             if directives == "[request{key=1,other}]=debug,info,ottla::log=warn" {
                 return Ok(());
@@ -536,7 +536,7 @@ pub(in crate::broker) mod tests {
     }
 
     #[test]
-    fn without_any_level_nothing_is_logged() {
+    fn deleting_the_last_log_level_turns_logging_off() {
         let loggers = Loggers::new("ottla=debug", |directives| {
             if directives == "off" { Ok(()) } else { Err(directives.to_owned()) }
         });
@@ -545,7 +545,7 @@ pub(in crate::broker) mod tests {
     }
 
     #[test]
-    fn words_that_are_no_levels_are_refused() {
+    fn unknown_log_levels_are_refused() {
         for (directives, says) in [
             ("info,openraft=off,sled=warn", ""),
             ("DEBUG", ""),

@@ -13,7 +13,11 @@ use crate::controller::{Controller, QuorumInfo, QuorumMember};
 use crate::metadata::{BrokerRegistration, Image};
 use crate::types::{NodeId, Offset};
 
-pub(super) fn tell(page: &mut Page<'_>, node: NodeId, controller: &Controller) -> fmt::Result {
+pub(super) fn write_metrics(
+    page: &mut Page<'_>,
+    node: NodeId,
+    controller: &Controller,
+) -> fmt::Result {
     let is_active = controller.is_active();
     page.gauge(&CONTROLLER_ACTIVE, i64::from(is_active))?;
     let image = controller.metadata().image();
@@ -55,7 +59,7 @@ impl Cluster {
     fn of(image: &Image) -> Cluster {
         let mut cluster = Cluster { topics: image.topics.len(), ..Cluster::default() };
         for broker in image.brokers.values() {
-            cluster.brokers[place(broker)] += 1;
+            cluster.brokers[state_index(broker)] += 1;
         }
         for (_, _, partition) in image.partitions() {
             cluster.partitions += 1;
@@ -69,7 +73,7 @@ impl Cluster {
     }
 }
 
-fn place(broker: &BrokerRegistration) -> usize {
+fn state_index(broker: &BrokerRegistration) -> usize {
     match (broker.fenced, broker.in_controlled_shutdown) {
         (false, false) => 0,
         (true, false) => 1,
@@ -119,7 +123,7 @@ mod tests {
     use crate::types::{DirectoryId, TimestampMs};
 
     #[test]
-    fn the_cluster_is_counted_from_its_image() {
+    fn cluster_metrics_are_counted_from_the_metadata_image() {
         let image = image(&[("a", &[1, 2]), ("b", &[3])]);
         let expected =
             Cluster { brokers: [2, 1, 0], topics: 2, partitions: 3, offline: 0, not_preferred: 0 };
@@ -127,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_majority_has_what_the_slower_half_may_lack() {
+    fn majority_end_is_the_highest_offset_that_most_voters_have() {
         for (ends, expected) in
             [(vec![], 0), (vec![7], 7), (vec![9, 5], 5), (vec![9, 3, 5], 5), (vec![9, 1, 8, 2], 2)]
         {

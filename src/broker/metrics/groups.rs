@@ -18,7 +18,10 @@ const STATES: [&str; 7] = [
     "Dead",
 ];
 
-pub(super) fn tell(page: &mut Page<'_>, groups: Option<(&Groups, &Rebalances)>) -> fmt::Result {
+pub(super) fn write_metrics(
+    page: &mut Page<'_>,
+    groups: Option<(&Groups, &Rebalances)>,
+) -> fmt::Result {
     let overview = groups.map_or_else(GroupsOverview::default, |(groups, _)| groups.overview());
     let mut states = page.family(&GROUPS)?;
     for state in STATES {
@@ -43,10 +46,10 @@ pub(super) fn tell(page: &mut Page<'_>, groups: Option<(&Groups, &Rebalances)>) 
 }
 
 fn labels(offset: &CommittedOffset) -> [Value<'_>; 3] {
-    let place = &offset.partition;
+    let topic_partition = &offset.partition;
     [
         Value::Text(&offset.group),
-        Value::Text(place.topic.as_str()),
-        Value::Number(place.partition.0),
+        Value::Text(topic_partition.topic.as_str()),
+        Value::Number(topic_partition.partition.0),
     ]
 }

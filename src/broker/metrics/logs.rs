@@ -12,7 +12,7 @@ use crate::broker::start::directories::Directories;
 use crate::log::LogDirectory;
 use crate::metadata::BrokerRegistration;
 
-pub(super) fn tell(
+pub(super) fn write_metrics(
     page: &mut Page<'_>,
     directories: &Directories,
     broker: Option<&BrokerRegistration>,

@@ -1,7 +1,8 @@
 //! A node's metrics, in Prometheus' text format.
 //!
 //! - `families`: every metric there is; `page`: writes them
-//! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `process`: the values, by their source
+//! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `transactions`, `process`: the values, by
+//!   their source
 //! - `rebalances`: counts the rebalances of groups by cause
 //!
 //! States are read when somebody asks; events were counted where they happened ([`crate::meters`]).
@@ -89,16 +90,16 @@ impl Collector for Sources {
                 certificates.gauge(&[Value::Text(&listener)], expires_s)?;
             }
         }
-        process::tell(page)?;
-        cluster::tell(page, self.health.node_id, &self.health.controller)?;
+        process::write_metrics(page)?;
+        cluster::write_metrics(page, self.health.node_id, &self.health.controller)?;
         let broker = self.broker.as_ref();
-        replicas::tell(page, broker.map(|it| &*it.replicas), self.clock.monotonic())?;
+        replicas::write_metrics(page, broker.map(|it| &*it.replicas), self.clock.monotonic())?;
         let image = self.health.controller.metadata().image();
         let registration = image.broker(self.health.node_id);
-        logs::tell(page, &self.directories, registration.map(|broker| &**broker))?;
-        requests::tell(page, self.net.requests())?;
-        groups::tell(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
-        transactions::tell(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
+        logs::write_metrics(page, &self.directories, registration.map(|broker| &**broker))?;
+        requests::write_metrics(page, self.net.requests())?;
+        groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
+        transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
         let left_out = page.left_out();
         page.gauge(&LEFT_OUT, left_out)
     }

@@ -45,7 +45,7 @@ fn read(path: &str) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }
 
-pub(super) fn tell(page: &mut Page<'_>) -> fmt::Result {
+pub(super) fn write_metrics(page: &mut Page<'_>) -> fmt::Result {
     let stat = read("/proc/self/stat").and_then(|text| Stat::read(&text));
     let ticks = clock_ticks_per_second().max(1) as f64;
     let mut cpu = page.family(&CPU_SECONDS)?;
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_programs_name_may_hold_anything() {
+    fn proc_stat_parses_with_parentheses_in_the_program_name() {
         let fields = "S 1 2 3 4 5 6 7 8 9 10 300 40 13 14 15 16 17 18 5000 8192 7 rest";
         let expected =
             Stat { cpu_ticks: 340, started_ticks: 5_000, virtual_bytes: 8_192, resident_pages: 7 };

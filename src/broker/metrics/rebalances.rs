@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_cause_is_counted_under_its_name() {
+    fn rebalances_are_counted_by_cause() {
         for cause in CAUSES {
             let rebalances = Rebalances::default();
             rebalances.note(cause);

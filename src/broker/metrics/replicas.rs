@@ -17,7 +17,7 @@ use crate::types::{Monotonic, NodeId, Offset};
 /// Stands for all topics that have no labels of their own. It is not a valid topic name.
 const OTHERS: &str = "(other)";
 
-pub(super) fn tell(
+pub(super) fn write_metrics(
     page: &mut Page<'_>,
     replicas: Option<&Replicas>,
     now: Monotonic,
@@ -46,7 +46,7 @@ pub(super) fn tell(
     for (role, count) in ["leader", "follower", "other"].into_iter().zip(roles) {
         by_role.gauge(&[Value::Text(role)], count)?;
     }
-    led.tell(page)?;
+    led.write_metrics(page)?;
     traffic(page, replicas.map(|replicas| replicas.traffic().counted()))
 }
 
@@ -85,7 +85,7 @@ impl Led {
         }
     }
 
-    fn tell(&self, page: &mut Page<'_>) -> fmt::Result {
+    fn write_metrics(&self, page: &mut Page<'_>) -> fmt::Result {
         page.gauge(&UNDER_REPLICATED, self.under_replicated)?;
         page.gauge(&UNDER_MIN_ISR, self.under_min_isr)?;
         page.gauge(&AT_MIN_ISR, self.at_min_isr)?;
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_led_is_judged_by_its_isr_and_its_slowest_followers() {
+    fn led_partitions_give_under_replicated_min_isr_and_lag_metrics() {
         let now = Monotonic(Duration::from_secs(100));
         let mut seen = Led::default();
         for partition in [

@@ -6,7 +6,7 @@ use super::families::{REQUEST_ERRORS, REQUEST_SECONDS, REQUESTS, REQUESTS_WAITIN
 use super::page::{Page, Value};
 use crate::meters::{Phase, Requests};
 
-pub(super) fn tell(page: &mut Page<'_>, requests: &Requests) -> fmt::Result {
+pub(super) fn write_metrics(page: &mut Page<'_>, requests: &Requests) -> fmt::Result {
     let apis = requests.all();
     let name = |api: &crate::meters::requests::ApiRequests| Value::Text(api.api.name());
     let mut totals = page.family(&REQUESTS)?;

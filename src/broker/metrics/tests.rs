@@ -34,7 +34,7 @@ fn type_name(kind: Kind) -> &'static str {
 }
 
 #[test]
-fn the_documentation_lists_just_the_metrics_there_are() {
+fn docs_list_exactly_the_metrics_that_exist() {
     let row = |family: &&super::families::Family| {
         let labels: Vec<_> = family.labels.iter().map(|label| format!("`{label}`")).collect();
         let kind = type_name(family.kind);
@@ -169,7 +169,7 @@ async fn make_the_topic_of_groups(connection: &Connection) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_tells_every_metric_of_the_documentation_and_no_other() {
+async fn scrape_exports_every_metric_family_and_no_other() {
     let node = Node::start().await;
     let connection = node.connect().await;
     make_the_topic_of_groups(&connection).await;
@@ -186,9 +186,9 @@ async fn a_node_tells_every_metric_of_the_documentation_and_no_other() {
     connection.call(&unknown).await.unwrap();
     let page = node.metrics().scrape().await.unwrap();
     let families = page.lines().filter_map(|line| line.strip_prefix("# TYPE "));
-    let told: Vec<&str> = families.collect();
+    let exported: Vec<&str> = families.collect();
     let expected = ALL.iter().map(|family| format!("{} {}", family.name, type_name(family.kind)));
-    let (mut sorted, mut expected) = (told.clone(), expected.collect::<Vec<_>>());
+    let (mut sorted, mut expected) = (exported.clone(), expected.collect::<Vec<_>>());
     sorted.sort_unstable();
     expected.sort_unstable();
     assert_eq!(sorted, expected);
@@ -244,7 +244,7 @@ fn scraped(probe: &MetricsProbe) -> String {
 /// `cargo test --release --lib -- --ignored --nocapture a_page_of_ten_thousand`
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "it measures"]
-async fn a_page_of_ten_thousand_partitions_and_a_thousand_groups() {
+async fn scrape_of_10000_partitions_and_1000_groups_stays_under_10_mib() {
     let node = Node::start().await;
     let connection = node.connect().await;
     make_the_topic_of_groups(&connection).await;

@@ -8,7 +8,7 @@ use crate::coordinator::transaction::State;
 use crate::coordinator::transactions::{Transactions, TransactionsOverview};
 use crate::types::TimestampMs;
 
-pub(super) fn tell(
+pub(super) fn write_metrics(
     page: &mut Page<'_>,
     transactions: Option<&Transactions>,
     now: TimestampMs,

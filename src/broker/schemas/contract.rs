@@ -52,8 +52,8 @@ impl Contracts {
         let Some(configs) = image.topic(topic).map(|topic| &topic.configs) else { return Ok(()) };
         let terms = Terms {
             topic: topic.clone(),
-            key: asked_for("key", configs),
-            value: asked_for("value", configs),
+            key: required_strategy("key", configs),
+            value: required_strategy("value", configs),
         };
         let named = terms.named(records);
         let Err(_) = terms.judge(&self.schemas.view(), &named) else { return Ok(()) };
@@ -64,11 +64,11 @@ impl Contracts {
 }
 
 /// How the subjects of a part are named, if the topic asks for them.
-fn asked_for(part: &str, configs: &ConfigMap) -> Option<SubjectStrategy> {
-    let is_asked_for = configs.get(&format!("confluent.{part}.schema.validation"));
+fn required_strategy(part: &str, configs: &ConfigMap) -> Option<SubjectStrategy> {
+    let validation = configs.get(&format!("confluent.{part}.schema.validation"));
     let strategy = configs.get(&format!("confluent.{part}.subject.name.strategy"));
     let strategy = strategy.and_then(|name| SubjectStrategy::from_name(name.trim()));
-    is_asked_for
+    validation
         .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
         .then(|| strategy.unwrap_or_default())
 }
@@ -123,10 +123,10 @@ impl Terms {
 
     fn judge(&self, registry: &Registry, named: &Named) -> Result<(), ProduceError> {
         let mut record_errors = Vec::new();
-        for ((part, id), places) in named {
+        for ((part, id), indexes) in named {
             let Some(strategy) = self.strategy(*part) else { continue };
             if let Err(fault) = self.check(registry, *part, *id, strategy) {
-                record_errors.extend(places.iter().map(|place| (*place, fault.clone())));
+                record_errors.extend(indexes.iter().map(|index| (*index, fault.clone())));
             }
         }
         record_errors.sort();

@@ -57,13 +57,13 @@ impl Schemas {
 
     /// Reads the whole topic, and then what is added to it.
     async fn read(&self) -> Result<std::convert::Infallible, ClientFailure> {
-        let place = TopicPartition::new(SCHEMAS, 0);
+        let topic_partition = TopicPartition::new(SCHEMAS, 0);
         let cluster = self.client.cluster()?;
         let options = ConsumerOptions::from_properties(&Properties::default())
             .map_err(|error| ClientFailure::Batch(error.to_string()))?;
         let Range { start: mut position, end } = cluster.span_of_schemas().await?;
         let mut registry = Registry::default();
-        let start = vec![(place.clone(), Start::At(position))];
+        let start = vec![(topic_partition.clone(), Start::At(position))];
         let mut consumer = Consumer::start(cluster, options, start).await?;
         loop {
             if position >= end {
@@ -77,7 +77,7 @@ impl Schemas {
                     tracing::warn!(%offset, %error, "a record of _schemas is skipped");
                 }
             }
-            position = consumer.position(&place).unwrap_or(position);
+            position = consumer.position(&topic_partition).unwrap_or(position);
         }
     }
 

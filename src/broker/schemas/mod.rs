@@ -3,7 +3,8 @@
 //! The topic `_schemas` stores the registry, in the format of other registries, which may write to it
 //! as well. Every node follows the topic (`follower`) and answers reads from memory. A change is decided
 //! by the broker that leads the topic (`decider`), on a state that includes everything before.
-//! Topics can ask for records with registered schemas (`contract`).
+//! Topics can ask for records with registered schemas (`contract`). Searches see records as
+//! their schemas decode them (`searching`).
 
 mod contract;
 mod decider;
@@ -96,7 +97,8 @@ impl Schemas {
     /// # Errors
     /// The registry's refusal, or the reason why its outcome is not known.
     pub async fn change(&self, change: Change) -> Result<Answer, RegistryError> {
-        let changed = self.ask(Some(&change)).await.map_err(|error| not_forwarded(&error))?;
+        let changed =
+            self.call_leader(Some(&change)).await.map_err(|error| not_forwarded(&error))?;
         // The change is made, even if this node does not know of it in time.
         self.reached(changed.end).await;
         changed.outcome.unwrap_or_else(|| Err(not_forwarded(&"it has not answered")))
@@ -105,7 +107,7 @@ impl Schemas {
     /// Waits until the view includes everything that was written before this call. If the leader
     /// does not answer, the view is as good as it can be.
     pub async fn catch_up(&self) {
-        match self.ask(None).await {
+        match self.call_leader(None).await {
             Ok(known) => {
                 self.reached(known.end).await;
             }
@@ -118,7 +120,7 @@ impl Schemas {
         self.metadata.image().cluster_id.as_ref().map(ToString::to_string).unwrap_or_default()
     }
 
-    async fn ask(&self, change: Option<&Change>) -> Result<SchemasChanged, ClientFailure> {
+    async fn call_leader(&self, change: Option<&Change>) -> Result<SchemasChanged, ClientFailure> {
         self.client.cluster()?.alter_schemas(change).await
     }
 

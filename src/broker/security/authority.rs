@@ -98,7 +98,7 @@ impl Authority {
         for (acl, mistake) in new.filter_map(|acl| Some((acl, acl.check_range().err()?))) {
             let text = format!("a rule applies to nobody: {acl}. {mistake}");
             tracing::warn!("{text}; replace it (ottla acls --remove, then --add)");
-            self.notices.tell(&text);
+            self.notices.post(&text);
         }
     }
 }
@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_written_as_java_writes_them() {
+    fn acl_host_addresses_are_formatted_as_in_java() {
         for (address, written) in [
             ("127.0.0.1", "127.0.0.1"),
             ("::ffff:10.0.0.7", "10.0.0.7"),

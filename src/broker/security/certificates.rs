@@ -55,19 +55,19 @@ fn date(second: i64) -> String {
 
 /// What was warned of, so that the same is said once a day.
 #[derive(Default)]
-pub(crate) struct Told(BTreeMap<String, (Times, bool, i64)>);
+pub(crate) struct IssuedWarnings(BTreeMap<String, (Times, bool, i64)>);
 
-impl Told {
+impl IssuedWarnings {
     /// Returns what is to be said now: at once of other certificates than before and of those that
     /// have ceased to be valid.
     pub fn new_warnings(&mut self, all: &BTreeMap<String, Times>, now_s: i64) -> Vec<String> {
         let mut warnings = Vec::new();
         for (listener, times) in all {
             let are_good = times.are_good(now_s);
-            let is_told = self.0.get(listener).is_some_and(|(told, were_good, at_s)| {
-                (told, *were_good) == (times, are_good) && now_s - at_s < DAY_S
+            let is_repeated = self.0.get(listener).is_some_and(|(warned_of, were_good, at_s)| {
+                (warned_of, *were_good) == (times, are_good) && now_s - at_s < DAY_S
             });
-            if !is_told && let Some(warning) = warning(listener, *times, now_s) {
+            if !is_repeated && let Some(warning) = warning(listener, *times, now_s) {
                 self.0.insert(listener.clone(), (*times, are_good, now_s));
                 warnings.push(warning);
             }
@@ -88,8 +88,8 @@ mod tests {
     }
 
     #[test]
-    fn warnings_say_what_is_wrong_and_until_when() {
-        for (shown, unused, said) in [
+    fn certificate_warnings_name_the_problem_and_its_time() {
+        for (shown, unused, expected) in [
             (validity(-9, 40 * DAY_S), None, None),
             (validity(-9, 9 * DAY_S), None, Some("expires in 9 days: renew it")),
             (validity(-9, 5 * HOUR_S), None, Some("expires in 5 hours: renew it")),
@@ -103,18 +103,21 @@ mod tests {
             ),
         ] {
             let warning = warning("A", Times { shown, unused }, NOW_S);
-            assert_eq!(warning.is_some(), said.is_some(), "{warning:?}");
-            assert!(warning.unwrap_or_default().contains(said.unwrap_or_default()), "{said:?}");
+            assert_eq!(warning.is_some(), expected.is_some(), "{warning:?}");
+            assert!(
+                warning.unwrap_or_default().contains(expected.unwrap_or_default()),
+                "{expected:?}"
+            );
         }
     }
 
     #[test]
-    fn other_certificates_are_warned_of_at_once_and_the_same_once_a_day() {
-        let mut told = Told::default();
+    fn certificate_warning_is_immediate_on_change_and_otherwise_daily() {
+        let mut issued = IssuedWarnings::default();
         let mut says = |ends_s: i64, now_s: i64| {
             let shown = validity(-9, ends_s);
             let all = BTreeMap::from([("A".to_owned(), Times { shown, unused: None })]);
-            told.new_warnings(&all, NOW_S + now_s).len()
+            issued.new_warnings(&all, NOW_S + now_s).len()
         };
         assert_eq!([says(HOUR_S, 0), says(HOUR_S, 10)], [1, 0]);
         assert_eq!([says(2 * HOUR_S, 20), says(2 * HOUR_S, 30)], [1, 0], "it was replaced");

@@ -160,7 +160,7 @@ impl Entrances {
     /// Follows the configuration and the key stores until the node stops.
     pub async fn keep(self: Arc<Self>, live: LiveConfig, dialers: Dialers) {
         let mut changes = live.subscribe();
-        let mut told = certificates::Told::default();
+        let mut issued = certificates::IssuedWarnings::default();
         loop {
             changes.borrow_and_update();
             let config = live.current();
@@ -169,9 +169,9 @@ impl Entrances {
             if let Err(error) = dialers.renew(&config, now_s) {
                 tracing::error!("connections to other nodes keep their certificates: {error}");
             }
-            for warning in told.new_warnings(&self.certificates(), now_s) {
+            for warning in issued.new_warnings(&self.certificates(), now_s) {
                 tracing::warn!("{warning}");
-                self.parts.notices.tell(&warning);
+                self.parts.notices.post(&warning);
             }
             let has_tls = config.security.listeners.values().any(|listener| listener.tls.is_some());
             let rest = if has_tls { LOOK } else { Duration::MAX };

@@ -135,8 +135,8 @@ impl Charge {
         self.limits.note(self, Quantity::RequestPercentage, percent, now)
     }
 
-    /// Counts the request's answer, and returns how long the client has to rest.
-    pub fn answered(&self, answer_bytes: usize, worked: Duration) -> Duration {
+    /// Counts the response, and returns the client's throttle time.
+    pub fn answered(&self, response_bytes: usize, worked: Duration) -> Duration {
         let now = self.limits.clock.monotonic();
         let of_bytes = match self.api {
             ApiKey::Produce => {
@@ -144,7 +144,7 @@ impl Charge {
                 self.limits.note(self, Quantity::ProducerByteRate, amount, now)
             }
             ApiKey::Fetch => {
-                self.limits.note(self, Quantity::ConsumerByteRate, answer_bytes as f64, now)
+                self.limits.note(self, Quantity::ConsumerByteRate, response_bytes as f64, now)
             }
             _ => Duration::ZERO,
         };

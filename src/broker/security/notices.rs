@@ -26,7 +26,7 @@ impl Notices {
         Notices { node_id, waiting: Mutex::default() }
     }
 
-    pub fn tell(&self, text: &str) {
+    pub fn post(&self, text: &str) {
         let mut waiting = self.waiting.lock();
         if waiting.len() < MOST {
             waiting.push(format!("{text}, says node {}", self.node_id));

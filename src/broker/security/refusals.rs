@@ -31,7 +31,7 @@ pub(crate) struct Refusals {
 }
 
 struct Counted {
-    told: Monotonic,
+    logged_at: Monotonic,
     /// Since then.
     times: u64,
 }
@@ -54,7 +54,7 @@ impl Refusals {
                 resource_type.title(),
             );
             tracing::warn!("{text}; ottla acls --explain says why");
-            self.notices.tell(&text);
+            self.notices.post(&text);
         }
     }
 
@@ -62,20 +62,20 @@ impl Refusals {
     fn count(&self, refused: &Refused, now: Monotonic) -> Option<u64> {
         let mut all = self.counted.lock();
         if let Some(counted) = all.get_mut(refused) {
-            if now.since(counted.told) < QUIET {
+            if now.since(counted.logged_at) < QUIET {
                 counted.times += 1;
                 return None;
             }
-            counted.told = now;
+            counted.logged_at = now;
             return Some(std::mem::take(&mut counted.times));
         }
         if all.len() >= MAX_REMEMBERED {
-            all.retain(|_, counted| now.since(counted.told) < QUIET);
+            all.retain(|_, counted| now.since(counted.logged_at) < QUIET);
         }
         if all.len() >= MAX_REMEMBERED {
             return None;
         }
-        all.insert(refused.clone(), Counted { told: now, times: 0 });
+        all.insert(refused.clone(), Counted { logged_at: now, times: 0 });
         Some(0)
     }
 }
@@ -86,7 +86,7 @@ mod tests {
     use crate::types::NodeId;
 
     #[test]
-    fn each_thing_is_told_once_a_minute() {
+    fn each_authorization_failure_is_logged_once_a_minute() {
         let refusals = Refusals::new(Arc::new(Notices::new(NodeId(1))));
         let refused = |name: &str| Refused {
             principal: "User:eve".into(),
@@ -100,8 +100,8 @@ mod tests {
         assert_eq!(refusals.count(&refused("b"), at(1)), Some(0));
         assert_eq!(refusals.count(&refused("a"), at(59)), None);
         assert_eq!(refusals.count(&refused("a"), at(60)), Some(2));
-        let told =
+        let logged =
             (0..2_000).filter(|name| refusals.count(&refused(&name.to_string()), at(61)).is_some());
-        assert_eq!(told.count(), MAX_REMEMBERED - 1, "what clients name takes bounded memory");
+        assert_eq!(logged.count(), MAX_REMEMBERED - 1, "what clients name takes bounded memory");
     }
 }

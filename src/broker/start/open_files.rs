@@ -65,17 +65,17 @@ pub(crate) async fn share(
     if limit.is_none() {
         return;
     }
-    let mut told = for_segments(limit, 0);
+    let mut applied = for_segments(limit, 0);
     loop {
         tokio::time::sleep(COUNTED_EVERY).await;
         let files = for_segments(limit, net.connections());
-        if files != told {
+        if files != applied {
             let disk = Arc::clone(&disk);
             // This may wait until a file that it closes is synced.
             if offload(&*offloading, move || disk.keep_open(files)).await.is_err() {
                 return;
             }
-            told = files;
+            applied = files;
         }
     }
 }
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn segments_get_what_clients_leave() {
+    fn segments_get_the_open_files_that_connections_leave() {
         for (limit, connections, expected) in [
             (Some(1_024), 0, 384),
             (Some(1_024), 500, 268),

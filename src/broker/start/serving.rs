@@ -61,7 +61,7 @@ impl Serving<'_> {
     /// Starts the broker, if this node is one, and serves the listeners.
     pub fn start(mut self, bound: Vec<Bound>) -> Result<Started, StartError> {
         let authority = self.authority();
-        let visitors = authority.clone().map(|authority| self.start_visitors(authority));
+        let visitors = authority.clone().map(|authority| self.start_http_authenticator(authority));
         let cordons = self.cordons();
         let parts = self.handler_parts(authority, &cordons);
         let controller_service = Arc::new(NodeService::new(
@@ -88,7 +88,7 @@ impl Serving<'_> {
         Some(Arc::new(Authority::new(access, metadata, clock, notices)))
     }
 
-    fn start_visitors(&mut self, authority: Arc<Authority>) -> Arc<Visitors> {
+    fn start_http_authenticator(&mut self, authority: Arc<Authority>) -> Arc<Visitors> {
         let (accounts, mut keeping) = self.entrances.accounts(&self.config.security);
         self.tasks.spawn(async move { while keeping.join_next().await.is_some() {} });
         let Seams { clock, offload, random, .. } = self.seams;

@@ -42,23 +42,24 @@ impl Enrolment {
         enrolling: Enrolling<'_>,
         partitions: BTreeSet<TopicPartition>,
     ) -> BTreeMap<TopicPartition, ErrorCode> {
-        let asked = partitions.clone();
+        let requested = partitions.clone();
         let results = match self.coordinator(enrolling.transactional_id) {
-            Some(node) if node == self.node_id => self.ask_here(enrolling, partitions).await,
-            Some(node) => self.ask(node, enrolling, partitions).await,
+            Some(node) if node == self.node_id => self.enrol_locally(enrolling, partitions).await,
+            Some(node) => self.enrol_at(node, enrolling, partitions).await,
             None => Err(ErrorCode::CoordinatorNotAvailable),
         };
         match results {
             Ok(mut results) => {
                 // A partition that the answer leaves out is not confirmed.
-                let mut result = |place: &TopicPartition| {
-                    results.remove(place).unwrap_or(ErrorCode::UnknownServerError)
+                let mut result = |partition: &TopicPartition| {
+                    results.remove(partition).unwrap_or(ErrorCode::UnknownServerError)
                 };
-                let results = asked.into_iter().map(|place| (result(&place), place));
+                let results =
+                    requested.into_iter().map(|partition| (result(&partition), partition));
                 let refused = results.filter(|(error, _)| *error != ErrorCode::None);
-                refused.map(|(error, place)| (place, error)).collect()
+                refused.map(|(error, partition)| (partition, error)).collect()
             }
-            Err(error) => asked.into_iter().map(|place| (place, error)).collect(),
+            Err(error) => requested.into_iter().map(|partition| (partition, error)).collect(),
         }
     }
 
@@ -68,14 +69,15 @@ impl Enrolment {
         image.topic(topic_name::TRANSACTION_STATE)?.partition(partition)?.leader
     }
 
-    async fn ask_here(
+    async fn enrol_locally(
         &self,
         enrolling: Enrolling<'_>,
         partitions: BTreeSet<TopicPartition>,
     ) -> Result<BTreeMap<TopicPartition, ErrorCode>, ErrorCode> {
         let Enrolling { transactional_id, producer, adds } = enrolling;
         if adds {
-            let added = partitions.iter().map(|place| (place.clone(), ErrorCode::None)).collect();
+            let added =
+                partitions.iter().map(|partition| (partition.clone(), ErrorCode::None)).collect();
             let body = AddPartitions { producer, partitions, raises_epoch: true };
             return self.transactions.add_partitions(transactional_id, body).await.map(|()| added);
         }
@@ -84,7 +86,7 @@ impl Enrolment {
         Ok(verified.into_iter().collect())
     }
 
-    async fn ask(
+    async fn enrol_at(
         &self,
         node: NodeId,
         enrolling: Enrolling<'_>,
@@ -115,8 +117,8 @@ impl Enrolment {
         let results = topics.flat_map(|topic| {
             topic.results_by_partition.iter().map(|result| {
                 let error = ErrorCode::from_code(result.partition_error_code);
-                let place = TopicPartition::new(&*topic.name, result.partition_index);
-                (place, error.unwrap_or(ErrorCode::UnknownServerError))
+                let partition = TopicPartition::new(&*topic.name, result.partition_index);
+                (partition, error.unwrap_or(ErrorCode::UnknownServerError))
             })
         });
         Ok(results.collect())

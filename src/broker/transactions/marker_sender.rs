@@ -89,15 +89,15 @@ impl MarkerSender {
     fn by_leader(&self, due: Due) -> BTreeMap<Option<NodeId>, Due> {
         let image = self.metadata.image();
         let mut sorted = BTreeMap::new();
-        for place in due.partitions {
-            let leader = match image.partition(&place) {
+        for topic_partition in due.partitions {
+            let leader = match image.partition(&topic_partition) {
                 Some(partition) => partition.leader,
                 None => Some(self.node_id),
             };
             let marking = Arc::clone(&due.marking);
             let of_leader =
                 sorted.entry(leader).or_insert_with(|| Due { marking, partitions: Vec::new() });
-            of_leader.partitions.push(place);
+            of_leader.partitions.push(topic_partition);
         }
         sorted
     }
@@ -116,8 +116,8 @@ impl MarkerSender {
                 return;
             }
             let response = self.send(leader, &dues).await;
-            for (place, due) in dues.into_iter().enumerate() {
-                let results = response.as_ref().map(|response| results_of(response, place));
+            for (index, due) in dues.into_iter().enumerate() {
+                let results = response.as_ref().map(|response| results_of(response, index));
                 let results = results.unwrap_or_default();
                 let (this, again) = (Arc::clone(&self), again.clone());
                 tasks.spawn(async move { this.settle(due, &results, &again).await });
@@ -146,21 +146,21 @@ impl MarkerSender {
         let Due { marking, partitions } = due;
         let image = self.metadata.image();
         let (mut written, mut left) = (Vec::new(), Vec::new());
-        for place in partitions {
-            let result = results.get(&place).copied();
+        for topic_partition in partitions {
+            let result = results.get(&topic_partition).copied();
             match result.unwrap_or(ErrorCode::NetworkException) {
-                ErrorCode::None => written.push(place),
-                _ if image.partition(&place).is_none() => written.push(place),
+                ErrorCode::None => written.push(topic_partition),
+                _ if image.partition(&topic_partition).is_none() => written.push(topic_partition),
                 ErrorCode::TransactionCoordinatorFenced => return,
                 ErrorCode::InvalidProducerEpoch => {
                     let id = &*marking.id;
-                    tracing::warn!(id, partition = %place, "a later producer has written here already: the transaction needs no marker any more");
-                    written.push(place);
+                    tracing::warn!(id, partition = %topic_partition, "a later producer has written here already: the transaction needs no marker any more");
+                    written.push(topic_partition);
                 }
                 error => {
                     let error = error.name();
-                    tracing::debug!(partition = %place, error, "a marker is not written yet");
-                    left.push(place);
+                    tracing::debug!(partition = %topic_partition, error, "a marker is not written yet");
+                    left.push(topic_partition);
                 }
             }
         }
@@ -211,20 +211,20 @@ fn marker(due: &Due) -> WritableTxnMarker {
     }
 }
 
-/// The results for the marker at `place` of the request.
+/// The results for the marker at `index` of the request.
 fn results_of(
     response: &WriteTxnMarkersResponse,
-    place: usize,
+    index: usize,
 ) -> BTreeMap<TopicPartition, ErrorCode> {
-    let topics = response.markers.get(place).into_iter().flat_map(|marker| &marker.topics);
+    let topics = response.markers.get(index).into_iter().flat_map(|marker| &marker.topics);
     let results = topics.flat_map(|topic| {
         topic.partitions.iter().map(|partition| {
-            let place = TopicPartition {
+            let topic_partition = TopicPartition {
                 topic: (&*topic.name).into(),
                 partition: PartitionId(partition.partition_index),
             };
             let error = ErrorCode::from_code(partition.error_code);
-            (place, error.unwrap_or(ErrorCode::UnknownServerError))
+            (topic_partition, error.unwrap_or(ErrorCode::UnknownServerError))
         })
     });
     results.collect()

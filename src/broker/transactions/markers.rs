@@ -51,9 +51,9 @@ impl Markers {
         let topics = marker.topics.into_iter().map(|topic| async move {
             let name = TopicName::new(&topic.name);
             let partitions = topic.partition_indexes.iter().map(|&partition_index| {
-                let place = TopicPartition::new(name.clone(), partition_index);
+                let topic_partition = TopicPartition::new(name.clone(), partition_index);
                 async move {
-                    let error_code = match self.end(place, end).await {
+                    let error_code = match self.end(topic_partition, end).await {
                         Ok(()) => ErrorCode::None.code(),
                         Err(error) => error.code(),
                     };
@@ -67,11 +67,15 @@ impl Markers {
         WritableTxnMarkerResult { producer_id: marker.producer_id, topics }
     }
 
-    async fn end(&self, place: TopicPartition, end: TransactionEnd) -> Result<(), ErrorCode> {
-        if place.topic.as_str() == topic_name::CONSUMER_OFFSETS {
-            return self.end_in_groups(place.partition, end).await;
+    async fn end(
+        &self,
+        topic_partition: TopicPartition,
+        end: TransactionEnd,
+    ) -> Result<(), ErrorCode> {
+        if topic_partition.topic.as_str() == topic_name::CONSUMER_OFFSETS {
+            return self.end_in_groups(topic_partition.partition, end).await;
         }
-        let partition = self.replicas.partition(&place)?;
+        let partition = self.replicas.partition(&topic_partition)?;
         let written = partition.end_transaction(&end, self.clock.wall());
         let written = written.map_err(|error| error.code)?;
         let committed = self.replicas.wait_committed(vec![(partition, written)], PATIENCE).await;

@@ -104,10 +104,10 @@ pub fn split(name: &str) -> (Option<&str>, &str) {
 pub fn of_listener(listener: &str) -> impl Iterator<Item = String> {
     let listener = format!("listener.name.{}.", listener.to_lowercase());
     let mechanisms = Mechanism::ALL.iter().map(|it| format!("{}.", it.name().to_lowercase()));
-    let places = std::iter::once(String::new()).chain(mechanisms);
-    places.flat_map(move |place| {
+    let infixes = std::iter::once(String::new()).chain(mechanisms);
+    infixes.flat_map(move |infix| {
         let listener = listener.clone();
-        KEYS.iter().map(move |key| format!("{listener}{place}{}", key.name))
+        KEYS.iter().map(move |key| format!("{listener}{infix}{}", key.name))
     })
 }
 
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_sorted_and_found_for_listeners_too() {
+    fn security_keys_are_sorted_and_found_behind_listener_prefixes() {
         assert!(KEYS.is_sorted_by_key(|key| key.name));
         for (name, found) in [
             ("ssl.keystore.location", true),

@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_mechanism_has_its_own_longest_session() {
+    fn connections_max_reauth_ms_is_read_per_sasl_mechanism() {
         let settings = |key: &str| {
             let value = match key {
                 "sasl.enabled.mechanisms" => "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN",

@@ -9,28 +9,28 @@ use parking_lot::Mutex;
 use crate::metadata::Image;
 use crate::types::TopicName;
 
-/// The deletions that a client was told of, by the ids of their events.
+/// The deletions that were reported to a client, by the ids of their events.
 #[derive(Debug, Default)]
-pub(crate) struct ToldDeletions {
-    told: Mutex<BTreeSet<i64>>,
+pub(crate) struct ReportedDeletions {
+    reported: Mutex<BTreeSet<i64>>,
 }
 
-impl ToldDeletions {
+impl ReportedDeletions {
     /// Removes from `missing` the topics whose deletion no client was told of yet, and counts them
-    /// as told.
-    pub fn leave_out_news(&self, image: &Image, missing: &mut Vec<TopicName>) {
-        let asked: BTreeSet<&TopicName> = missing.iter().collect();
+    /// as reported.
+    pub fn leave_out_unreported(&self, image: &Image, missing: &mut Vec<TopicName>) {
+        let requested: BTreeSet<&TopicName> = missing.iter().collect();
         let mut last: BTreeMap<TopicName, i64> = BTreeMap::new();
         for (event, topic) in image.timeline.deletions() {
-            if asked.contains(topic) {
+            if requested.contains(topic) {
                 last.entry(topic.clone()).or_insert(event);
             }
         }
         let oldest = image.timeline.after(i64::MIN).next().map_or(i64::MAX, |event| event.id);
-        let mut told = self.told.lock();
+        let mut reported = self.reported.lock();
         // Events that are not kept any more cannot come up again.
-        told.retain(|id| *id >= oldest);
-        missing.retain(|topic| !last.get(topic).is_some_and(|deletion| told.insert(*deletion)));
+        reported.retain(|id| *id >= oldest);
+        missing.retain(|topic| !last.get(topic).is_some_and(|deletion| reported.insert(*deletion)));
     }
 }
 
@@ -50,12 +50,12 @@ mod tests {
     }
 
     #[test]
-    fn a_deletion_is_told_once_and_each_anew() {
-        let (mut image, deletions) = (Image::default(), ToldDeletions::default());
+    fn each_topic_deletion_holds_off_auto_creation_once() {
+        let (mut image, deletions) = (Image::default(), ReportedDeletions::default());
         let (name, other) = (TopicName::new("orders"), TopicName::new("other"));
         let missing = |image: &Image| {
             let mut missing = vec![name.clone(), other.clone()];
-            deletions.leave_out_news(image, &mut missing);
+            deletions.leave_out_unreported(image, &mut missing);
             missing
         };
         assert_eq!(missing(&image), [name.clone(), other.clone()], "neither was ever there");
