@@ -66,20 +66,20 @@ impl Default for ServerLimits {
 
 /// The reason why a connection is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Refusal {
+pub enum ConnectionRefusal {
     /// `max.connections.per.ip` is reached.
     PerIp(usize),
     /// The address opens connections faster than its quota allows. It is told after that time.
     TooFast(Duration),
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ConnectionRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Refusal::PerIp(limit) => {
+            ConnectionRefusal::PerIp(limit) => {
                 write!(f, "its address has {limit} connections (max.connections.per.ip)")
             }
-            Refusal::TooFast(_) => {
+            ConnectionRefusal::TooFast(_) => {
                 f.write_str("its address opens connections too fast (its connection_creation_rate)")
             }
         }
@@ -112,7 +112,7 @@ pub enum Eviction {
     SlowReader,
 }
 
-/// A connection that has a place.
+/// A connection that has a slot.
 #[derive(Debug)]
 struct Taken {
     class: Class,
@@ -169,7 +169,7 @@ pub struct Admission {
     clock: Arc<dyn Clock>,
     taking: Mutex<Taking>,
     quotas: ArcSwap<Quotas>,
-    /// Notified when a place is free again or the limits change.
+    /// Notified when a slot is free again or the limits change.
     changed: Notify,
     requests: Arc<Requests>,
     request_bytes: Option<(Arc<Semaphore>, usize)>,
@@ -212,10 +212,14 @@ impl Admission {
         self.changed.notify_waiters();
     }
 
-    /// Returns a place for a connection from `ip`, which counts until it is dropped. Waits until
+    /// Returns a slot for a connection from `ip`, which counts until it is dropped. Waits until
     /// the rate allows another connection and there is room, and then refuses a connection over
     /// `max.connections.per.ip`.
-    pub async fn admit(self: &Arc<Self>, ip: IpAddr, class: Class) -> Result<Place, Refusal> {
+    pub async fn admit(
+        self: &Arc<Self>,
+        ip: IpAddr,
+        class: Class,
+    ) -> Result<ConnectionSlot, ConnectionRefusal> {
         // On a dual-stack listener an IPv4 client has a mapped IPv6 address.
         let ip = ip.to_canonical();
         if class == Class::Limited {
@@ -240,7 +244,7 @@ impl Admission {
     }
 
     /// Refuses a connection from an address that is over its quota.
-    fn keep_quota(&self, ip: IpAddr) -> Result<(), Refusal> {
+    fn keep_quota(&self, ip: IpAddr) -> Result<(), ConnectionRefusal> {
         let quotas = self.quotas.load();
         let Some(rate) = quotas.connection_rate(ip) else { return Ok(()) };
         let now = self.clock.monotonic().0;
@@ -254,7 +258,7 @@ impl Admission {
             Duration::ZERO => Ok(()),
             wait => {
                 meter.record(now, -1.0);
-                Err(Refusal::TooFast(wait))
+                Err(ConnectionRefusal::TooFast(wait))
             }
         }
     }
@@ -281,7 +285,11 @@ impl Admission {
     }
 
     /// Returns none if there is no room now.
-    fn try_admit(self: &Arc<Self>, ip: IpAddr, class: Class) -> Option<Result<Place, Refusal>> {
+    fn try_admit(
+        self: &Arc<Self>,
+        ip: IpAddr,
+        class: Class,
+    ) -> Option<Result<ConnectionSlot, ConnectionRefusal>> {
         let limits = self.limits.load();
         let per_ip = limits.max_connections_per_ip_overrides.get(&ip);
         let per_ip = *per_ip.unwrap_or(&limits.max_connections_per_ip);
@@ -292,7 +300,7 @@ impl Admission {
         let key = (class == Class::Apart, ip);
         let of_ip = taking.per_ip.get(&key).copied().unwrap_or_default();
         if of_ip >= per_ip {
-            return Some(Err(Refusal::PerIp(per_ip)));
+            return Some(Err(ConnectionRefusal::PerIp(per_ip)));
         }
         taking.per_ip.insert(key, of_ip + 1);
         taking.next_connection_id += 1;
@@ -304,7 +312,7 @@ impl Admission {
         taking.shed(limits.max_connections);
         drop(taking);
         let admission = Arc::clone(self);
-        Some(Ok(Place { admission, key, connection_id, last_used, evicted }))
+        Some(Ok(ConnectionSlot { admission, key, connection_id, last_used, evicted }))
     }
 
     /// Tells a connection to end. Returns false if it is ending already.
@@ -357,9 +365,9 @@ fn millis(at: Monotonic) -> u64 {
     u64::try_from(at.0.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A connection's place within the limits, given back on drop.
+/// A connection's slot within the limits, given back on drop.
 #[derive(Debug)]
-pub struct Place {
+pub struct ConnectionSlot {
     admission: Arc<Admission>,
     key: (bool, IpAddr),
     /// The connection's id.
@@ -368,7 +376,7 @@ pub struct Place {
     evicted: oneshot::Receiver<Eviction>,
 }
 
-impl Place {
+impl ConnectionSlot {
     /// Notes that the connection was just used.
     pub fn note_use(&self) {
         self.last_used.store(millis(self.admission.clock.monotonic()), Ordering::Relaxed);
@@ -384,7 +392,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut taking = self.admission.taking.lock();
         taking.connections.remove(&self.connection_id);
@@ -417,20 +425,23 @@ mod tests {
     }
 
     /// Returns the result if there is one at once; none: the connection waits.
-    fn admit(admission: &Arc<Admission>, from: &str) -> Option<Result<Place, Refusal>> {
+    fn admit(
+        admission: &Arc<Admission>,
+        from: &str,
+    ) -> Option<Result<ConnectionSlot, ConnectionRefusal>> {
         admission.admit(ip(from), Class::Limited).now_or_never()
     }
 
-    fn taken(admission: &Arc<Admission>, from: &str) -> Place {
+    fn taken(admission: &Arc<Admission>, from: &str) -> ConnectionSlot {
         admit(admission, from).expect("no room").expect("refused")
     }
 
-    fn is_evicted(place: &mut Place) -> bool {
-        place.evicted().now_or_never().is_some()
+    fn is_evicted(slot: &mut ConnectionSlot) -> bool {
+        slot.evicted().now_or_never().is_some()
     }
 
     #[test]
-    fn connections_are_counted_in_all_and_by_address() {
+    fn connections_are_limited_in_total_and_per_ip() {
         let admission = of(ServerLimits {
             max_connections: 3,
             max_connections_per_ip: 1,
@@ -439,8 +450,8 @@ mod tests {
         });
         let first = taken(&admission, "10.0.0.1");
         let refused = |from| admit(&admission, from).expect("no room").unwrap_err();
-        assert_eq!(refused("10.0.0.1"), Refusal::PerIp(1));
-        assert_eq!(refused("::ffff:10.0.0.1"), Refusal::PerIp(1));
+        assert_eq!(refused("10.0.0.1"), ConnectionRefusal::PerIp(1));
+        assert_eq!(refused("::ffff:10.0.0.1"), ConnectionRefusal::PerIp(1));
         let _second = taken(&admission, "10.0.0.2");
         let _third = taken(&admission, "10.0.0.2");
         let mut waiting = Box::pin(admission.admit(ip("10.0.0.3"), Class::Limited));
@@ -451,24 +462,24 @@ mod tests {
     }
 
     #[test]
-    fn a_lower_limit_ends_the_least_recently_used_and_a_higher_one_lets_in() {
+    fn lowering_max_connections_evicts_least_recently_used_and_raising_admits() {
         let clock = Arc::new(ManualClock::at(TimestampMs(0)));
         let admission = Admission::new(ServerLimits::default(), Arc::clone(&clock) as _);
-        let mut places: Vec<Place> = (0..3)
+        let mut slots: Vec<ConnectionSlot> = (0..3)
             .map(|_| {
                 clock.advance(Duration::from_secs(1));
                 taken(&admission, "10.0.0.1")
             })
             .collect();
         clock.advance(Duration::from_secs(1));
-        places[0].note_use();
+        slots[0].note_use();
         let limits = |max_connections| ServerLimits {
             max_connections,
             queued_max_request_bytes: None,
             ..ServerLimits::default()
         };
         admission.set_limits(limits(2));
-        let evicted: Vec<bool> = places.iter_mut().map(is_evicted).collect();
+        let evicted: Vec<bool> = slots.iter_mut().map(is_evicted).collect();
         assert_eq!(evicted, [false, true, false]);
         assert!(admission.share(1 << 20).is_some(), "as it was made");
         let mut waiting = Box::pin(admission.admit(ip("10.0.0.1"), Class::Limited));
@@ -478,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn an_exempt_connection_takes_the_place_of_the_least_recently_used_other() {
+    fn exempt_connection_evicts_the_least_recently_used_limited_one() {
         let clock = Arc::new(ManualClock::at(TimestampMs(0)));
         let limits = ServerLimits { max_connections: 2, ..ServerLimits::default() };
         let admission = Admission::new(limits, Arc::clone(&clock) as _);
@@ -502,17 +513,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn connections_that_come_too_fast_wait_and_exempt_ones_do_not() {
+    async fn connection_creation_rate_delays_limited_but_not_exempt_connections() {
         let limits = |max_connection_creation_rate| ServerLimits {
             max_connection_creation_rate,
             ..ServerLimits::default()
         };
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let admission = Admission::new(limits(2), Arc::clone(&clock));
-        let mut places: Vec<Place> = (0..20).map(|_| taken(&admission, "10.0.0.1")).collect();
+        let mut slots: Vec<ConnectionSlot> =
+            (0..20).map(|_| taken(&admission, "10.0.0.1")).collect();
         let begin = clock.monotonic();
         for _ in 0..4 {
-            places.push(admission.admit(ip("10.0.0.1"), Class::Limited).await.unwrap());
+            slots.push(admission.admit(ip("10.0.0.1"), Class::Limited).await.unwrap());
         }
         let took = clock.monotonic().since(begin);
         let two_seconds = Duration::from_millis(1_990)..Duration::from_millis(2_100);
@@ -525,7 +537,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_waits_for_its_share_and_an_oversized_one_until_it_is_alone() {
+    fn request_waits_for_queued_max_request_bytes_and_oversized_one_runs_alone() {
         let admission =
             of(ServerLimits { queued_max_request_bytes: Some(1 << 20), ..ServerLimits::default() });
         let share = |bytes| admission.share(bytes).unwrap();
@@ -542,7 +554,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_limit_nobody_asks() {
+    fn requests_need_no_share_without_queued_max_request_bytes() {
         let limits = ServerLimits { queued_max_request_bytes: None, ..ServerLimits::default() };
         assert!(of(limits).share(usize::MAX).is_none());
     }

@@ -182,7 +182,7 @@ mod tests {
     use futures::FutureExt;
 
     use super::*;
-    use crate::net::admission::{Class, Place, ServerLimits};
+    use crate::net::admission::{Class, ConnectionSlot, ServerLimits};
     use crate::types::TimestampMs;
     use crate::types::clock::ManualClock;
 
@@ -192,23 +192,23 @@ mod tests {
         (ResponseBudget::new(Admission::new(limits, clock.clone()), clock.clone()), clock)
     }
 
-    async fn response(budget: &Arc<ResponseBudget>, bytes: usize) -> (Arc<Share>, Place) {
-        let place = budget.admission.admit([127, 0, 0, 1].into(), Class::Limited).await.unwrap();
-        let share = budget.share(place.connection_id);
+    async fn response(budget: &Arc<ResponseBudget>, bytes: usize) -> (Arc<Share>, ConnectionSlot) {
+        let slot = budget.admission.admit([127, 0, 0, 1].into(), Class::Limited).await.unwrap();
+        let share = budget.share(slot.connection_id);
         share.note_stored(bytes);
-        (share, place)
+        (share, slot)
     }
 
     #[tokio::test]
-    async fn a_response_waits_for_room_unless_it_is_alone_or_empty_or_must_not() {
+    async fn response_waits_for_budget_unless_alone_empty_or_urgent() {
         let (budget, _) = budget_of(100);
-        let (first, _place) = response(&budget, 500).await;
+        let (first, _slot) = response(&budget, 500).await;
         assert!(first.admit().now_or_never().is_some());
-        let (second, _place) = response(&budget, 60).await;
+        let (second, _slot) = response(&budget, 60).await;
         let mut waiting = pin!(second.admit());
         assert!(waiting.as_mut().now_or_never().is_none());
         assert!(response(&budget, 0).await.0.admit().now_or_never().is_some());
-        let (urgent, _place) = response(&budget, 10).await;
+        let (urgent, _slot) = response(&budget, 10).await;
         urgent.admit_now();
         first.note_sent(1, 470);
         assert!(waiting.now_or_never().is_some());
@@ -218,12 +218,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_slow_readers_are_closed_and_only_for_another_response() {
+    async fn budget_evicts_only_slow_readers_and_only_for_another_response() {
         for (bytes_per_second, next_bytes, is_closed) in
             [(0, 40, false), (0, 41, true), (64 << 10, 41, true), (256 << 10, 41, false)]
         {
             let (budget, clock) = budget_of(100);
-            let (first, mut place) = response(&budget, 60).await;
+            let (first, mut slot) = response(&budget, 60).await;
             first.admit().await;
             for _ in 0..10 {
                 clock.advance(Duration::from_secs(1));
@@ -231,7 +231,7 @@ mod tests {
             }
             let _ = response(&budget, next_bytes).await.0.admit().now_or_never();
             let expected = is_closed.then_some(Eviction::SlowReader);
-            assert_eq!(place.evicted().now_or_never(), expected, "{bytes_per_second} {next_bytes}");
+            assert_eq!(slot.evicted().now_or_never(), expected, "{bytes_per_second} {next_bytes}");
         }
     }
 }

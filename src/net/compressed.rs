@@ -91,7 +91,7 @@ mod tests {
     use crate::types::clock::SystemClock;
 
     #[tokio::test]
-    async fn a_response_takes_little_memory_and_is_sent_as_it_was() {
+    async fn compressed_response_is_small_and_is_sent_unchanged() {
         let clock = Arc::new(SystemClock::new());
         let admission = Admission::new(ServerLimits::default(), clock.clone());
         let budget = ResponseBudget::new(admission, clock);

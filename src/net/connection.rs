@@ -1,4 +1,4 @@
-//! One connection of a server: reads requests and writes answers in order, until either side ends
+//! One connection of a server: reads requests and writes responses in order, until either side ends
 //! it.
 
 use std::io;
@@ -12,12 +12,12 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Interval, MissedTickBehavior};
 
 use crate::meters::Requests;
-use crate::net::admission::{Admission, Eviction, Place};
-use crate::net::answers::Answers;
+use crate::net::admission::{Admission, ConnectionSlot, Eviction};
 use crate::net::client;
 use crate::net::frames::{FrameBuffer, FrameError, Progress};
 use crate::net::output::Output;
-use crate::net::secure::sessions::{Reply, Session};
+use crate::net::responses::ResponseQueue;
+use crate::net::secure::sessions::{SaslReply, Session};
 use crate::net::service::{Answer, Handled, RequestContext, Service};
 use crate::net::stopwatch::Stopwatch;
 use crate::net::transport::BoxStream;
@@ -37,15 +37,15 @@ pub enum Stage {
     Closing,
 }
 
-/// No more is read from a client with this many unanswered requests.
-const MAX_UNANSWERED: usize = 256;
+/// No more is read from a client with this many pending responses.
+const MAX_PENDING_RESPONSES: usize = 256;
 
-/// No more is read from a client that has this much unsent data, and no more of its pending answers
-/// begin. Each client that sends many requests and reads nothing costs this much.
+/// No more is read from a client that has this much unsent data, and no more of its pending
+/// responses begin. Each client that sends many requests and reads nothing costs this much.
 const MAX_UNSENT_BYTES: usize = 256 << 10;
 
-/// No more requests begin while this many bytes of them wait for answers that are made in turn. They
-/// stay in memory until then.
+/// No more requests begin while this many bytes of them wait for responses that are made in turn.
+/// They stay in memory until then.
 const MAX_IN_TURN_REQUEST_BYTES: usize = 64 << 10;
 
 /// A large request must advance by this much per tick, as it holds a share of the memory that
@@ -55,8 +55,8 @@ const MIN_PROGRESS_BYTES: usize = 64 << 10;
 /// The longest time between two checks of a connection's progress.
 const MAX_TICK: Duration = Duration::from_secs(30);
 
-/// The maximum time for writing the last answers to a client before closing.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+/// The maximum time for writing the last responses to a client before closing.
+const FINAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The reason why a connection ends.
 #[derive(Debug, thiserror::Error)]
@@ -70,7 +70,7 @@ pub enum Ended {
     /// The service closes it.
     #[error("{0}")]
     Closed(String),
-    /// The client was silent, or did not read its answers, for too long.
+    /// The client was silent, or did not read its responses, for too long.
     #[error("nothing moved for {0:?} (connections.max.idle.ms)")]
     Idle(Duration),
     /// The client did not pass the listener's entrance.
@@ -113,7 +113,7 @@ pub struct Connection {
     admission: Arc<Admission>,
     context: Arc<RequestContext>,
     stage: watch::Receiver<Stage>,
-    place: Place,
+    slot: ConnectionSlot,
     frames: FrameBuffer,
     /// The share that a large request waits for before more of it is read.
     share_wait: Option<BoxFuture<'static, Option<OwnedSemaphorePermit>>>,
@@ -123,13 +123,13 @@ pub struct Connection {
     phase_one: Option<BoxFuture<'static, Handled>>,
     /// The size of the request that began last.
     request_bytes: usize,
-    answers: Answers,
+    responses: ResponseQueue,
     output: Output,
     stopwatch: Stopwatch,
     /// The client's sign-in, if the listener asks for one.
     session: Option<Session>,
-    /// The time for which the client is over its quota.
-    rest: Option<BoxFuture<'static, ()>>,
+    /// Ends with the throttle time of a client that is over its quota. No request begins until then.
+    throttle: Option<BoxFuture<'static, ()>>,
     /// The peer has closed its side.
     read_all: bool,
     ticks: Interval,
@@ -147,7 +147,7 @@ impl Connection {
         admission: Arc<Admission>,
         context: RequestContext,
         stage: watch::Receiver<Stage>,
-        place: Place,
+        slot: ConnectionSlot,
         session: Option<Session>,
     ) -> Self {
         let (reader, writer) = tokio::io::split(stream);
@@ -164,17 +164,17 @@ impl Connection {
             admission,
             context: Arc::new(context),
             stage,
-            place,
+            slot,
             frames,
             share_wait: None,
             share: None,
             phase_one: None,
             request_bytes: 0,
-            answers: Answers::default(),
+            responses: ResponseQueue::default(),
             output: Output::default(),
             stopwatch,
             session,
-            rest: None,
+            throttle: None,
             read_all: false,
             ticks,
             quiet: Duration::ZERO,
@@ -183,22 +183,22 @@ impl Connection {
     }
 
     /// Serves until the connection ends, and returns the reason. A first phase that has started is
-    /// always completed; pending answers are dropped.
+    /// always completed; pending responses are dropped.
     pub async fn run(mut self) -> Ended {
         let ended = match self.serve().await {
             Ok(ended) | Err(ended) => ended,
         };
         // They are not polled any more, and may hold what the first phase waits for.
-        self.answers = Answers::default();
+        self.responses = ResponseQueue::default();
         let phase_one = OptionFuture::from(self.phase_one.take());
-        let last_words = async {
+        let final_write = async {
             if matches!(ended, Ended::Closed(_) | Ended::Header(_) | Ended::Frame(_)) {
-                let _ = tokio::time::timeout(LAST_WORDS, self.write_out()).await;
+                let _ = tokio::time::timeout(FINAL_WRITE_TIMEOUT, self.write_out()).await;
             }
             // Others wait for its memory, or for its turn to read, and the first phase may still take a while.
             self.output = Output::default();
         };
-        futures::future::join(phase_one, last_words).await;
+        futures::future::join(phase_one, final_write).await;
         ended
     }
 
@@ -209,15 +209,15 @@ impl Connection {
                 return Ok(ended);
             }
             let room_bytes = MAX_UNSENT_BYTES.saturating_sub(self.output.len());
-            // This order handles all requests that have arrived before any answer is written, so
-            // that the answers leave together.
+            // This order handles all requests that have arrived before any response is written, so
+            // that the responses leave together.
             tokio::select! {
                 biased;
                 handled = when(&mut self.phase_one) => {
                     self.phase_one = None;
                     self.end_phase_one(handled)?;
                 }
-                () = self.answers.wait(room_bytes) => {}
+                () = self.responses.wait(room_bytes) => {}
                 share = when(&mut self.share_wait) => {
                     self.share_wait = None;
                     self.share = share;
@@ -230,13 +230,13 @@ impl Connection {
                 received = self.frames.read_from(&mut self.reader), if self.may_read() => {
                     self.note_received(received?);
                 }
-                () = when(&mut self.rest) => self.rest = None,
-                reason = self.place.evicted() => return Err(Ended::Evicted(reason)),
+                () = when(&mut self.throttle) => self.throttle = None,
+                reason = self.slot.evicted() => return Err(Ended::Evicted(reason)),
                 changed = self.stage.changed() => self.note_stage(changed.is_err())?,
                 _ = self.ticks.tick() => self.note_tick()?,
             }
             self.stopwatch.waited();
-            self.release_answers()?;
+            self.release_responses()?;
         }
     }
 
@@ -246,7 +246,7 @@ impl Connection {
         while self.may_begin() {
             let frame = match self.frames.next_frame()? {
                 Progress::Frame(frame) => frame,
-                Progress::Partial(length) => return self.ask_for_share(length),
+                Progress::Partial(length) => return self.wait_for_share(length),
                 Progress::Nothing => return Ok(()),
             };
             self.request_bytes = frame.len();
@@ -255,8 +255,8 @@ impl Connection {
             self.stopwatch.begin(header.api_key);
             if let Some(session) = &mut self.session {
                 if Session::concerns(header.api_key) {
-                    let reply = session.answer(&header, reader.rest().clone());
-                    self.answer_sign_in(reply)?;
+                    let reply = session.respond(&header, reader.rest().clone());
+                    self.respond_to_sign_in(reply)?;
                     continue;
                 }
                 let software = self.context.client_software.get();
@@ -276,26 +276,26 @@ impl Connection {
     }
 
     /// Answers a client that signs in again. If it fails, the connection ends.
-    fn answer_sign_in(&mut self, reply: Reply) -> Result<(), Ended> {
-        let (answer, refused) = match reply {
-            Reply::Answer(parts) => (Answer::Response(parts), None),
-            Reply::Refused(parts, reason) => (Answer::Response(parts), Some(reason)),
-            Reply::Broken(reason) => return Err(Ended::Closed(reason)),
+    fn respond_to_sign_in(&mut self, reply: SaslReply) -> Result<(), Ended> {
+        let (response, refused) = match reply {
+            SaslReply::Response(parts) => (Answer::Response(parts), None),
+            SaslReply::Refused(parts, reason) => (Answer::Response(parts), Some(reason)),
+            SaslReply::Broken(reason) => return Err(Ended::Closed(reason)),
         };
-        self.end_phase_one(Handled::Now(answer))?;
+        self.end_phase_one(Handled::Now(response))?;
         refused.map_or(Ok(()), |reason| Err(Ended::Closed(reason)))
     }
 
     fn may_begin(&self) -> bool {
-        self.is_ready() && self.answers.in_turn_request_bytes() < MAX_IN_TURN_REQUEST_BYTES
+        self.is_ready() && self.responses.in_turn_request_bytes() < MAX_IN_TURN_REQUEST_BYTES
     }
 
     fn is_ready(&self) -> bool {
         self.phase_one.is_none()
-            && self.rest.is_none()
+            && self.throttle.is_none()
             && self.share_wait.is_none()
             && *self.stage.borrow() == Stage::Running
-            && self.answers.len() < MAX_UNANSWERED
+            && self.responses.len() < MAX_PENDING_RESPONSES
             && self.unsent_bytes() < MAX_UNSENT_BYTES
     }
 
@@ -306,10 +306,10 @@ impl Connection {
     }
 
     fn unsent_bytes(&self) -> usize {
-        self.output.len() + self.answers.ready_bytes()
+        self.output.len() + self.responses.ready_bytes()
     }
 
-    fn ask_for_share(&mut self, length: usize) -> Result<(), Ended> {
+    fn wait_for_share(&mut self, length: usize) -> Result<(), Ended> {
         if self.share.is_none() {
             self.share_wait = self.admission.share(length);
         }
@@ -330,29 +330,29 @@ impl Connection {
         self.stopwatch.handled(matches!(handled, Handled::Later(..)));
         match handled {
             Handled::Now(Answer::Close(reason)) => {
-                self.release_answers()?;
+                self.release_responses()?;
                 return Err(Ended::Closed(reason));
             }
-            Handled::Now(answer) => self.answers.push(answer),
-            Handled::Later(answer, begins) => {
-                self.answers.push_later(answer, begins, self.request_bytes)
+            Handled::Now(response) => self.responses.push(response),
+            Handled::Later(response, begins) => {
+                self.responses.push_later(response, begins, self.request_bytes)
             }
         }
-        self.release_answers()
+        self.release_responses()
     }
 
-    /// Moves the ready answers, in order, to the output.
-    fn release_answers(&mut self) -> Result<(), Ended> {
-        while let Some(answer) = self.answers.pop() {
+    /// Moves the ready responses, in order, to the output.
+    fn release_responses(&mut self) -> Result<(), Ended> {
+        while let Some(response) = self.responses.pop() {
             let before = self.output.len();
-            let answer = match answer {
-                Answer::Throttled(answer, rest) => {
-                    self.rest = Some(Box::pin(tokio::time::sleep(rest)));
-                    *answer
+            let response = match response {
+                Answer::Throttled(response, throttle_time) => {
+                    self.throttle = Some(Box::pin(tokio::time::sleep(throttle_time)));
+                    *response
                 }
-                answer => answer,
+                response => response,
             };
-            match answer {
+            match response {
                 Answer::Response(parts) => self
                     .output
                     .push_frame(parts)
@@ -360,26 +360,26 @@ impl Connection {
                 Answer::None | Answer::Throttled(..) => {}
                 Answer::Close(reason) => return Err(Ended::Closed(reason)),
             }
-            self.stopwatch.answered(self.output.len() - before);
+            self.stopwatch.responded(self.output.len() - before);
         }
         Ok(())
     }
 
     fn note_received(&mut self, received: usize) {
-        self.place.note_use();
+        self.slot.note_use();
         self.moved_bytes += received;
         self.read_all = received == 0;
     }
 
     /// Returns the reason to end the connection, if there is one. After the peer has closed its
-    /// side, complete requests are still handled (acks=0!) and ready answers written, but pending
-    /// answers are not awaited. When the server stops, requests that have started are finished.
+    /// side, complete requests are still handled (acks=0!) and ready responses written, but pending
+    /// responses are not awaited. When the server stops, requests that have started are finished.
     fn finished(&mut self) -> Result<Option<Ended>, Ended> {
         if self.phase_one.is_some() || !self.output.is_empty() {
             return Ok(None);
         }
         if *self.stage.borrow() != Stage::Running {
-            return Ok(self.answers.is_empty().then_some(Ended::ServerStops));
+            return Ok(self.responses.is_empty().then_some(Ended::ServerStops));
         }
         if !self.read_all {
             return Ok(None);
@@ -409,15 +409,15 @@ impl Connection {
             return Err(Ended::Stalled(length));
         }
         let on_us = self.phase_one.is_some()
-            || self.answers.is_waiting()
+            || self.responses.is_waiting()
             || self.share_wait.is_some()
-            || self.rest.is_some();
+            || self.throttle.is_some();
         if moved > 0 || (on_us && self.output.is_empty()) {
             self.quiet = Duration::ZERO;
             return Ok(());
         }
-        self.frames.rest();
-        self.stopwatch.rest();
+        self.frames.release_memory();
+        self.stopwatch.release_memory();
         self.quiet += self.ticks.period();
         match self.admission.limits().connections_max_idle {
             Some(idle) if self.quiet >= idle => Err(Ended::Idle(idle)),

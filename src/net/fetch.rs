@@ -7,12 +7,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::net::secure::{ClientTls, TlsError};
 use crate::net::transport::{BoxStream, HostPort, HostPortError, Network};
 
-/// Far more than any answer that is asked for here.
-const MAX_ANSWER_BYTES: u64 = 1 << 20;
+/// Far more than any response that is asked for here.
+const MAX_RESPONSE_BYTES: u64 = 1 << 20;
 
 /// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct HttpResponse {
     pub status: u16,
     pub body: String,
 }
@@ -55,9 +55,9 @@ pub async fn fetch(network: &dyn Network, url: &str) -> Result<String, FetchErro
     if is_secure {
         stream = ClientTls::of_machine()?.connect(stream, &address).await?;
     }
-    let answer = exchange(stream, authority, &format!("/{path}")).await?;
-    match answer.status {
-        200 => Ok(answer.body),
+    let response = exchange(stream, authority, &format!("/{path}")).await?;
+    match response.status {
+        200 => Ok(response.body),
         other => Err(FetchError::Status(other)),
     }
 }
@@ -65,30 +65,34 @@ pub async fn fetch(network: &dyn Network, url: &str) -> Result<String, FetchErro
 /// Requests `path` from the node at `address`. It has no timeout of its own: callers must set one.
 ///
 /// # Errors
-/// A network error, or `InvalidData` if the answer is not HTTP.
-pub async fn get(network: &dyn Network, address: &HostPort, path: &str) -> io::Result<Answer> {
+/// A network error, or `InvalidData` if the response is not HTTP.
+pub async fn get(
+    network: &dyn Network,
+    address: &HostPort,
+    path: &str,
+) -> io::Result<HttpResponse> {
     let stream = network.connect(address).await?;
     exchange(stream, &address.to_string(), path).await
 }
 
-/// Asks in version 1.0, in which no answer comes in chunks.
-async fn exchange(mut stream: BoxStream, host: &str, path: &str) -> io::Result<Answer> {
+/// Asks in version 1.0, in which no response comes in chunks.
+async fn exchange(mut stream: BoxStream, host: &str, path: &str) -> io::Result<HttpResponse> {
     let request = format!("GET {path} HTTP/1.0\r\nHost: {host}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
-    let mut answer = Vec::new();
-    stream.take(MAX_ANSWER_BYTES).read_to_end(&mut answer).await?;
-    read(&String::from_utf8_lossy(&answer))
+    let mut response = Vec::new();
+    stream.take(MAX_RESPONSE_BYTES).read_to_end(&mut response).await?;
+    read(&String::from_utf8_lossy(&response))
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "what answers is not HTTP"))
 }
 
-fn read(answer: &str) -> Option<Answer> {
-    let (head, body) = answer.split_once("\r\n\r\n")?;
+fn read(response: &str) -> Option<HttpResponse> {
+    let (head, body) = response.split_once("\r\n\r\n")?;
     let (version, status) = head.lines().next()?.split_once(' ')?;
     if !version.starts_with("HTTP/1.") {
         return None;
     }
     let status = status.split(' ').next()?.parse().ok()?;
-    Some(Answer { status, body: body.to_owned() })
+    Some(HttpResponse { status, body: body.to_owned() })
 }
 
 #[cfg(test)]
@@ -97,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_http_is_refused() {
+    fn non_http_response_is_rejected() {
         for (text, status) in [
             ("HTTP/1.1 200 OK\r\na: b\r\n\r\n{}", Some(200)),
             ("HTTP/1.1 503\r\n\r\n", Some(503)),
@@ -106,7 +110,7 @@ mod tests {
             ("HTTP/1.1 x\r\n\r\n", None),
             ("", None),
         ] {
-            assert_eq!(read(text).map(|answer| answer.status), status, "{text:?}");
+            assert_eq!(read(text).map(|response| response.status), status, "{text:?}");
         }
     }
 }

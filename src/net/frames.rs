@@ -129,7 +129,7 @@ impl FrameBuffer {
     }
 
     /// Frees the buffer if it is empty.
-    pub fn rest(&mut self) {
+    pub fn release_memory(&mut self) {
         if self.bytes.is_empty() {
             self.bytes = BytesMut::new();
             self.room = MIN_ROOM_BYTES;
@@ -146,7 +146,7 @@ impl FrameBuffer {
     fn claimed_length(&self) -> Result<Option<usize>, FrameError> {
         let Some(first) = self.bytes.first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
         if !self.had_frame {
-            refuse_strangers(*first, &self.bytes)?;
+            refuse_other_protocols(*first, &self.bytes)?;
         }
         let claimed = i32::from_be_bytes(*first);
         let length = usize::try_from(claimed).map_err(|_| FrameError::Negative(claimed))?;
@@ -177,7 +177,7 @@ impl FrameBuffer {
 }
 
 /// Recognises other protocols by the first bytes of a connection.
-fn refuse_strangers(first: [u8; LENGTH_BYTES], bytes: &[u8]) -> Result<(), FrameError> {
+fn refuse_other_protocols(first: [u8; LENGTH_BYTES], bytes: &[u8]) -> Result<(), FrameError> {
     const METHODS: [&[u8; LENGTH_BYTES]; 11] = [
         b"HTTP", b"GET ", b"POST", b"PUT ", b"HEAD", b"DELE", b"OPTI", b"PATC", b"CONN", b"TRAC",
         b"PRI ",
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn strangers_are_recognised() {
+    async fn http_and_tls_bytes_are_recognised_as_not_kafka() {
         for (bytes, part) in [
             (&[0x16, 0x03, 0x01, 0x02, 0x00, 0x01][..], "looks like TLS"),
             (&[0x15, 0x03, 0x03, 0x00, 0x02, 0x02][..], "looks like TLS"),
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_later_frame_may_have_a_length_that_looks_like_a_stranger() {
+    async fn only_the_first_frame_is_checked_for_other_protocols() {
         let mut buffer = FrameBuffer::new(usize::MAX, "none");
         let mut bytes = framed(b"x");
         bytes.extend_from_slice(&[0x16, 0x03, 0x01, 0x02]);
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_claim_of_a_hundred_megabytes_costs_what_has_arrived() {
+    async fn huge_frame_length_allocates_only_for_bytes_received() {
         let mut bytes = i32::try_from(LIMIT).unwrap().to_be_bytes().to_vec();
         bytes.extend(vec![0; 5_000]);
         let mut buffer = buffer();
@@ -276,10 +276,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_connection_at_rest_gives_its_memory_back() {
+    async fn idle_frame_buffer_releases_its_memory() {
         let mut buffer = buffer();
         feed(&mut buffer, &framed(&vec![7; 1 << 20]), 1 << 16).await.unwrap();
-        buffer.rest();
+        buffer.release_memory();
         assert_eq!(buffer.capacity(), 0);
         let (_, most) = feed(&mut buffer, &framed(b"small"), 100).await.unwrap();
         assert!(most <= 2 * MIN_ROOM_BYTES, "{most}");
@@ -289,7 +289,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(64))]
 
         #[test]
-        fn frames_come_out_as_they_went_in(
+        fn frames_round_trip_through_the_frame_buffer(
             bodies in prop::collection::vec(prop::collection::vec(any::<u8>(), 1..20_000), 1..6),
             step in 1_usize..70_000,
         ) {
@@ -301,7 +301,7 @@ mod tests {
         }
 
         #[test]
-        fn garbage_is_an_error_or_waits_and_never_costs_more_than_it_sent(
+        fn garbage_frames_fail_or_wait_and_memory_stays_bounded(
             bytes in prop::collection::vec(any::<u8>(), 0..5_000),
             step in 1_usize..2_000,
         ) {

@@ -11,13 +11,12 @@
 //!   connections
 //! - [`budget`]: the memory for large responses that are not sent yet; [`compressed`], the form in
 //!   which they wait
-//! - `service`: a request's context, and its answer in two phases
-//! - `connection`: the loop of one connection, with `frames` (bytes in), `answers` (in request
+//! - `service`: a request's context, and its response in two phases
+//! - `connection`: the loop of one connection, with `frames` (bytes in), `responses` (in request
 //!   order) and `output` (bytes out); `stopwatch`, the time that requests take; `rewound`, a stream
 //!   whose first bytes were put back
 
 mod admission;
-mod answers;
 pub mod budget;
 pub mod client;
 pub mod compressed;
@@ -27,6 +26,7 @@ pub mod fetch;
 pub mod frames;
 mod output;
 mod pace;
+mod responses;
 pub(crate) mod rewound;
 pub mod secure;
 pub mod server;

@@ -108,8 +108,8 @@ impl Output {
         Ok(written)
     }
 
-    /// Reads on, unless enough is held that comes before. So a client that does not read its answer makes this hold
-    /// little more than [`READ_BYTES`].
+    /// Reads on, unless enough is held that comes before. So a client that does not read its
+    /// response makes this hold little more than [`READ_BYTES`].
     async fn read_ahead(&mut self) -> io::Result<()> {
         let mut held_bytes = 0;
         let Some(at) = self.parts.iter().take(MAX_SLICES).position(|part| {
@@ -275,7 +275,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(64))]
 
         #[test]
-        fn bytes_leave_in_order_however_they_are_taken(
+        fn output_keeps_byte_order_across_partial_writes(
             frames in prop::collection::vec(prop::collection::vec((0_usize..5_000, 0..4), 0..4), 1..40),
             step in 1_usize..20_000,
         ) {
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn little_is_read_for_a_client_that_takes_nothing() {
+    fn read_ahead_is_bounded_for_a_client_that_does_not_read() {
         let mut output = Output::default();
         let (first, source) = unread(vec![1; 10 * READ_BYTES]);
         let (second, _) = unread(vec![2; READ_BYTES]);
@@ -313,7 +313,7 @@ mod tests {
 
     /// A stream with a buffer behaves like TLS over a full socket.
     #[tokio::test(start_paused = true)]
-    async fn the_end_of_a_response_does_not_stay_in_the_buffer_of_a_stream() {
+    async fn output_flushes_a_buffered_stream_after_a_response() {
         let (stream, mut client) = tokio::io::duplex(16);
         let mut stream = tokio::io::BufWriter::new(stream);
         let mut output = Output::default();
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn bytes_that_cannot_be_read_end_the_connection() {
+    async fn unreadable_response_part_ends_the_connection() {
         let mut output = Output::default();
         let source = Arc::new(Counted { bytes: Bytes::new(), read_bytes: AtomicUsize::new(0) });
         output.push_frame(vec![Part::Unread(Unread::new(source, 5))]).unwrap();

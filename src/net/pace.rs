@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_burst_connections_come_at_the_rate() {
+    fn connections_are_paced_at_the_creation_rate_after_a_burst() {
         let mut pace = Pace::default();
         for _ in 0..50 {
             pace.note(5, second(0));
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_limit_nobody_waits_and_with_none_allowed_everybody() {
+    fn unlimited_creation_rate_never_waits_and_zero_rate_waits_for_ever() {
         let mut pace = Pace::default();
         for _ in 0..1_000 {
             pace.note(UNLIMITED, second(0));

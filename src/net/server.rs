@@ -7,17 +7,17 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
-pub use crate::net::admission::{Class, Refusal, ServerLimits};
+pub use crate::net::admission::{Class, ConnectionRefusal, ServerLimits};
 pub use crate::net::service::{Answer, Begins, ClientSoftware, Handled, RequestContext, Service};
 
 use crate::meters::Requests;
-use crate::net::admission::{Admission, Eviction, Place};
+use crate::net::admission::{Admission, ConnectionSlot, Eviction};
 use crate::net::budget::ResponseBudget;
 use crate::net::connection::{Connection, Ended, Stage, context};
 use crate::net::frames::FrameBuffer;
 use crate::net::rewound::Rewound;
 use crate::net::secure::Session;
-use crate::net::secure::entrance::{Guest, SharedEntrance};
+use crate::net::secure::entrance::{AdmittedClient, SharedEntrance};
 use crate::net::transport::{BoxStream, Listener};
 use crate::security::quota::Quotas;
 use crate::storage::is_short_of_files;
@@ -221,13 +221,13 @@ impl Door {
                 Ok((stream, peer)) => {
                     let Some(admitted) = self.admit(peer).await else { break };
                     match admitted {
-                        Ok(place) => {
+                        Ok(slot) => {
                             full = false;
-                            connections.spawn(self.clone().serve(stream, peer, place));
+                            connections.spawn(self.clone().serve(stream, peer, slot));
                         }
                         Err(refusal) => {
                             self.note_refusal(&mut full, peer, refusal);
-                            if let Refusal::TooFast(wait) = refusal {
+                            if let ConnectionRefusal::TooFast(wait) = refusal {
                                 connections.spawn(close_after(stream, wait));
                             }
                         }
@@ -243,9 +243,12 @@ impl Door {
         join_all(&mut connections).await;
     }
 
-    /// Waits for a place for the connection. Later connections wait too, as none is accepted
+    /// Waits for a slot for the connection. Later connections wait too, as none is accepted
     /// meanwhile. Returns none if the server stops.
-    async fn admit(&mut self, peer: SocketAddr) -> Option<Result<Place, Refusal>> {
+    async fn admit(
+        &mut self,
+        peer: SocketAddr,
+    ) -> Option<Result<ConnectionSlot, ConnectionRefusal>> {
         if self.class == Class::Limited && self.admission.is_full() {
             let limit = self.admission.limits().max_connections;
             tracing::warn!(
@@ -262,7 +265,7 @@ impl Door {
     }
 
     /// Warns only of the first refusal in a row, not of each of a thousand attempts.
-    fn note_refusal(&self, full: &mut bool, peer: SocketAddr, refusal: Refusal) {
+    fn note_refusal(&self, full: &mut bool, peer: SocketAddr, refusal: ConnectionRefusal) {
         if *full {
             tracing::debug!(listener = %self.name, %peer, "refused a connection: {refusal}");
         } else {
@@ -271,12 +274,12 @@ impl Door {
         *full = true;
     }
 
-    async fn serve(mut self, stream: BoxStream, peer: SocketAddr, mut place: Place) {
+    async fn serve(mut self, stream: BoxStream, peer: SocketAddr, mut slot: ConnectionSlot) {
         let requests = Arc::clone(self.admission.requests());
-        let mut context = context(place.connection_id, peer, Arc::clone(&self.name), requests);
-        let entered = self.let_in(stream, &context, &mut place).await;
-        let Guest { mut stream, principal, session } = match entered {
-            Ok(guest) => guest,
+        let mut context = context(slot.connection_id, peer, Arc::clone(&self.name), requests);
+        let entered = self.let_in(stream, &context, &mut slot).await;
+        let AdmittedClient { mut stream, principal, session } = match entered {
+            Ok(client) => client,
             Err(ended) => return log_end(&self.name, peer, &ended),
         };
         context.principal = Arc::clone(&principal);
@@ -284,7 +287,7 @@ impl Door {
         let limits = self.admission.limits();
         let mut frames = FrameBuffer::new(limits.socket_request_max_bytes, REQUEST_LIMIT);
         if let Some(magic) = self.service.peer_magic() {
-            match self.sniff(&mut stream, &mut frames, magic, &mut place).await {
+            match self.sniff(&mut stream, &mut frames, magic, &mut slot).await {
                 Sniffed::Kafka => {}
                 Sniffed::Nothing => return,
                 Sniffed::Peer => {
@@ -293,7 +296,7 @@ impl Door {
                     tokio::select! {
                         biased;
                         () = served => {}
-                        _ = place.evicted() => {}
+                        _ = slot.evicted() => {}
                         _ = self.stage.wait_for(|stage| *stage != Stage::Running) => {}
                     }
                     return;
@@ -302,7 +305,7 @@ impl Door {
         }
         let Door { name, service, admission, stage, .. } = self;
         let connection =
-            Connection::new(stream, frames, service, admission, context, stage, place, session);
+            Connection::new(stream, frames, service, admission, context, stage, slot, session);
         log_end(&name, peer, &connection.run().await);
     }
 
@@ -311,18 +314,18 @@ impl Door {
         &mut self,
         stream: BoxStream,
         context: &RequestContext,
-        place: &mut Place,
-    ) -> Result<Guest, Ended> {
+        slot: &mut ConnectionSlot,
+    ) -> Result<AdmittedClient, Ended> {
         let entrance = self.entrance.load_full();
         if entrance.is_open() {
             let principal = Arc::clone(&context.principal);
-            return Ok(Guest { stream, principal, session: None });
+            return Ok(AdmittedClient { stream, principal, session: None });
         }
         let admitted = entrance.admit(stream, context, &*self.service);
         tokio::select! {
             biased;
             _ = self.stage.wait_for(|stage| *stage != Stage::Running) => Err(Ended::ServerStops),
-            reason = place.evicted() => Err(Ended::Evicted(reason)),
+            reason = slot.evicted() => Err(Ended::Evicted(reason)),
             admitted = tokio::time::timeout(ENTERING_TIME, admitted) => match admitted {
                 Ok(admitted) => Ok(admitted?),
                 Err(_) => Err(Ended::NotAdmitted(format!("it has not signed in within {ENTERING_TIME:?}"))),
@@ -336,7 +339,7 @@ impl Door {
         stream: &mut BoxStream,
         frames: &mut FrameBuffer,
         magic: &'static [u8],
-        place: &mut Place,
+        slot: &mut ConnectionSlot,
     ) -> Sniffed {
         let idle = self.admission.limits().connections_max_idle.unwrap_or(Duration::MAX);
         loop {
@@ -351,7 +354,7 @@ impl Door {
             let read = tokio::select! {
                 biased;
                 _ = self.stage.wait_for(|stage| *stage != Stage::Running) => return Sniffed::Nothing,
-                _ = place.evicted() => return Sniffed::Nothing,
+                _ = slot.evicted() => return Sniffed::Nothing,
                 read = tokio::time::timeout(idle, frames.read_from(stream)) => read,
             };
             if !matches!(read, Ok(Ok(1..))) {
@@ -369,7 +372,7 @@ async fn close_after(stream: BoxStream, wait: Duration) {
 
 /// The kind of peer at the other end.
 enum Sniffed {
-    /// A Kafka client, or a stranger that the frames will reveal.
+    /// A Kafka client, or another protocol that the frames will reveal.
     Kafka,
     /// A peer of the quorum.
     Peer,

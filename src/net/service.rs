@@ -1,4 +1,4 @@
-//! The interface between a connection and its service: a request in, an answer in two phases.
+//! The interface between a connection and its service: a request in, a response in two phases.
 
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicU64;
@@ -77,31 +77,32 @@ pub trait Service: Send + Sync + 'static {
 
 /// The result of a request's first phase.
 pub enum Handled {
-    /// The answer.
+    /// The response.
     Now(Answer),
-    /// A future of the answer. The futures of one connection run concurrently; their answers leave
-    /// in the order of the requests. All are dropped with the connection.
+    /// A future of the response. The futures of one connection run concurrently; their responses
+    /// leave in the order of the requests. All are dropped with the connection.
     Later(BoxFuture<'static, Answer>, Begins),
 }
 
-/// The time at which the future of an answer is polled first. From then on it is polled until it is
-/// done. Before that it must not hold anything that others wait for.
+/// The time at which the future of a response is polled first. From then on it is polled until it
+/// is done. Before that it must not hold anything that others wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Begins {
-    /// While the client reads its answers, at once.
+    /// While the client reads its responses, at once.
     Soon,
-    /// Once all answers before it are ready: for answers that may be much larger than their requests.
+    /// Once all responses before it are ready: for responses that may be much larger than their
+    /// requests.
     InTurn,
 }
 
-/// The answer to a request.
+/// The response to a request.
 #[derive(Debug)]
 pub enum Answer {
     /// A response with its header, without the frame's length.
     Response(Vec<Part>),
     /// No response: for a produce request with acks=0.
     None,
-    /// That answer, and then nothing is read from the client for a while: it is over its quota.
+    /// That response, and then nothing is read from the client for a while: it is over its quota.
     Throttled(Box<Answer>, Duration),
     /// Closes the connection, for this reason, which is logged.
     Close(String),
@@ -112,7 +113,7 @@ impl Answer {
     pub fn size_bytes(&self) -> usize {
         match self {
             Answer::Response(parts) => parts.iter().map(Part::len).sum(),
-            Answer::Throttled(answer, _) => answer.size_bytes(),
+            Answer::Throttled(response, _) => response.size_bytes(),
             Answer::None | Answer::Close(_) => 0,
         }
     }

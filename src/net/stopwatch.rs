@@ -11,16 +11,16 @@ use crate::types::{Clock, Monotonic};
 struct Handled {
     slot: Option<ApiSlot>,
     at: Monotonic,
-    /// True if the answer was not ready at the end of the first phase.
+    /// True if the response was not ready at the end of the first phase.
     waits: bool,
 }
 
-/// An answer on its way to the socket.
+/// A response on its way to the socket.
 #[derive(Debug)]
 struct Sending {
     slot: Option<ApiSlot>,
     at: Monotonic,
-    /// The answer's end, counted in bytes since the connection's start.
+    /// The response's end, counted in bytes since the connection's start.
     end: u64,
 }
 
@@ -33,7 +33,7 @@ pub struct Stopwatch {
     connection_id: u64,
     now: Option<Monotonic>,
     begun: Option<(Option<ApiSlot>, Monotonic)>,
-    /// In the order of the requests, which is also that of the answers.
+    /// In the order of the requests, which is also that of the responses.
     handled: VecDeque<Handled>,
     sending: VecDeque<Sending>,
     pushed_bytes: u64,
@@ -76,7 +76,8 @@ impl Stopwatch {
         self.begun = Some((ApiSlot::of(api_key), now));
     }
 
-    /// Notes the end of the request's first phase. `waits` is true if the answer is not ready yet.
+    /// Notes the end of the request's first phase. `waits` is true if the response is not ready
+    /// yet.
     pub fn handled(&mut self, waits: bool) {
         // The phase itself took time.
         self.waited();
@@ -89,8 +90,8 @@ impl Stopwatch {
         self.handled.push_back(Handled { slot, at: now, waits });
     }
 
-    /// Notes that the next answer, of so many bytes, has moved to the output.
-    pub fn answered(&mut self, bytes: usize) {
+    /// Notes that the next response, of so many bytes, has moved to the output.
+    pub fn responded(&mut self, bytes: usize) {
         let now = self.now();
         let Some(Handled { slot, at, waits }) = self.handled.pop_front() else { return };
         if let Some(slot) = slot.filter(|_| waits) {
@@ -113,15 +114,15 @@ impl Stopwatch {
         }
     }
 
-    /// Frees memory that a resting connection does not need.
-    pub fn rest(&mut self) {
+    /// Frees memory that an idle connection does not need.
+    pub fn release_memory(&mut self) {
         self.handled.shrink_to_fit();
         self.sending.shrink_to_fit();
     }
 }
 
 impl Drop for Stopwatch {
-    /// Uncounts the pending answers: after the connection's end nobody waits for them.
+    /// Uncounts the pending responses: after the connection's end nobody waits for them.
     fn drop(&mut self) {
         for slot in self.handled.iter().filter(|it| it.waits).filter_map(|it| it.slot) {
             self.requests.wait(self.connection_id, slot, -1);
@@ -140,7 +141,7 @@ mod tests {
     use crate::types::clock::ManualClock;
 
     #[test]
-    fn each_phase_ends_where_the_next_begins() {
+    fn handling_waiting_and_sending_phases_are_timed_without_gaps() {
         let clock = Arc::new(ManualClock::at(TimestampMs(0)));
         let requests = Arc::new(Requests::default());
         let mut watch = Stopwatch::new(Arc::clone(&clock) as _, Arc::clone(&requests), 5);
@@ -155,7 +156,7 @@ mod tests {
         watch.handled(true);
         pass(4);
         watch.waited();
-        watch.answered(100);
+        watch.responded(100);
         assert_eq!(waiting(), 1);
         pass(8);
         watch.written(99);

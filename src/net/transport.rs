@@ -104,11 +104,12 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(ACCEPT_BACKLOG)
 }
 
-/// The kernel takes no more for a connection while it has this much that is not on its way yet. Otherwise it keeps
-/// megabytes for each client that does not read, and they count against a container's memory. What is on its way is not
-/// limited, so clients far away are as fast as before.
+/// The socket option `TCP_NOTSENT_LOWAT`: the kernel takes no more for a connection while it has
+/// this much that is not on its way yet. Otherwise it keeps megabytes for each client that does not
+/// read, and they count against a container's memory. What is on its way is not limited, so clients
+/// far away are as fast as before.
 #[cfg(target_os = "linux")]
-const MAX_UNSENT_BYTES: u32 = 128 << 10;
+const TCP_NOTSENT_LOWAT_BYTES: u32 = 128 << 10;
 
 #[derive(Debug)]
 struct TcpAccepts(TcpListener);
@@ -120,7 +121,7 @@ impl Listener for TcpAccepts {
             // Fails only if the peer is already gone, which the first read will show.
             let _ = stream.set_nodelay(true);
             #[cfg(target_os = "linux")]
-            let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
+            let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(TCP_NOTSENT_LOWAT_BYTES);
             Ok((Box::new(stream) as BoxStream, peer))
         })
     }
@@ -206,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn host_and_port_are_read_and_shown_alike() {
+    fn host_port_round_trips_through_text() {
         for (text, host, port) in [
             ("localhost:9092", "localhost", 9092),
             ("127.0.0.1:0", "127.0.0.1", 0),
@@ -220,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_host_and_a_port_says_why() {
+    fn invalid_host_port_is_rejected_with_the_reason() {
         for (text, part) in [
             ("localhost", "has no port"),
             ("localhost:", "does not end in a port"),
@@ -257,7 +258,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_busy_port_and_a_dead_one_have_their_own_kinds() {
+    async fn busy_port_is_addr_in_use_and_closed_port_is_connection_refused() {
         let listener = TcpNetwork.bind(&HostPort::new("127.0.0.1", 0)).await.unwrap();
         let address = HostPort::from(listener.local_addr().unwrap());
         let busy = TcpNetwork.bind(&address).await.unwrap_err();

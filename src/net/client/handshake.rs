@@ -19,18 +19,18 @@ pub const SOFTWARE_NAME: &str = "ottla";
 
 /// Later versions only add fields that we do not send, and most brokers would have to be asked
 /// twice.
-const ASKED: i16 = 4;
+const REQUEST_VERSION: i16 = 4;
 
 /// Returns the versions that the broker supports, by API key.
 pub async fn versions(
     connection: &Connection,
 ) -> Result<BTreeMap<i16, RangeInclusive<i16>>, ClientError> {
-    let mut response = ask(connection, ASKED).await?;
+    let mut response = request_versions(connection, REQUEST_VERSION).await?;
     if response.error_code == ErrorCode::UnsupportedVersion.code() {
         let theirs = response.api_keys.iter().find(|row| row.api_key == API.code());
         // Brokers before 2.4 do not list their versions; all of them know version 0.
-        let version = theirs.map_or(0, |row| row.max_version.clamp(0, ASKED));
-        response = ask(connection, version).await?;
+        let version = theirs.map_or(0, |row| row.max_version.clamp(0, REQUEST_VERSION));
+        response = request_versions(connection, version).await?;
     }
     if response.error_code != ErrorCode::None.code() {
         let name = ErrorCode::from_code(response.error_code).map_or("an error", ErrorCode::name);
@@ -48,7 +48,7 @@ pub fn introduce(connection: &Connection) {
         && let Ok(slot) = Arc::clone(&connection.slots).try_acquire_owned()
     {
         // If this cannot be sent, the next request cannot either, and that one has a caller.
-        drop(connection.begin(version.min(ASKED), &introduction(), slot));
+        drop(connection.begin(version.min(REQUEST_VERSION), &introduction(), slot));
     }
 }
 
@@ -61,7 +61,10 @@ pub fn introduction() -> ApiVersionsRequest {
     }
 }
 
-async fn ask(connection: &Connection, version: i16) -> Result<ApiVersionsResponse, ClientError> {
+async fn request_versions(
+    connection: &Connection,
+    version: i16,
+) -> Result<ApiVersionsResponse, ClientError> {
     let slot = Arc::clone(&connection.slots).acquire_owned().await;
     let slot = slot.map_err(|_| connection.shared.ended())?;
     let frame = connection.begin(version, &introduction(), slot)?.await?;

@@ -72,7 +72,7 @@ pub struct Connection {
     slots: Arc<Semaphore>,
     next_correlation_id: AtomicI32,
     /// True once it has carried requests without responses: nobody knows when they have arrived.
-    has_unanswered: AtomicBool,
+    has_sent_without_response: AtomicBool,
     /// The versions that the broker supports, by API key.
     versions: Versions,
 }
@@ -127,7 +127,7 @@ impl Connection {
             shared,
             outgoing,
             next_correlation_id: AtomicI32::new(0),
-            has_unanswered: AtomicBool::new(false),
+            has_sent_without_response: AtomicBool::new(false),
             versions,
         }
     }
@@ -164,15 +164,15 @@ impl Connection {
         let version = self.version_of::<R>()?;
         let slot = Arc::clone(&self.slots).try_acquire_owned();
         let slot = slot.map_err(|_| ClientError::TooManyInFlight(self.options.max_in_flight))?;
-        let answer = self.begin(version, request, slot)?;
+        let response = self.begin(version, request, slot)?;
         let address = self.shared.address.clone();
-        Ok(async move { decode::<R>(&address, version, answer.await?) })
+        Ok(async move { decode::<R>(&address, version, response.await?) })
     }
 
     /// Sends a request that gets no response: a produce request with acks=0. Waits while the
     /// connection cannot take more.
     pub async fn send_unanswered<R: Request>(&self, request: &R) -> Result<(), ClientError> {
-        self.has_unanswered.store(true, Ordering::Relaxed);
+        self.has_sent_without_response.store(true, Ordering::Relaxed);
         let (_, parts) = self.encode(self.version_of::<R>()?, request)?;
         let sent = self.outgoing.send(Outgoing { parts, waiting: None }).await;
         sent.map_err(|_| self.shared.ended())
@@ -215,7 +215,7 @@ impl Connection {
 
     /// True if every request has its response.
     fn is_idle(&self) -> bool {
-        !self.has_unanswered.load(Ordering::Relaxed)
+        !self.has_sent_without_response.load(Ordering::Relaxed)
             && self.slots.available_permits() == self.options.max_in_flight.max(1)
     }
 
@@ -246,7 +246,7 @@ impl Connection {
         ClientError,
     > {
         let (correlation_id, parts) = self.encode(version, request)?;
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let waiting = Some((correlation_id, Waiting { reply, slot }));
         self.outgoing.try_send(Outgoing { parts, waiting }).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => {
@@ -257,7 +257,7 @@ impl Connection {
         let shared = Arc::clone(&self.shared);
         let after = self.options.request_timeout;
         Ok(async move {
-            match timeout(after, answer).await {
+            match timeout(after, response).await {
                 Ok(Ok(frame)) => Ok(frame),
                 Ok(Err(_)) => Err(shared.ended()),
                 Err(_) => {

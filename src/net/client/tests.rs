@@ -58,7 +58,7 @@ impl Scripted {
     }
 
     /// Answers in `version` that ApiVersions is supported up to version `max`.
-    async fn answer(&mut self, version: i16, correlation_id: i32, error: ErrorCode, max: i16) {
+    async fn respond(&mut self, version: i16, correlation_id: i32, error: ErrorCode, max: i16) {
         let row = ApiVersion { api_key: 18, min_version: 0, max_version: max };
         let response = ApiVersionsResponse {
             error_code: error.code(),
@@ -73,7 +73,7 @@ impl Scripted {
 
     async fn handshake(&mut self) {
         let (version, correlation_id) = self.request().await;
-        self.answer(version, correlation_id, ErrorCode::None, 4).await;
+        self.respond(version, correlation_id, ErrorCode::None, 4).await;
     }
 }
 
@@ -82,14 +82,14 @@ async fn connect(address: &HostPort, options: ClientOptions) -> Result<Connectio
 }
 
 #[tokio::test]
-async fn an_older_broker_is_asked_again_in_its_own_version() {
+async fn api_versions_is_retried_in_the_version_of_an_older_broker() {
     let (address, broker) = broker(|mut it| async move {
         let (version, correlation_id) = it.request().await;
         assert_eq!(version, 4);
-        it.answer(0, correlation_id, ErrorCode::UnsupportedVersion, 2).await;
+        it.respond(0, correlation_id, ErrorCode::UnsupportedVersion, 2).await;
         let (version, correlation_id) = it.request().await;
         assert_eq!(version, 2);
-        it.answer(2, correlation_id, ErrorCode::None, 2).await;
+        it.respond(2, correlation_id, ErrorCode::None, 2).await;
     })
     .await;
     let connection = connect(&address, options()).await.unwrap();
@@ -99,7 +99,7 @@ async fn an_older_broker_is_asked_again_in_its_own_version() {
 }
 
 #[tokio::test]
-async fn answers_find_their_requests_in_any_order() {
+async fn responses_are_matched_by_correlation_id_in_any_order() {
     let (address, broker) = broker(|mut it| async move {
         it.handshake().await;
         let mut requests = Vec::new();
@@ -107,17 +107,17 @@ async fn answers_find_their_requests_in_any_order() {
             requests.push(it.request().await);
         }
         assert!(requests.is_sorted_by_key(|(_, correlation_id)| *correlation_id));
-        for (place, (version, correlation_id)) in requests.into_iter().enumerate().rev() {
-            it.answer(version, correlation_id, ErrorCode::None, i16::try_from(place).unwrap())
+        for (index, (version, correlation_id)) in requests.into_iter().enumerate().rev() {
+            it.respond(version, correlation_id, ErrorCode::None, i16::try_from(index).unwrap())
                 .await;
         }
     })
     .await;
     let connection = connect(&address, options()).await.unwrap();
     let sent = (0..50).map(|_| connection.send(&ApiVersionsRequest::default()).unwrap());
-    let answers = join_all(sent.collect::<Vec<_>>()).await;
-    for (place, answer) in answers.into_iter().enumerate() {
-        assert_eq!(usize::try_from(answer.unwrap().api_keys[0].max_version), Ok(place));
+    let responses = join_all(sent.collect::<Vec<_>>()).await;
+    for (index, response) in responses.into_iter().enumerate() {
+        assert_eq!(usize::try_from(response.unwrap().api_keys[0].max_version), Ok(index));
     }
     broker.await.unwrap();
 }
@@ -140,7 +140,7 @@ async fn client_of_many() -> (BrokerClient, JoinHandle<()>) {
 /// A request whose response depends on a later one of another API would never end on their common
 /// connection.
 #[tokio::test]
-async fn an_api_shares_its_connection_with_no_other_that_is_in_use() {
+async fn apis_in_use_at_the_same_time_get_separate_connections() {
     let (client, broker) = client_of_many().await;
     let connection_of = |api: &ApiKey| client.connection(*api);
     let one_after_the_other = ApiKey::ALL.iter().map(|api| Arc::as_ptr(&connection_of(api)));
@@ -159,11 +159,11 @@ async fn an_api_shares_its_connection_with_no_other_that_is_in_use() {
 /// The broker's machine may have vanished. Then each connection would cost another request its whole
 /// timeout.
 #[tokio::test]
-async fn once_a_connection_has_ended_only_those_in_use_are_trusted() {
+async fn idle_connections_are_dropped_when_another_one_ends() {
     let (client, broker) = client_of_many().await;
     let apis = [ApiKey::Metadata, ApiKey::Fetch, ApiKey::Produce];
-    let [ended, resting, in_use] = apis.map(|api| client.connection(api));
-    for connection in [&resting, &in_use] {
+    let [ended, idle, in_use] = apis.map(|api| client.connection(api));
+    for connection in [&idle, &in_use] {
         let introduced = async {
             while !connection.is_idle() {
                 tokio::task::yield_now().await;
@@ -171,12 +171,12 @@ async fn once_a_connection_has_ended_only_those_in_use_are_trusted() {
         };
         timeout(Duration::from_secs(10), introduced).await.expect("no answer to ApiVersions");
     }
-    let rests = Arc::downgrade(&resting);
-    drop(resting);
-    assert!(!client.is_closed() && rests.upgrade().is_some());
+    let weak_idle = Arc::downgrade(&idle);
+    drop(idle);
+    assert!(!client.is_closed() && weak_idle.upgrade().is_some());
     ended.shared.end(ended.shared.ended());
     assert!(!client.is_closed(), "a request is under way");
-    assert!(rests.upgrade().is_none());
+    assert!(weak_idle.upgrade().is_none());
     assert!(Arc::ptr_eq(&client.connection(ApiKey::Produce), &in_use));
     drop(in_use);
     assert!(client.is_closed());
@@ -184,12 +184,12 @@ async fn once_a_connection_has_ended_only_those_in_use_are_trusted() {
 }
 
 #[tokio::test]
-async fn who_sends_too_much_at_once_is_told_and_who_calls_waits() {
+async fn send_fails_over_max_in_flight_and_call_waits() {
     let (address, broker) = broker(|mut it| async move {
         it.handshake().await;
         for _ in 0..3 {
             let (version, correlation_id) = it.request().await;
-            it.answer(version, correlation_id, ErrorCode::None, 4).await;
+            it.respond(version, correlation_id, ErrorCode::None, 4).await;
         }
     })
     .await;
@@ -206,7 +206,7 @@ async fn who_sends_too_much_at_once_is_told_and_who_calls_waits() {
 }
 
 #[tokio::test]
-async fn a_lost_broker_fails_all_that_is_under_way_and_all_that_follows() {
+async fn lost_connection_fails_in_flight_and_later_requests() {
     let (address, broker) = broker(|mut it| async move {
         it.handshake().await;
         it.request().await;
@@ -227,7 +227,7 @@ async fn a_lost_broker_fails_all_that_is_under_way_and_all_that_follows() {
 }
 
 #[tokio::test]
-async fn silence_is_a_timeout_and_ends_the_connection() {
+async fn request_timeout_ends_the_connection() {
     let (address, broker) = broker(|mut it| async move {
         it.handshake().await;
         it.request().await;
@@ -243,23 +243,23 @@ async fn silence_is_a_timeout_and_ends_the_connection() {
 }
 
 #[tokio::test]
-async fn a_dropped_connection_hangs_up() {
+async fn dropping_a_connection_closes_its_socket() {
     let (address, broker) = broker(|mut it| async move {
         it.handshake().await;
         let (version, correlation_id) = it.request().await;
-        it.answer(version, correlation_id, ErrorCode::None, 4).await;
+        it.respond(version, correlation_id, ErrorCode::None, 4).await;
         assert_eq!(it.0.read(&mut [0; 1]).await.unwrap(), 0);
     })
     .await;
     let connection = connect(&address, options()).await.unwrap();
-    let answer = connection.send(&ApiVersionsRequest::default()).unwrap();
+    let response = connection.send(&ApiVersionsRequest::default()).unwrap();
     drop(connection);
-    assert!(answer.await.is_ok());
+    assert!(response.await.is_ok());
     broker.await.unwrap();
 }
 
 #[tokio::test]
-async fn what_cannot_be_read_is_malformed() {
+async fn undecodable_response_is_a_malformed_error() {
     type Reply = fn(i32) -> Vec<u8>;
     let replies: [(&str, Reply); 6] = [
         ("2147483647 bytes", |_| vec![0x7f, 0xff, 0xff, 0xff]),
@@ -288,10 +288,10 @@ async fn what_cannot_be_read_is_malformed() {
 }
 
 #[tokio::test]
-async fn an_api_that_is_not_served_is_named() {
+async fn unsupported_version_error_names_the_api() {
     let (address, broker) = broker(|mut it| async move {
         let (version, correlation_id) = it.request().await;
-        it.answer(version, correlation_id, ErrorCode::None, -1).await;
+        it.respond(version, correlation_id, ErrorCode::None, -1).await;
     })
     .await;
     let connection = connect(&address, options()).await.unwrap();
@@ -301,7 +301,7 @@ async fn an_api_that_is_not_served_is_named() {
 }
 
 #[tokio::test]
-async fn a_dead_port_refuses_and_a_silent_one_times_out() {
+async fn connect_is_refused_by_a_closed_port_and_times_out_on_a_silent_one() {
     let (listener, address) = bind().await;
     let options = ClientOptions { connect_timeout: Duration::from_millis(50), ..options() };
     let error = connect(&address, options.clone()).await.unwrap_err();

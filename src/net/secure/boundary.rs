@@ -17,7 +17,7 @@ impl Boundary {
     /// Notes the next bytes of the stream.
     pub fn pass(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && !self.is_foreign {
-            let passed = self.rest().min(bytes.len());
+            let passed = self.bytes_left().min(bytes.len());
             let (now, later) = bytes.split_at(passed);
             bytes = later;
             if self.body_bytes > 0 {
@@ -37,7 +37,7 @@ impl Boundary {
     }
 
     /// The number of bytes until the frame ends, or until its length is known.
-    pub fn rest(&self) -> usize {
+    pub fn bytes_left(&self) -> usize {
         match self.body_bytes {
             0 => LENGTH_BYTES - self.length_bytes,
             body_bytes => body_bytes,
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_followed_however_they_are_cut() {
+    fn frame_boundaries_are_found_however_the_stream_is_split() {
         // Frames of 2, 0 and 5 bytes.
         let stream = b"\0\0\0\x02ab\0\0\0\0\0\0\0\x05hello";
         for step in 1..=stream.len() {
@@ -68,7 +68,7 @@ mod tests {
             let mut ends = Vec::new();
             let mut at = 0;
             while at < stream.len() {
-                let passed = step.min(stream.len() - at).min(boundary.rest());
+                let passed = step.min(stream.len() - at).min(boundary.bytes_left());
                 boundary.pass(&stream[at..at + passed]);
                 at += passed;
                 if boundary.is_between_frames() {

@@ -16,7 +16,7 @@ use crate::net::connection::Ended;
 use crate::net::frames::{FrameBuffer, FrameError, Progress};
 use crate::net::output::Output;
 use crate::net::rewound::Rewound;
-use crate::net::secure::sessions::{Reply, SaslGate, Session};
+use crate::net::secure::sessions::{SaslGate, SaslReply, Session};
 use crate::net::secure::tls::ServerTls;
 use crate::net::secure::trust::fault;
 use crate::net::service::{Answer, Handled, RequestContext, Service};
@@ -46,7 +46,7 @@ pub struct Entrance {
 pub type SharedEntrance = Arc<ArcSwap<Entrance>>;
 
 /// A client that was let in.
-pub struct Guest {
+pub struct AdmittedClient {
     pub stream: BoxStream,
     /// As Kafka writes it: `User:ada`.
     pub principal: Arc<str>,
@@ -56,7 +56,7 @@ pub struct Guest {
 
 /// The reason why a client was not let in.
 #[derive(Debug, thiserror::Error)]
-pub enum Turned {
+pub enum EntranceRefusal {
     #[error("{}", explain(.0))]
     Tls(io::Error),
     #[error("no user can be made of its certificate: {0}")]
@@ -106,12 +106,12 @@ fn explain(error: &io::Error) -> String {
     }
 }
 
-impl From<Turned> for Ended {
-    fn from(turned: Turned) -> Ended {
-        match turned {
+impl From<EntranceRefusal> for Ended {
+    fn from(refusal: EntranceRefusal) -> Ended {
+        match refusal {
             // Whoever checks that the port is open leaves so, every few seconds.
-            Turned::Silent => Ended::ByPeer,
-            turned => Ended::NotAdmitted(turned.to_string()),
+            EntranceRefusal::Silent => Ended::ByPeer,
+            refusal => Ended::NotAdmitted(refusal.to_string()),
         }
     }
 }
@@ -132,21 +132,21 @@ impl Entrance {
         stream: BoxStream,
         context: &RequestContext,
         service: &dyn Service,
-    ) -> Result<Guest, Turned> {
-        let stream = first_words(stream).await?;
+    ) -> Result<AdmittedClient, EntranceRefusal> {
+        let stream = first_bytes(stream).await?;
         let (mut stream, subject) = match &self.tls {
             None => (stream, None),
             Some(tls) => {
-                let guest = tls.accept(stream).await.map_err(Turned::Tls)?;
+                let accepted = tls.accept(stream).await.map_err(EntranceRefusal::Tls)?;
                 let rules = tls.mapping_rules();
-                let name = guest.subject.map(|subject| rules.name(&subject)).transpose();
-                let name = name.map_err(|error| Turned::Unmapped(error.to_string()))?;
-                (guest.stream, name)
+                let name = accepted.subject.map(|subject| rules.name(&subject)).transpose();
+                let name = name.map_err(|error| EntranceRefusal::Unmapped(error.to_string()))?;
+                (accepted.stream, name)
             }
         };
         let Some(gate) = &self.sasl else {
             let principal = subject.map_or_else(|| ANONYMOUS.to_owned(), |it| format!("User:{it}"));
-            return Ok(Guest { stream, principal: principal.into(), session: None });
+            return Ok(AdmittedClient { stream, principal: principal.into(), session: None });
         };
         let mut frames = FrameBuffer::new(MAX_MESSAGE_BYTES, LIMIT);
         let mut session = Session::new(Arc::clone(gate));
@@ -156,16 +156,16 @@ impl Entrance {
             true => stream,
             false => Box::new(Rewound::new(frames.take(), stream)),
         };
-        Ok(Guest { stream, principal, session: Some(session) })
+        Ok(AdmittedClient { stream, principal, session: Some(session) })
     }
 }
 
 /// Waits until the client begins to speak.
-async fn first_words(mut stream: BoxStream) -> Result<BoxStream, Turned> {
-    let mut words = BytesMut::with_capacity(1024);
-    match stream.read_buf(&mut words).await {
-        Ok(1..) => Ok(Box::new(Rewound::new(words.freeze(), stream))),
-        Ok(0) | Err(_) => Err(Turned::Silent),
+async fn first_bytes(mut stream: BoxStream) -> Result<BoxStream, EntranceRefusal> {
+    let mut bytes = BytesMut::with_capacity(1024);
+    match stream.read_buf(&mut bytes).await {
+        Ok(1..) => Ok(Box::new(Rewound::new(bytes.freeze(), stream))),
+        Ok(0) | Err(_) => Err(EntranceRefusal::Silent),
     }
 }
 
@@ -176,13 +176,13 @@ async fn sign_in(
     session: &mut Session,
     context: &RequestContext,
     service: &dyn Service,
-) -> Result<(), Turned> {
+) -> Result<(), EntranceRefusal> {
     let mut is_bare = false;
     while session.user().is_none() {
         let frame = next_frame(stream, frames).await?;
         if is_bare {
-            match session.answer_bare(&frame) {
-                Ok(answer) => send(stream, vec![answer.into()]).await?,
+            match session.respond_bare(&frame) {
+                Ok(response) => send(stream, vec![response.into()]).await?,
                 Err(reason) => return refuse(reason).await,
             }
             continue;
@@ -191,23 +191,23 @@ async fn sign_in(
         let header = decode_request_header(&mut reader)?;
         let body = reader.rest().clone();
         if header.api_key == ApiKey::ApiVersions.code() {
-            let parts = tell_versions(context, service, header, body).await?;
+            let parts = api_versions_response(context, service, header, body).await?;
             send(stream, parts).await?;
             continue;
         }
         if !Session::concerns(header.api_key) {
             let name = ApiKey::from_i16(header.api_key).map_or("unknown", ApiKey::name);
-            return Err(Turned::TooSoon(name.to_owned()));
+            return Err(EntranceRefusal::TooSoon(name.to_owned()));
         }
-        match session.answer(&header, body) {
-            Reply::Answer(parts) => send(stream, parts).await?,
-            Reply::Refused(parts, reason) => {
+        match session.respond(&header, body) {
+            SaslReply::Response(parts) => send(stream, parts).await?,
+            SaslReply::Refused(parts, reason) => {
                 tokio::time::sleep(REFUSAL_DELAY).await;
                 send(stream, parts).await?;
                 let _ = tokio::time::timeout(READING_TIME, until_left(stream)).await;
-                return Err(Turned::Refused(reason));
+                return Err(EntranceRefusal::Refused(reason));
             }
-            Reply::Broken(reason) => return Err(Turned::Refused(reason)),
+            SaslReply::Broken(reason) => return Err(EntranceRefusal::Refused(reason)),
         }
         is_bare =
             header.api_key == ApiKey::SaslHandshake.code() && session.is_bare(header.api_version);
@@ -215,9 +215,9 @@ async fn sign_in(
     Ok(())
 }
 
-async fn refuse(reason: String) -> Result<(), Turned> {
+async fn refuse(reason: String) -> Result<(), EntranceRefusal> {
     tokio::time::sleep(REFUSAL_DELAY).await;
-    Err(Turned::Refused(reason))
+    Err(EntranceRefusal::Refused(reason))
 }
 
 async fn until_left(stream: &mut BoxStream) {
@@ -225,29 +225,32 @@ async fn until_left(stream: &mut BoxStream) {
     while matches!(stream.read(&mut ignored).await, Ok(1..)) {}
 }
 
-async fn next_frame(stream: &mut BoxStream, frames: &mut FrameBuffer) -> Result<Bytes, Turned> {
+async fn next_frame(
+    stream: &mut BoxStream,
+    frames: &mut FrameBuffer,
+) -> Result<Bytes, EntranceRefusal> {
     loop {
         if let Progress::Frame(frame) = frames.next_frame()? {
             return Ok(frame);
         }
         if frames.read_from(stream).await? == 0 {
-            return Err(Turned::Left(io::ErrorKind::UnexpectedEof.into()));
+            return Err(EntranceRefusal::Left(io::ErrorKind::UnexpectedEof.into()));
         }
     }
 }
 
 /// Clients ask for the versions before they sign in.
-async fn tell_versions(
+async fn api_versions_response(
     context: &RequestContext,
     service: &dyn Service,
     header: RequestHeader,
     body: Bytes,
-) -> Result<Vec<Part>, Turned> {
+) -> Result<Vec<Part>, EntranceRefusal> {
     match service.handle(Arc::new(context.clone()), header, body).await {
         Handled::Now(Answer::Response(parts)) => Ok(parts),
-        Handled::Now(Answer::Close(reason)) => Err(Turned::Refused(reason)),
+        Handled::Now(Answer::Close(reason)) => Err(EntranceRefusal::Refused(reason)),
         Handled::Now(Answer::None | Answer::Throttled(..)) | Handled::Later(..) => {
-            Err(Turned::Refused("the versions cannot be told".to_owned()))
+            Err(EntranceRefusal::Refused("the versions cannot be told".to_owned()))
         }
     }
 }

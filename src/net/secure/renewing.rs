@@ -2,8 +2,8 @@
 //! not know.
 //!
 //! The server ends a session's connection only when another request comes. So the sign-in begins with
-//! the first request that is sent once it is due. That request waits, and the answers to earlier ones
-//! are delivered meanwhile.
+//! the first request that is sent once it is due. That request waits, and the responses to earlier
+//! ones are delivered meanwhile.
 
 use std::future::Future;
 use std::io::{self, IoSlice};
@@ -226,7 +226,7 @@ impl AsyncWrite for Renewing {
         let first = slices.iter().find(|slice| !slice.is_empty());
         let rest = match first {
             Some(first) if is_due && !this.sent.is_between_frames() => {
-                first.get(..this.sent.rest().min(first.len()))
+                first.get(..this.sent.bytes_left().min(first.len()))
             }
             _ => None,
         };

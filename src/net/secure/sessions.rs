@@ -28,10 +28,10 @@ pub struct SaslGate {
     pub random: Arc<dyn Random>,
 }
 
-/// The answer to a message of SASL.
-pub enum Reply {
+/// The response to a message of SASL.
+pub enum SaslReply {
     /// A response without the frame's length. The connection goes on.
-    Answer(Vec<Part>),
+    Response(Vec<Part>),
     /// The client is not let in: it gets this response, and the connection ends for this reason.
     Refused(Vec<Part>, String),
     /// The connection ends at once, for this reason.
@@ -100,17 +100,17 @@ impl Session {
     }
 
     /// Answers a request that belongs to the sign-in.
-    pub fn answer(&mut self, header: &RequestHeader, body: Bytes) -> Reply {
+    pub fn respond(&mut self, header: &RequestHeader, body: Bytes) -> SaslReply {
         let version = header.api_version;
         if header.api_key == ApiKey::SaslHandshake.code() {
             return match read::<SaslHandshakeRequest>(version, body) {
-                Ok(request) => self.shake(&request, version, header.correlation_id),
-                Err(reason) => Reply::Broken(reason),
+                Ok(request) => self.handshake(&request, version, header.correlation_id),
+                Err(reason) => SaslReply::Broken(reason),
             };
         }
         match read::<SaslAuthenticateRequest>(version, body) {
-            Ok(request) => self.take(&request.auth_bytes, version, header.correlation_id),
-            Err(reason) => Reply::Broken(reason),
+            Ok(request) => self.authenticate(&request.auth_bytes, version, header.correlation_id),
+            Err(reason) => SaslReply::Broken(reason),
         }
     }
 
@@ -123,17 +123,17 @@ impl Session {
     ///
     /// # Errors
     /// The client is not let in. It learns nothing more than that the connection ends.
-    pub fn answer_bare(&mut self, message: &[u8]) -> Result<Bytes, String> {
-        let (answer, _) = self.step(message).map_err(|refusal| refusal.reason)?;
-        Ok(answer)
+    pub fn respond_bare(&mut self, message: &[u8]) -> Result<Bytes, String> {
+        let (response, _) = self.step(message).map_err(|refusal| refusal.reason)?;
+        Ok(response)
     }
 
-    fn shake(
+    fn handshake(
         &mut self,
         request: &SaslHandshakeRequest,
         version: i16,
         correlation_id: i32,
-    ) -> Reply {
+    ) -> SaslReply {
         let mechanism = Mechanism::from_name(&request.mechanism).ok();
         let mechanism = mechanism.filter(|it| self.gate.mechanisms.contains(it));
         let earlier = self.signed_in.as_ref().map(|signed_in| signed_in.mechanism);
@@ -152,23 +152,23 @@ impl Session {
         let response =
             SaslHandshakeResponse { error_code: error.code(), mechanisms: names.collect() };
         let Some(parts) = write::<SaslHandshakeRequest>(version, correlation_id, &response) else {
-            return Reply::Broken("the answer cannot be written".to_owned());
+            return SaslReply::Broken("the answer cannot be written".to_owned());
         };
         match error {
-            ErrorCode::None => Reply::Answer(parts),
+            ErrorCode::None => SaslReply::Response(parts),
             _ => {
-                let asked = &*request.mechanism;
+                let requested = &*request.mechanism;
                 let has: Vec<_> = self.gate.mechanisms.iter().map(|it| it.name()).collect();
                 let has = has.join(", ");
-                Reply::Refused(
+                SaslReply::Refused(
                     parts,
-                    format!("the client asks for {asked:?}, and the listener has {has}"),
+                    format!("the client asks for {requested:?}, and the listener has {has}"),
                 )
             }
         }
     }
 
-    fn take(&mut self, message: &[u8], version: i16, correlation_id: i32) -> Reply {
+    fn authenticate(&mut self, message: &[u8], version: i16, correlation_id: i32) -> SaslReply {
         let (response, refused) = match self.step(message) {
             Ok((auth_bytes, session_lifetime_ms)) => {
                 let response = SaslAuthenticateResponse {
@@ -189,9 +189,9 @@ impl Session {
         };
         let parts = write::<SaslAuthenticateRequest>(version, correlation_id, &response);
         match (parts, refused) {
-            (None, _) => Reply::Broken("the answer cannot be written".to_owned()),
-            (Some(parts), None) => Reply::Answer(parts),
-            (Some(parts), Some(reason)) => Reply::Refused(parts, reason),
+            (None, _) => SaslReply::Broken("the answer cannot be written".to_owned()),
+            (Some(parts), None) => SaslReply::Response(parts),
+            (Some(parts), Some(reason)) => SaslReply::Refused(parts, reason),
         }
     }
 
@@ -204,8 +204,8 @@ impl Session {
         let nonce = format!("{:016x}{:016x}", self.gate.random.bits(), self.gate.random.bits());
         let to_prove = exchange.to_prove().cloned();
         match exchange.answer(message, &nonce, &*self.gate.accounts)? {
-            Step::Continue(answer) => Ok((answer.into(), 0)),
-            Step::Done(answer, identity) => {
+            Step::Continue(response) => Ok((response.into(), 0)),
+            Step::Done(response, identity) => {
                 let mechanism = exchange.mechanism();
                 self.exchange = None;
                 if self.user().is_some_and(|earlier| earlier != identity.name) {
@@ -219,7 +219,7 @@ impl Session {
                 let signed_in = SignedIn { name, is_delegated, mechanism, proven, lasts, ends_at };
                 self.signed_in = Some(signed_in);
                 let lasts_ms = lasts.map_or(0, |lasts| lasts.as_millis());
-                Ok((answer.into(), i64::try_from(lasts_ms).unwrap_or(i64::MAX)))
+                Ok((response.into(), i64::try_from(lasts_ms).unwrap_or(i64::MAX)))
             }
         }
     }

@@ -22,8 +22,8 @@ use crate::types::{ErrorCode, Random};
 const CLIENT_ID: &str = "ottla";
 /// Both requests are sent in a version that every broker since Kafka 2.2 knows.
 const VERSION: i16 = 1;
-/// Far more than any answer to a sign-in.
-const MAX_ANSWER_BYTES: u32 = 1 << 20;
+/// Far more than any response to a sign-in.
+const MAX_RESPONSE_BYTES: u32 = 1 << 20;
 /// The size of a correlation id.
 const ID_BYTES: u32 = 4;
 
@@ -33,7 +33,7 @@ const CORRELATION_ID: i32 = -1;
 const MAX_PASSING_BYTES: usize = 1 << 20;
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// Answers to other requests that arrive amid a sign-in, as they came.
+/// Responses to other requests that arrive amid a sign-in, as they came.
 #[derive(Debug, Default)]
 pub struct Passing(Mutex<BytesMut>);
 
@@ -89,11 +89,11 @@ pub async fn sign_in(
     credential: &Credential,
     random: &dyn Random,
 ) -> io::Result<Option<Duration>> {
-    exchange(&mut Line { stream, passing: None }, credential, random).await
+    exchange(&mut SaslConnection { stream, passing: None }, credential, random).await
 }
 
-/// Signs in again on a connection that has been received up to `received`. Answers to other requests
-/// go to `passing`.
+/// Signs in again on a connection that has been received up to `received`. Responses to other
+/// requests go to `passing`.
 ///
 /// # Errors
 /// As [`sign_in`].
@@ -106,7 +106,7 @@ pub async fn sign_in_again(
 ) -> io::Result<Option<Duration>> {
     while !received.is_between_frames() {
         passing.room().await;
-        let length = received.rest();
+        let length = received.bytes_left();
         let mut bytes = vec![0; length.min(CHUNK_BYTES)];
         let read = stream.read(&mut bytes).await?;
         if read == 0 {
@@ -115,19 +115,19 @@ pub async fn sign_in_again(
         received.pass(&bytes[..read]);
         passing.push(&bytes[..read]);
     }
-    exchange(&mut Line { stream, passing: Some(passing) }, credential, random).await
+    exchange(&mut SaslConnection { stream, passing: Some(passing) }, credential, random).await
 }
 
 async fn exchange(
-    line: &mut Line<'_>,
+    connection: &mut SaslConnection<'_>,
     credential: &Credential,
     random: &dyn Random,
 ) -> io::Result<Option<Duration>> {
     let mechanism = credential.mechanism();
     let request = SaslHandshakeRequest { mechanism: mechanism.name().into() };
-    let shaken = line.call(&request).await?;
-    if shaken.error_code != 0 {
-        let has: Vec<&str> = shaken.mechanisms.iter().map(|name| &**name).collect();
+    let handshake = connection.call(&request).await?;
+    if handshake.error_code != 0 {
+        let has: Vec<&str> = handshake.mechanisms.iter().map(|name| &**name).collect();
         let has = has.join(", ");
         let name = mechanism.name();
         return Err(denied(format!("it does not take {name}, only {has}: check sasl.mechanism")));
@@ -136,15 +136,17 @@ async fn exchange(
     let (mut exchange, mut message) = ClientExchange::begin(credential, &nonce);
     loop {
         let request = SaslAuthenticateRequest { auth_bytes: message.into() };
-        let answer = line.call(&request).await?;
-        if answer.error_code != 0 {
-            let name = ErrorCode::from_code(answer.error_code).map_or("an error", ErrorCode::name);
-            let told = answer.error_message.map_or_else(|| name.to_owned(), |it| it.to_string());
-            return Err(denied(told));
+        let response = connection.call(&request).await?;
+        if response.error_code != 0 {
+            let name =
+                ErrorCode::from_code(response.error_code).map_or("an error", ErrorCode::name);
+            let reason =
+                response.error_message.map_or_else(|| name.to_owned(), |it| it.to_string());
+            return Err(denied(reason));
         }
-        message = exchange.answer(&answer.auth_bytes).map_err(denied)?;
+        message = exchange.answer(&response.auth_bytes).map_err(denied)?;
         if message.is_empty() {
-            let lasts_ms = u64::try_from(answer.session_lifetime_ms).unwrap_or(0);
+            let lasts_ms = u64::try_from(response.session_lifetime_ms).unwrap_or(0);
             return Ok((lasts_ms > 0).then(|| Duration::from_millis(lasts_ms)));
         }
     }
@@ -155,25 +157,25 @@ fn denied(reason: String) -> io::Error {
 }
 
 /// A connection during a sign-in.
-struct Line<'a> {
+struct SaslConnection<'a> {
     stream: &'a mut BoxStream,
-    /// Takes the answers to other requests, if there may be any.
+    /// Takes the responses to other requests, if there may be any.
     passing: Option<&'a Passing>,
 }
 
-impl Line<'_> {
+impl SaslConnection<'_> {
     async fn call<R: Request>(&mut self, request: &R) -> io::Result<R::Response> {
         let parts = encode_request(VERSION, CORRELATION_ID, Some(CLIENT_ID), request);
         self.stream.write_all(&Part::join(&parts.map_err(io::Error::other)?)).await?;
         self.stream.flush().await?;
-        let mut reader = Reader::new(self.answer().await?);
+        let mut reader = Reader::new(self.read_response().await?);
         decode_response_header(R::API, VERSION, &mut reader)
             .and_then(|_| R::Response::decode(&mut reader, VERSION))
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
     }
 
     /// Returns the next frame that answers the sign-in.
-    async fn answer(&mut self) -> io::Result<Bytes> {
+    async fn read_response(&mut self) -> io::Result<Bytes> {
         loop {
             let length = self.stream.read_u32().await?;
             let mut frame = vec![0; length.min(ID_BYTES) as usize];
@@ -186,7 +188,7 @@ impl Line<'_> {
                 passing.pass(self.stream, rest).await?;
                 continue;
             }
-            if length > MAX_ANSWER_BYTES {
+            if length > MAX_RESPONSE_BYTES {
                 let reason = format!(
                     "what answers there does not speak Kafka's protocol with SASL (a frame of {length} \
                      bytes)"

@@ -19,7 +19,7 @@ use rustls::InvalidMessage;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
 
-use super::entrance::Turned;
+use super::entrance::EntranceRefusal;
 use super::sign_in::sign_in;
 use super::*;
 use crate::net::client::{ClientOptions, Connection, SOFTWARE_NAME};
@@ -183,8 +183,8 @@ impl Listening {
             ClientOptions { connect_timeout: Duration::from_secs(20), ..ClientOptions::default() };
         let connected = Connection::connect(&*network, &self.address, options).await;
         let connection = connected.map_err(|error| error.to_string())?;
-        let answer = connection.call(&ApiVersionsRequest::default()).await;
-        answer.map(|answer| answer.throttle_time_ms).map_err(|error| error.to_string())
+        let response = connection.call(&ApiVersionsRequest::default()).await;
+        response.map(|response| response.throttle_time_ms).map_err(|error| error.to_string())
     }
 }
 
@@ -193,7 +193,7 @@ fn pair(key: &str, value: &str) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn certificates_say_who_is_at_either_end() {
+async fn tls_certificates_authenticate_server_and_client() {
     let (ours, foreign) = (Authority::new(), Authority::new());
     let plain = |_: &mut CertificateParams| {};
     let old = |params: &mut CertificateParams| {
@@ -275,12 +275,12 @@ async fn certificates_say_who_is_at_either_end() {
     for (about, server, client, expected) in cases {
         let tls = ServerTls::load(&tls(&settings(&server))).expect(about);
         let listening = listen(Entrance { tls: Some(Arc::new(tls)), sasl: None }).await;
-        let told = listening.knock(&settings(&client)).await;
+        let result = listening.knock(&settings(&client)).await;
         match expected {
-            Ok(length) => assert_eq!(told, Ok(length), "{about}"),
-            Err(said) => {
-                let error = told.expect_err(about);
-                assert!(error.contains(said), "{about}: {error}");
+            Ok(length) => assert_eq!(result, Ok(length), "{about}"),
+            Err(part) => {
+                let error = result.expect_err(about);
+                assert!(error.contains(part), "{about}: {error}");
             }
         }
     }
@@ -318,9 +318,9 @@ async fn a_certificate_that_has_expired_does_not_replace_one_that_is_valid() {
 }
 
 #[test]
-fn the_log_says_what_to_mend() {
+fn tls_handshake_errors_say_what_to_fix() {
     use rustls::{AlertDescription as Alert, CertificateError, Error};
-    for (cause, said) in [
+    for (cause, part) in [
         (Error::InvalidMessage(InvalidMessage::InvalidContentType), "check its security.protocol"),
         (Error::NoCertificatesPresented, "it shows no certificate"),
         (CertificateError::UnknownIssuer.into(), "add its authority to ssl.truststore.location"),
@@ -329,13 +329,13 @@ fn the_log_says_what_to_mend() {
         (Error::AlertReceived(Alert::UnknownCA), "does it trust the authority"),
         (Error::AlertReceived(Alert::BadCertificate), "for the host to which it connects?"),
     ] {
-        let turned = Turned::Tls(io::Error::new(io::ErrorKind::InvalidData, cause));
-        assert!(turned.to_string().contains(said), "{turned}");
+        let refusal = EntranceRefusal::Tls(io::Error::new(io::ErrorKind::InvalidData, cause));
+        assert!(refusal.to_string().contains(part), "{refusal}");
     }
 }
 
 /// Enters by a listener for users, whose other end is returned.
-fn enter() -> (BoxStream, JoinHandle<Result<(), Turned>>) {
+fn enter() -> (BoxStream, JoinHandle<Result<(), EntranceRefusal>>) {
     let (client, server) = tokio::io::duplex(1 << 16);
     let entrance = Entrance { tls: None, sasl: Some(gate(&[])) };
     let peer = "127.0.0.1:1".parse().unwrap();
@@ -347,32 +347,32 @@ fn enter() -> (BoxStream, JoinHandle<Result<(), Turned>>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_refused_can_read_why_before_the_connection_ends() {
+async fn sasl_failure_response_arrives_before_the_connection_closes() {
     let (mut client, entering) = enter();
     let credential = Credential::Password {
         mechanism: Mechanism::Plain,
         user: "ada".to_owned(),
         password: "wrong".to_owned(),
     };
-    let told = sign_in(&mut client, &credential, &SystemRandom).await.unwrap_err();
-    assert!(told.to_string().contains("Authentication failed"), "{told}");
+    let error = sign_in(&mut client, &credential, &SystemRandom).await.unwrap_err();
+    assert!(error.to_string().contains("Authentication failed"), "{error}");
     let ended = tokio::time::timeout(Duration::from_millis(500), client.read_u8()).await;
     assert!(ended.is_err(), "it ended with the answer");
     drop(client);
-    assert!(matches!(entering.await.unwrap(), Err(Turned::Refused(_))));
+    assert!(matches!(entering.await.unwrap(), Err(EntranceRefusal::Refused(_))));
 }
 
 #[tokio::test]
-async fn who_only_looks_if_the_port_is_open_is_not_logged_as_refused() {
+async fn port_probe_is_not_logged_as_a_refused_client() {
     let (client, entering) = enter();
     drop(client);
-    let turned = entering.await.unwrap().unwrap_err();
-    assert!(matches!(Ended::from(turned), Ended::ByPeer));
+    let refusal = entering.await.unwrap().unwrap_err();
+    assert!(matches!(Ended::from(refusal), Ended::ByPeer));
     let (mut client, entering) = enter();
     client.write_all(&[0, 0]).await.unwrap();
     drop(client);
-    let turned = entering.await.unwrap().unwrap_err();
-    assert!(matches!(Ended::from(turned), Ended::NotAdmitted(_)));
+    let refusal = entering.await.unwrap().unwrap_err();
+    assert!(matches!(Ended::from(refusal), Ended::NotAdmitted(_)));
 }
 
 fn gate(max_sessions: &[(Mechanism, Duration)]) -> Arc<SaslGate> {
@@ -395,22 +395,22 @@ fn signing_in(mechanism: &str, password: &str) -> BTreeMap<String, String> {
 }
 
 #[tokio::test]
-async fn users_sign_in() {
+async fn sasl_accepts_the_right_password_and_rejects_a_wrong_one() {
     let listening = listen(Entrance { tls: None, sasl: Some(gate(&[])) }).await;
     for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] {
-        let told = listening.knock(&signing_in(mechanism, "right")).await;
-        assert_eq!(told, Ok("User:ada".len() as i32), "{mechanism}");
-        let told = listening.knock(&signing_in(mechanism, "wrong")).await.unwrap_err();
-        assert!(told.contains("Authentication failed"), "{mechanism}: {told}");
+        let result = listening.knock(&signing_in(mechanism, "right")).await;
+        assert_eq!(result, Ok("User:ada".len() as i32), "{mechanism}");
+        let result = listening.knock(&signing_in(mechanism, "wrong")).await.unwrap_err();
+        assert!(result.contains("Authentication failed"), "{mechanism}: {result}");
     }
-    let told = listening.knock(&BTreeMap::new()).await;
-    assert!(told.is_ok(), "the versions are told to everybody: {told:?}");
+    let result = listening.knock(&BTreeMap::new()).await;
+    assert!(result.is_ok(), "the versions are told to everybody: {result:?}");
 }
 
 #[tokio::test]
-async fn a_session_that_is_over_ends_the_connection() {
+async fn expired_sasl_session_ends_the_connection() {
     let at_once = [(Mechanism::Plain, Duration::ZERO)];
     let listening = listen(Entrance { tls: None, sasl: Some(gate(&at_once)) }).await;
-    let told = listening.knock(&signing_in("PLAIN", "right")).await.unwrap_err();
-    assert!(told.contains("ended"), "{told}");
+    let error = listening.knock(&signing_in("PLAIN", "right")).await.unwrap_err();
+    assert!(error.contains("ended"), "{error}");
 }

@@ -12,7 +12,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::net::secure::trust::{ClientsJudge, ServersJudge, Trusted};
+use crate::net::secure::trust::{ClientVerifier, ServerVerifier, Trusted};
 use crate::net::transport::{BoxStream, HostPort};
 use crate::security::certificate::{self, Validity};
 use crate::security::keystore::{
@@ -115,7 +115,7 @@ impl Stores {
 }
 
 /// A client that has shown its certificate, or none.
-pub struct TlsGuest {
+pub struct AcceptedTls {
     pub stream: BoxStream,
     /// The subject of its certificate.
     pub subject: Option<String>,
@@ -147,7 +147,7 @@ impl ServerTls {
         let provider = provider(&settings.cipher_suites)?;
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&versions(settings))?;
-        let builder = match asked_of_clients(settings.client_auth) {
+        let builder = match client_auth_value(settings.client_auth) {
             None => builder.with_no_client_auth(),
             Some(name) => {
                 let trusted = trusted.ok_or(TlsError::NoTrustStore(name))?;
@@ -157,7 +157,7 @@ impl ServerTls {
                     ClientAuth::None | ClientAuth::Requested => judge.allow_unauthenticated(),
                 };
                 let standard = judge.build().map_err(unusable)?;
-                let judge = ClientsJudge { standard, trusted: Trusted(trusted) };
+                let judge = ClientVerifier { standard, trusted: Trusted(trusted) };
                 builder.with_client_cert_verifier(Arc::new(judge))
             }
         };
@@ -197,12 +197,12 @@ impl ServerTls {
     ///
     /// # Errors
     /// The client speaks no TLS, or is not trusted.
-    pub async fn accept(&self, stream: BoxStream) -> io::Result<TlsGuest> {
+    pub async fn accept(&self, stream: BoxStream) -> io::Result<AcceptedTls> {
         let stream = self.acceptor.accept(stream).await?;
         let (_, session) = stream.get_ref();
         let shown = session.peer_certificates().and_then(|chain| chain.first());
         let subject = shown.and_then(|der| certificate::facts(der)).map(|facts| facts.subject);
-        Ok(TlsGuest { stream: Box::new(stream), subject })
+        Ok(AcceptedTls { stream: Box::new(stream), subject })
     }
 }
 
@@ -213,7 +213,7 @@ impl std::fmt::Debug for ServerTls {
 }
 
 /// The value of `ssl.client.auth`, if clients may show certificates.
-fn asked_of_clients(client_auth: ClientAuth) -> Option<&'static str> {
+fn client_auth_value(client_auth: ClientAuth) -> Option<&'static str> {
     match client_auth {
         ClientAuth::None => None,
         ClientAuth::Requested => Some("requested"),
@@ -255,7 +255,7 @@ impl ClientTls {
         let trusted = trusted.unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
         let standard =
             WebPkiServerVerifier::builder_with_provider(roots(&trusted), Arc::clone(&provider));
-        let judge = ServersJudge {
+        let judge = ServerVerifier {
             standard: standard.build().map_err(unusable)?,
             trusted: Trusted(trusted),
             verifies_host_names: settings.verifies_host_names,

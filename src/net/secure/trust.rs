@@ -71,13 +71,13 @@ pub fn fault(why: &CertificateError) -> String {
 
 /// Judges the certificates of servers.
 #[derive(Debug)]
-pub struct ServersJudge {
+pub struct ServerVerifier {
     pub standard: Arc<WebPkiServerVerifier>,
     pub trusted: Trusted,
     pub verifies_host_names: bool,
 }
 
-impl ServersJudge {
+impl ServerVerifier {
     fn verify_name(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -117,7 +117,7 @@ fn has_common_name(end_entity: &CertificateDer<'_>, name: &ServerName<'_>, error
     !has_others && common_names.any(|common| common.eq_ignore_ascii_case(&host))
 }
 
-impl ServerCertVerifier for ServersJudge {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -168,12 +168,12 @@ impl ServerCertVerifier for ServersJudge {
 
 /// Judges the certificates of clients.
 #[derive(Debug)]
-pub struct ClientsJudge {
+pub struct ClientVerifier {
     pub standard: Arc<dyn ClientCertVerifier>,
     pub trusted: Trusted,
 }
 
-impl ClientCertVerifier for ClientsJudge {
+impl ClientCertVerifier for ClientVerifier {
     fn offer_client_auth(&self) -> bool {
         self.standard.offer_client_auth()
     }

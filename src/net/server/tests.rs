@@ -1,5 +1,5 @@
-//! Tests servers with hostile clients over real loopback sockets. The service gives the answer that
-//! the request asks for.
+//! Tests servers with hostile clients over real loopback sockets. The service gives the response
+//! that the request asks for.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::collections::HashMap;
@@ -31,9 +31,9 @@ struct Echo {
     begun: AtomicUsize,
     /// The number of first phases completed.
     ended: AtomicUsize,
-    /// The gates of waiting answers (`w`, `l`) and waiting first phases (`p`), by answer.
+    /// The gates of waiting responses (`w`, `l`) and waiting first phases (`p`), by response.
     gates: Mutex<HashMap<Bytes, oneshot::Receiver<()>>>,
-    /// What answers (`l`) hold until their gates open, and first phases (`k`) for a moment.
+    /// What responses (`l`) hold until their gates open, and first phases (`k`) for a moment.
     lock: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -60,10 +60,10 @@ impl Service for EchoService {
             assert!(["PLAINTEXT", "SECOND"].contains(&&*context.listener));
             let rest = body.slice(1..);
             let correlation_id = Bytes::copy_from_slice(&header.correlation_id.to_be_bytes());
-            let answer = Answer::Response(vec![correlation_id.into(), rest.clone().into()]);
+            let response = Answer::Response(vec![correlation_id.into(), rest.clone().into()]);
             let gate = echo.gates.lock().remove(&rest);
             let handled = match body[0] {
-                b'n' => Handled::Now(answer),
+                b'n' => Handled::Now(response),
                 b'0' => Handled::Now(Answer::None),
                 b'c' => Handled::Now(Answer::Close("asked to".to_owned())),
                 b'b' => {
@@ -77,7 +77,7 @@ impl Service for EchoService {
                             true => {
                                 Answer::Response(vec![Bytes::from(vec![0; LARGE_BYTES]).into()])
                             }
-                            false => answer,
+                            false => response,
                         }
                     };
                     Handled::Later(Box::pin(waits), Begins::Soon)
@@ -90,17 +90,17 @@ impl Service for EchoService {
                         if let Some(gate) = gate {
                             let _ = gate.await;
                         }
-                        answer
+                        response
                     };
                     Handled::Later(Box::pin(holds), Begins::Soon)
                 }
                 b'k' => {
                     drop(echo.lock.lock().await);
-                    Handled::Now(answer)
+                    Handled::Now(response)
                 }
                 b'p' => {
                     let _ = gate.unwrap().await;
-                    Handled::Now(answer)
+                    Handled::Now(response)
                 }
                 other => panic!("what is {other}?"),
             };
@@ -202,7 +202,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn answers_leave_in_request_order_while_waits_run_side_by_side() {
+async fn responses_leave_in_request_order_while_their_futures_run_concurrently() {
     let fixture = start(ServerLimits::default()).await;
     let (slow, slower) = (fixture.echo.gate("slow"), fixture.echo.gate("slower"));
     let mut client = fixture.connect().await;
@@ -217,10 +217,10 @@ async fn answers_leave_in_request_order_while_waits_run_side_by_side() {
     }
 }
 
-/// One client has a large answer unread, or ready behind another one. What its other answers hold
-/// has to come free all the same.
+/// One client has a large response unread, or ready behind another one. What its other responses
+/// hold has to come free all the same.
 #[tokio::test]
-async fn no_answer_keeps_a_lock_because_its_client_takes_or_awaits_another() {
+async fn begun_response_releases_its_lock_while_another_is_unread_or_pending() {
     for large_comes_first in [true, false] {
         let fixture = start(ServerLimits::default()).await;
         let (first, holding) = (fixture.echo.gate("first"), fixture.echo.gate("holding"));
@@ -245,7 +245,7 @@ async fn no_answer_keeps_a_lock_because_its_client_takes_or_awaits_another() {
 }
 
 #[tokio::test]
-async fn a_first_phase_ends_though_it_waits_for_an_answer_that_is_given_up() {
+async fn first_phase_ends_when_the_response_that_holds_its_lock_is_dropped() {
     let fixture = start(ServerLimits::default()).await;
     let _never = fixture.echo.gate("holding");
     let mut client = fixture.connect().await;
@@ -276,7 +276,7 @@ async fn the_next_request_begins_after_the_first_phase_of_the_one_before() {
 }
 
 #[tokio::test]
-async fn a_lost_connection_drops_waits_but_no_first_phase() {
+async fn lost_connection_drops_pending_responses_but_completes_the_first_phase() {
     let fixture = start(ServerLimits::default()).await;
     let wait = fixture.echo.gate("wait");
     let phase = fixture.echo.gate("phase");
@@ -301,7 +301,7 @@ async fn requests_sent_before_the_client_hung_up_are_handled() {
 }
 
 #[tokio::test]
-async fn strangers_and_impossible_frames_end_the_connection() {
+async fn other_protocols_and_invalid_frames_end_the_connection() {
     let fixture = start(ServerLimits::default()).await;
     let cases: [&[u8]; 9] = [
         &[0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc],
@@ -327,7 +327,7 @@ async fn strangers_and_impossible_frames_end_the_connection() {
 }
 
 #[tokio::test]
-async fn what_was_answered_before_the_garbage_still_arrives() {
+async fn responses_before_a_garbage_frame_are_still_sent() {
     let fixture = start(ServerLimits::default()).await;
     for last in [request(3, b"c"), vec![0xff; 4]] {
         let mut client = fixture.connect().await;
@@ -338,7 +338,7 @@ async fn what_was_answered_before_the_garbage_still_arrives() {
 }
 
 #[tokio::test]
-async fn a_client_that_takes_no_answers_is_not_read_further() {
+async fn requests_are_not_read_from_a_client_that_reads_no_responses() {
     let fixture = start(ServerLimits::default()).await;
     let mut client = fixture.connect().await;
     let requests: Vec<u8> = (0..200).flat_map(|id| request(id, b"b")).collect();
@@ -349,7 +349,7 @@ async fn a_client_that_takes_no_answers_is_not_read_further() {
         other.send(&request(id, b"nx")).await;
         other.receive().await;
     }
-    // The kernel's buffers take a few answers of 4 MiB; 200 of them would be 800 MiB.
+    // The kernel's buffers take a few responses of 4 MiB; 200 of them would be 800 MiB.
     let begun = fixture.echo.begun.load(Ordering::SeqCst) - 20;
     assert!(begun < 20, "{begun} answers of 4 MiB are held for a client that takes none");
     drop(client);
@@ -357,7 +357,7 @@ async fn a_client_that_takes_no_answers_is_not_read_further() {
 }
 
 #[tokio::test]
-async fn large_requests_wait_for_their_share_and_small_ones_do_not() {
+async fn large_requests_wait_for_queued_max_request_bytes_and_small_ones_do_not() {
     let limits = ServerLimits { queued_max_request_bytes: Some(1 << 20), ..Default::default() };
     let fixture = start(limits).await;
     let mut large = b"nlarge".to_vec();
@@ -387,7 +387,7 @@ async fn large_requests_wait_for_their_share_and_small_ones_do_not() {
 }
 
 #[tokio::test]
-async fn connections_over_the_limit_wait_until_there_is_room() {
+async fn connections_over_max_connections_wait_until_there_is_room() {
     let fixture = start(ServerLimits { max_connections: 2, ..Default::default() }).await;
     let (first, mut second) = (fixture.connect().await, fixture.connect().await);
     until("both to be there", || fixture.server.connections() == 2).await;
@@ -404,7 +404,7 @@ async fn connections_over_the_limit_wait_until_there_is_room() {
 }
 
 #[tokio::test]
-async fn a_connection_over_the_limit_of_its_address_is_closed_at_once() {
+async fn connection_over_max_connections_per_ip_is_closed_at_once() {
     let fixture = start(ServerLimits { max_connections_per_ip: 1, ..Default::default() }).await;
     let first = fixture.connect().await;
     until("it to be there", || fixture.server.connections() == 1).await;
@@ -417,7 +417,7 @@ async fn a_connection_over_the_limit_of_its_address_is_closed_at_once() {
 }
 
 #[tokio::test]
-async fn a_broker_takes_the_place_of_the_client_that_was_silent_longest() {
+async fn broker_connection_evicts_the_client_that_was_idle_longest() {
     let fixture = start(ServerLimits { max_connections: 2, ..Default::default() }).await;
     let listener = TcpNetwork.bind(&HostPort::new("127.0.0.1", 0)).await.unwrap();
     let address = HostPort::from(listener.local_addr().unwrap());
@@ -437,7 +437,7 @@ async fn a_broker_takes_the_place_of_the_client_that_was_silent_longest() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_full_still_stops() {
+async fn server_at_max_connections_still_shuts_down() {
     let fixture = start(ServerLimits { max_connections: 1, ..Default::default() }).await;
     let mut first = fixture.connect().await;
     until("it to be there", || fixture.server.connections() == 1).await;
@@ -447,7 +447,7 @@ async fn a_server_that_is_full_still_stops() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn silent_and_dribbling_connections_are_closed_and_waiting_ones_are_not() {
+async fn idle_and_stalled_connections_are_closed_and_waiting_ones_are_not() {
     let limits = ServerLimits {
         connections_max_idle: Some(Duration::from_secs(60)),
         queued_max_request_bytes: Some(1 << 20),
@@ -476,7 +476,7 @@ async fn silent_and_dribbling_connections_are_closed_and_waiting_ones_are_not() 
 }
 
 #[tokio::test]
-async fn a_shutdown_finishes_what_has_begun_and_takes_nothing_new() {
+async fn shutdown_finishes_begun_requests_and_takes_no_new_ones() {
     let fixture = start(ServerLimits::default()).await;
     let wait = fixture.echo.gate("wait");
     let mut client = fixture.connect().await;
@@ -521,7 +521,7 @@ async fn one_listener_closes_and_the_others_go_on() {
 }
 
 #[tokio::test]
-async fn a_shutdown_cuts_waits_off_when_its_time_is_over() {
+async fn shutdown_drops_pending_responses_after_the_grace_period() {
     let fixture = start(ServerLimits::default()).await;
     let _wait = fixture.echo.gate("wait");
     let mut client = fixture.connect().await;
@@ -534,7 +534,7 @@ async fn a_shutdown_cuts_waits_off_when_its_time_is_over() {
 }
 
 #[tokio::test]
-async fn peers_are_known_by_their_first_bytes() {
+async fn quorum_peers_are_recognised_by_their_magic_bytes() {
     let fixture = start(ServerLimits::default()).await;
     let mut peer = fixture.connect().await;
     for byte in [0xff, b'O', b'T', b'T', 0, 1] {
@@ -556,7 +556,7 @@ fn garbage(seed: u64, length: usize) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn garbage_ends_its_connection_and_harms_nobody() {
+async fn garbage_ends_only_its_own_connection() {
     let fixture = start(ServerLimits::default()).await;
     for seed in 0..200 {
         let mut client = fixture.connect().await;
@@ -578,7 +578,7 @@ async fn garbage_ends_its_connection_and_harms_nobody() {
 }
 
 #[tokio::test]
-async fn a_large_request_that_waits_for_its_turn_holds_back_the_next_but_not_the_end() {
+async fn large_in_turn_request_blocks_the_next_request_but_not_a_disconnect() {
     let fixture = start(ServerLimits::default()).await;
     let large = request(1, &[b't'; 64 << 10]);
     let mut leaving = fixture.connect().await;
@@ -589,7 +589,7 @@ async fn a_large_request_that_waits_for_its_turn_holds_back_the_next_but_not_the
     let mut staying = fixture.connect().await;
     staying.send(&[large, request(2, b"nnext")].concat()).await;
     fixture.begun(2).await;
-    // Once another client has its answer, the server has seen all that came before.
+    // Once another client has its response, the server has seen all that came before.
     let mut other = fixture.connect().await;
     other.send(&request(3, b"nother")).await;
     other.receive().await;
@@ -597,7 +597,7 @@ async fn a_large_request_that_waits_for_its_turn_holds_back_the_next_but_not_the
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_read_is_closed_when_another_response_needs_its_memory() {
+async fn slow_reader_is_closed_when_another_response_needs_its_memory() {
     let clock = Arc::new(ManualClock::at(TimestampMs(0)));
     let limits = ServerLimits { queued_max_response_bytes: 1, ..Default::default() };
     let fixture = start_with(limits, clock.clone()).await;

@@ -63,16 +63,16 @@ impl Service for Slow {
         header: RequestHeader,
         body: Bytes,
     ) -> BoxFuture<'static, Handled> {
-        let answer = Versions.handle(context, header, body);
+        let response = Versions.handle(context, header, body);
         Box::pin(async move {
-            let answer = Box::pin(async move {
+            let response = Box::pin(async move {
                 tokio::time::sleep(Duration::from_millis(500)).await;
-                match answer.await {
-                    Handled::Now(answer) => answer,
-                    Handled::Later(answer, _) => answer.await,
+                match response.await {
+                    Handled::Now(response) => response,
+                    Handled::Later(response, _) => response.await,
                 }
             });
-            Handled::Later(answer, Begins::Soon)
+            Handled::Later(response, Begins::Soon)
         })
     }
 }
@@ -120,7 +120,7 @@ impl Network for Once {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_signs_in_again_before_its_session_ends_and_loses_no_request() {
+async fn client_reauthenticates_before_its_session_ends_and_loses_no_request() {
     let memory = Memory::new();
     let _server = serve_in(&memory);
     let connection = connect_by("SCRAM-SHA-512", &memory).await;
@@ -129,15 +129,15 @@ async fn a_client_signs_in_again_before_its_session_ends_and_loses_no_request() 
         let pause = if round == 50 { 30_000 } else { round * 17 % 300 };
         tokio::time::sleep(Duration::from_millis(pause)).await;
         let request = ApiVersionsRequest::default();
-        let answers = (0..3).map(|_| connection.send(&request).unwrap());
-        try_join_all(answers).await.unwrap_or_else(|error| panic!("round {round}: {error}"));
+        let responses = (0..3).map(|_| connection.send(&request).unwrap());
+        try_join_all(responses).await.unwrap_or_else(|error| panic!("round {round}: {error}"));
     }
     assert!(!connection.is_closed());
     assert_eq!(memory.connections.load(Ordering::Relaxed), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_lasts_as_long_as_its_mechanism_lets_it() {
+async fn sasl_session_lifetime_depends_on_the_mechanism() {
     let memory = Memory::new();
     let _server = serve_in(&memory);
     let connection = connect_by("SCRAM-SHA-256", &memory).await;
@@ -146,22 +146,22 @@ async fn a_session_lasts_as_long_as_its_mechanism_lets_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_nodes_of_the_cluster_may_fail_to_sign_in_again() {
+async fn only_cluster_nodes_may_skip_reauthentication() {
     let memory = Memory::new();
     let _server = serve_in(&memory);
     for (user, may_go_on) in [("node", true), ("ada", false)] {
         let connection = connect(&Once(Arc::clone(&memory), user)).await;
         for _ in 0..2 {
             tokio::time::sleep(Duration::from_secs(11)).await;
-            let answer = connection.call(&ApiVersionsRequest::default()).await;
-            assert_eq!(answer.is_ok(), may_go_on, "{user}: {answer:?}");
+            let response = connection.call(&ApiVersionsRequest::default()).await;
+            assert_eq!(response.is_ok(), may_go_on, "{user}: {response:?}");
         }
     }
 }
 
 /// A follower takes a closed connection for a sign that its leader has died, but not the end of a session.
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_ends_after_its_session_is_signed_out_and_not_closed() {
+async fn connection_lost_after_session_expiry_is_a_signed_out_error() {
     for (seconds, is_signed_out) in [(1, false), (11, true)] {
         let memory = Memory::new();
         let server = serve_in(&memory);

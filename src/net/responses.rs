@@ -1,9 +1,9 @@
-//! The answers of one connection. They become ready in any order and are sent in the order of the
+//! The responses of one connection. They become ready in any order and are sent in the order of the
 //! requests.
 //!
-//! The future of an answer may hold a lock, or be the next that gets one. So once it has begun it is
-//! polled until it is done, whatever the client does. Memory is bounded by what begins: nothing does
-//! while much is unsent, and large answers begin one after the other.
+//! The future of a response may hold a lock, or be the next that gets one. So once it has begun it
+//! is polled until it is done, whatever the client does. Memory is bounded by what begins: nothing
+//! does while much is unsent, and large responses begin one after the other.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 
 use crate::net::service::{Answer, Begins};
 
-/// An answer that is not ready.
+/// A response that is not ready.
 struct Waiting {
     future: BoxFuture<'static, Answer>,
     begins: Begins,
@@ -23,15 +23,15 @@ struct Waiting {
     request_bytes: usize,
 }
 
-/// The state of a request's answer.
+/// The state of a request's response.
 enum Slot {
     Ready(Answer),
     Waiting(Waiting),
 }
 
-/// The answers not sent yet.
+/// The responses not sent yet.
 #[derive(Default)]
-pub struct Answers {
+pub struct ResponseQueue {
     /// In the order of the requests.
     slots: VecDeque<Slot>,
     waiting: usize,
@@ -39,14 +39,14 @@ pub struct Answers {
     in_turn_request_bytes: usize,
 }
 
-impl Answers {
-    /// Adds the answer to the next request.
-    pub fn push(&mut self, answer: Answer) {
-        self.ready_bytes += answer.size_bytes();
-        self.slots.push_back(Slot::Ready(answer));
+impl ResponseQueue {
+    /// Adds the response to the next request.
+    pub fn push(&mut self, response: Answer) {
+        self.ready_bytes += response.size_bytes();
+        self.slots.push_back(Slot::Ready(response));
     }
 
-    /// Adds the answer to the next request, which is ready once `future` completes.
+    /// Adds the response to the next request, which is ready once `future` completes.
     pub fn push_later(
         &mut self,
         future: BoxFuture<'static, Answer>,
@@ -64,12 +64,12 @@ impl Answers {
         }));
     }
 
-    /// Takes the next answer in order, if it is ready.
+    /// Takes the next response in order, if it is ready.
     pub fn pop(&mut self) -> Option<Answer> {
         match self.slots.pop_front()? {
-            Slot::Ready(answer) => {
-                self.ready_bytes -= answer.size_bytes();
-                Some(answer)
+            Slot::Ready(response) => {
+                self.ready_bytes -= response.size_bytes();
+                Some(response)
             }
             waiting @ Slot::Waiting(_) => {
                 self.slots.push_front(waiting);
@@ -78,9 +78,9 @@ impl Answers {
         }
     }
 
-    /// Waits until at least one more answer is ready; for ever if none is outstanding. Another one
-    /// begins only if less than `room_bytes` would be sent before it. Can be cancelled and called
-    /// again, but must not be left out: answers that have begun depend on it.
+    /// Waits until at least one more response is ready; for ever if none is outstanding. Another
+    /// one begins only if less than `room_bytes` would be sent before it. Can be cancelled and
+    /// called again, but must not be left out: responses that have begun depend on it.
     pub async fn wait(&mut self, room_bytes: usize) {
         poll_fn(|context| self.poll(context, room_bytes)).await;
     }
@@ -93,34 +93,34 @@ impl Answers {
             if let Slot::Waiting(waiting) = slot {
                 let has_room = match is_first {
                     true => before_bytes < room_bytes,
-                    // What is ready behind an answer that is not has to be kept.
+                    // What is ready behind a response that is not has to be kept.
                     false => waiting.begins == Begins::Soon && self.ready_bytes < room_bytes,
                 };
                 waiting.has_begun |= has_room;
                 if waiting.has_begun
-                    && let Poll::Ready(answer) = waiting.future.poll_unpin(context)
+                    && let Poll::Ready(response) = waiting.future.poll_unpin(context)
                 {
-                    self.ready_bytes += answer.size_bytes();
+                    self.ready_bytes += response.size_bytes();
                     self.waiting -= 1;
                     self.in_turn_request_bytes -= waiting.request_bytes;
-                    *slot = Slot::Ready(answer);
+                    *slot = Slot::Ready(response);
                     came = Poll::Ready(());
                 }
             }
             match slot {
-                Slot::Ready(answer) => before_bytes += answer.size_bytes(),
+                Slot::Ready(response) => before_bytes += response.size_bytes(),
                 Slot::Waiting(_) => is_first = false,
             }
         }
         came
     }
 
-    /// True if an answer is not ready yet.
+    /// True if a response is not ready yet.
     pub fn is_waiting(&self) -> bool {
         self.waiting > 0
     }
 
-    /// The number of answers that are not ready, or wait behind one that is not.
+    /// The number of responses that are not ready, or wait behind one that is not.
     pub fn len(&self) -> usize {
         self.slots.len()
     }
@@ -129,12 +129,12 @@ impl Answers {
         self.slots.is_empty()
     }
 
-    /// The size of the requests whose answers begin in turn and are not ready.
+    /// The size of the requests whose responses begin in turn and are not ready.
     pub fn in_turn_request_bytes(&self) -> usize {
         self.in_turn_request_bytes
     }
 
-    /// The size of the ready answers.
+    /// The size of the ready responses.
     pub fn ready_bytes(&self) -> usize {
         self.ready_bytes
     }
@@ -156,10 +156,10 @@ mod tests {
         Answer::Response(vec![Bytes::from_static(text.as_bytes()).into()])
     }
 
-    fn popped(answers: &mut Answers) -> Vec<String> {
+    fn popped(responses: &mut ResponseQueue) -> Vec<String> {
         let mut texts = Vec::new();
-        while let Some(answer) = answers.pop() {
-            texts.push(match answer {
+        while let Some(next) = responses.pop() {
+            texts.push(match next {
                 Answer::Response(parts) => String::from_utf8(Part::join(&parts).into()).unwrap(),
                 Answer::Throttled(..) | Answer::None => "-".to_owned(),
                 Answer::Close(reason) => reason,
@@ -169,57 +169,57 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_leave_in_the_order_of_the_requests() {
-        let mut answers = Answers::default();
+    async fn responses_leave_in_request_order() {
+        let mut responses = ResponseQueue::default();
         let (first, wait_first) = oneshot::channel();
         let (third, wait_third) = oneshot::channel();
-        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon, 1);
-        answers.push(response("second"));
-        answers.push_later(Box::pin(async { wait_third.await.unwrap() }), Begins::Soon, 1);
-        answers.push(Answer::None);
-        assert_eq!((popped(&mut answers), answers.ready_bytes()), (vec![], 6));
+        responses.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon, 1);
+        responses.push(response("second"));
+        responses.push_later(Box::pin(async { wait_third.await.unwrap() }), Begins::Soon, 1);
+        responses.push(Answer::None);
+        assert_eq!((popped(&mut responses), responses.ready_bytes()), (vec![], 6));
         third.send(response("third")).unwrap();
-        answers.wait(100).await;
-        assert_eq!((popped(&mut answers), answers.ready_bytes()), (vec![], 11));
+        responses.wait(100).await;
+        assert_eq!((popped(&mut responses), responses.ready_bytes()), (vec![], 11));
         first.send(response("first")).unwrap();
-        answers.wait(100).await;
-        assert_eq!(popped(&mut answers), ["first", "second", "third", "-"]);
-        assert_eq!((answers.len(), answers.ready_bytes()), (0, 0));
-        assert!(!answers.is_waiting());
+        responses.wait(100).await;
+        assert_eq!(popped(&mut responses), ["first", "second", "third", "-"]);
+        assert_eq!((responses.len(), responses.ready_bytes()), (0, 0));
+        assert!(!responses.is_waiting());
     }
 
     #[tokio::test]
-    async fn large_answers_begin_one_after_the_other_and_none_without_room() {
-        let mut answers = Answers::default();
+    async fn in_turn_responses_begin_one_at_a_time_and_none_without_room() {
+        let mut responses = ResponseQueue::default();
         let begun = Arc::new(AtomicUsize::new(0));
         for begins in [Begins::InTurn, Begins::InTurn, Begins::Soon, Begins::Soon] {
             let begun = Arc::clone(&begun);
-            let answer = async move {
+            let future = async move {
                 begun.fetch_add(1, Ordering::SeqCst);
                 tokio::task::yield_now().await;
                 response("four")
             };
-            answers.push_later(Box::pin(answer), begins, 1);
+            responses.push_later(Box::pin(future), begins, 1);
         }
         for (room_bytes, expected) in [(0, 0), (100, 3), (0, 3), (4, 3), (5, 4)] {
-            let _ = answers.wait(room_bytes).now_or_never();
+            let _ = responses.wait(room_bytes).now_or_never();
             assert_eq!(begun.load(Ordering::SeqCst), expected, "with room for {room_bytes} bytes");
         }
     }
 
     #[tokio::test]
-    async fn a_slow_first_answer_keeps_the_others_from_piling_up_but_not_itself() {
-        let mut answers = Answers::default();
+    async fn slow_first_response_bounds_later_responses_but_is_still_polled() {
+        let mut responses = ResponseQueue::default();
         let (first, wait_first) = oneshot::channel();
-        answers.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon, 1);
+        responses.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon, 1);
         for _ in 0..10 {
-            answers.push_later(Box::pin(std::future::ready(response("four"))), Begins::Soon, 1);
+            responses.push_later(Box::pin(std::future::ready(response("four"))), Begins::Soon, 1);
         }
-        answers.wait(10).await;
-        assert_eq!(answers.ready_bytes(), 12);
-        assert!(answers.wait(10).now_or_never().is_none());
+        responses.wait(10).await;
+        assert_eq!(responses.ready_bytes(), 12);
+        assert!(responses.wait(10).now_or_never().is_none());
         first.send(response("first")).unwrap();
-        answers.wait(10).await;
-        assert_eq!(popped(&mut answers).len(), 4);
+        responses.wait(10).await;
+        assert_eq!(popped(&mut responses).len(), 4);
     }
 }
