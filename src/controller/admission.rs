@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::controller::formation::{Candidate, Formation, FormationError};
-use crate::controller::peer::message::{JoinAnswer, JoinRequest, PeerRequest, PeerResponse};
+use crate::controller::peer::message::{JoinRequest, JoinResponse, PeerRequest, PeerResponse};
 use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::controller::raft::contacts::Contacts;
 use crate::controller::raft::types::{MemberNode, Raft, address, leads};
@@ -183,15 +183,15 @@ impl Admission {
             let mut explanations = Vec::new();
             for client in clients.values() {
                 match client.call(&request, JOIN_PATIENCE).await {
-                    Ok(PeerResponse::Join(JoinAnswer::Member)) => return Ok(()),
-                    Ok(PeerResponse::Join(JoinAnswer::Refused { reason })) => {
+                    Ok(PeerResponse::Join(JoinResponse::Member)) => return Ok(()),
+                    Ok(PeerResponse::Join(JoinResponse::Refused { reason })) => {
                         return Err(AdmissionError::Refused(reason));
                     }
-                    Ok(PeerResponse::Join(JoinAnswer::Wait { reason })) => {
+                    Ok(PeerResponse::Join(JoinResponse::Wait { reason })) => {
                         explanations = vec![reason];
                         break;
                     }
-                    Ok(PeerResponse::Join(JoinAnswer::NotLeader)) => {
+                    Ok(PeerResponse::Join(JoinResponse::NotLeader)) => {
                         leader = self.leader_by(client).await.or(leader);
                     }
                     Ok(_) => {

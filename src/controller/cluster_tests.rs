@@ -43,7 +43,7 @@ async fn one_node_forms_a_cluster_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_nodes_form_elect_and_change_through_a_follower() {
+async fn three_nodes_elect_a_leader_and_take_commands_through_a_follower() {
     let mut cluster = Cluster::new(3);
     cluster.start_all().await;
     let follower = cluster.follower().await;
@@ -59,7 +59,7 @@ async fn three_nodes_form_elect_and_change_through_a_follower() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_quorum_whose_addresses_have_all_changed_finds_itself() {
+async fn quorum_recovers_after_all_its_addresses_have_changed() {
     for voters in [1, 3] {
         let mut cluster = Cluster::new(voters);
         cluster.start_all().await;
@@ -76,11 +76,11 @@ async fn a_quorum_whose_addresses_have_all_changed_finds_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_in_doubt_makes_certain_by_itself() {
+async fn leader_in_doubt_confirms_its_leadership_again_by_itself() {
     let mut cluster = Cluster::new(1);
     cluster.start_all().await;
     let controller = cluster.controller(1);
-    controller.office.doubt();
+    controller.leadership.doubt();
     assert!(!controller.is_active());
     eventually("the leader to be certain again", || controller.is_active()).await;
     drop(controller);
@@ -207,7 +207,7 @@ async fn a_second_live_directory_of_a_node_id_is_refused_with_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_cut_off_steps_aside_and_follows_when_it_is_back() {
+async fn partitioned_leader_steps_down_and_follows_when_it_is_back() {
     let mut cluster = Cluster::new(3);
     let old = cluster.start_all().await;
     let others: Vec<i32> = (1..=3).filter(|id| *id != old).collect();
@@ -233,7 +233,7 @@ async fn a_leader_that_is_cut_off_steps_aside_and_follows_when_it_is_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_heard_but_does_not_hear_does_not_block_the_election() {
+async fn leader_behind_a_one_way_partition_does_not_block_the_election() {
     let mut cluster = Cluster::new(3);
     let deaf = cluster.start_all().await;
     let others: Vec<i32> = (1..=3).filter(|id| *id != deaf).collect();
@@ -293,7 +293,7 @@ async fn a_silent_broker_is_fenced_when_its_session_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn brokers_come_into_service_survive_a_new_controller_and_leave_in_order() {
+async fn brokers_are_unfenced_survive_a_controller_failover_and_shut_down() {
     let mut cluster = Cluster::new(3);
     let first = cluster.start_all().await;
     let mut brokers = BTreeMap::new();
@@ -323,7 +323,7 @@ async fn brokers_come_into_service_survive_a_new_controller_and_leave_in_order()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_of_the_release_before_works_beside_others_until_features_are_raised() {
+async fn node_of_the_previous_release_is_accepted_until_features_are_raised() {
     let mut cluster = Cluster::new(3);
     cluster.builds.insert(3, Build::first_release());
     cluster.start_all().await;
@@ -369,7 +369,7 @@ async fn a_node_of_the_release_before_works_beside_others_until_features_are_rai
     let kept_out = client.call(&PeerRequest::Ping, Duration::from_secs(20)).await;
     let reason = "node 9 runs Ottla 0.1.0, which knows metadata.version only up to 4.3-IV0";
     assert!(
-        matches!(&kept_out, Err(PeerError::Refused { reason: told, .. }) if told.contains(reason)),
+        matches!(&kept_out, Err(PeerError::Refused { reason: message, .. }) if message.contains(reason)),
         "{kept_out:?}"
     );
     cluster.stop().await;
@@ -435,7 +435,7 @@ async fn every_controller_can_be_replaced_by_another_machine() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_controller_that_is_gone_can_be_forgotten() {
+async fn controller_that_is_gone_can_be_unregistered() {
     let mut cluster = Cluster::new(3);
     cluster.start_all().await;
     let (gone, other) = (cluster.follower().await, cluster.active().await);
@@ -456,7 +456,7 @@ async fn a_controller_that_is_gone_can_be_forgotten() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn controllers_that_know_only_addresses_form_a_cluster_and_take_others_in() {
+async fn controllers_with_only_bootstrap_servers_form_a_cluster_and_admit_others() {
     let mut cluster = Cluster::new(3);
     let servers = cluster.voters.drain(..).map(|it| HostPort::new(it.host, it.port)).collect();
     cluster.bootstrap = Bootstrap { servers, is_controller: true, joins_voters: false };
@@ -473,7 +473,7 @@ async fn controllers_that_know_only_addresses_form_a_cluster_and_take_others_in(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_loses_its_vote_gives_way() {
+async fn leader_removed_from_the_voters_is_replaced() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.start_all().await;
     let other = cluster.follower().await;

@@ -11,7 +11,7 @@ use crate::net::transport::HostPort;
 use crate::types::{Monotonic, NodeId, TimestampMs};
 
 /// A voter that has not answered for this time and two round trips does not answer.
-const ANSWER: Duration = Duration::from_secs(1);
+const RESPONSE_TIME: Duration = Duration::from_secs(1);
 
 /// A controller, as this node reaches it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl Controller {
             let metrics = metrics.borrow();
             let membership = metrics.membership_config.membership();
             let voters = membership.voter_ids().filter_map(|voter| membership.get_node(&voter));
-            voters.map(|voter| self.last_answer(now, voter.node_id)).collect()
+            voters.map(|voter| self.last_response(now, voter.node_id)).collect()
         };
         // A leader that has lost its majority may still send something.
         answers.sort_unstable_by(|one, other| other.cmp(one));
@@ -94,13 +94,13 @@ impl Controller {
 
     /// Returns the same if it is longer than a session: then much may have changed since.
     pub fn old_metadata(&self) -> Option<Duration> {
-        Some(self.metadata_age()).filter(|age| *age > self.office.session())
+        Some(self.metadata_age()).filter(|age| *age > self.leadership.session())
     }
 
     /// Returns what keeps controllers from their work, as far as this node sees it, in sentences.
     pub fn troubles(&self) -> Vec<String> {
         let now = self.clock.monotonic();
-        let patience = ANSWER + self.peers.round_trips.longest() * 2;
+        let patience = RESPONSE_TIME + self.peers.round_trips.longest() * 2;
         let metrics = self.raft.metrics();
         let unreached = {
             let metrics = metrics.borrow();
@@ -109,9 +109,9 @@ impl Controller {
             let is_unreached = |voter: &&MemberNode| {
                 let heard = self.vouching.lock().known(voter.node_id).map(|known| known.heard);
                 heard.is_some_and(|at| now.since(at) < patience)
-                    && now.since(self.last_answer(now, voter.node_id)) > patience
+                    && now.since(self.last_response(now, voter.node_id)) > patience
             };
-            let told = voters.filter(is_unreached).map(|voter| {
+            let warnings = voters.filter(is_unreached).map(|voter| {
                 format!(
                     "controller {} connects to node {}, which cannot connect to it at {}: look for a firewall, \
                      an expired certificate, or an address that others cannot use. It does not lead while no \
@@ -121,7 +121,7 @@ impl Controller {
                     address(voter)
                 )
             });
-            told.collect::<Vec<_>>()
+            warnings.collect::<Vec<_>>()
         };
         self.lost_contact().map(|lost| lost.to_string()).into_iter().chain(unreached).collect()
     }
@@ -131,14 +131,14 @@ impl Controller {
     pub fn lost_contact(&self) -> Option<LostContact> {
         let age = self.old_metadata()?;
         let (now, wall) = (self.clock.monotonic(), self.clock.wall());
-        let patience = ANSWER + self.peers.round_trips.longest() * 2;
+        let patience = RESPONSE_TIME + self.peers.round_trips.longest() * 2;
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
         let membership = metrics.membership_config.membership();
         let voters = membership.voter_ids().filter_map(|voter| membership.get_node(&voter));
         let mut voters: Vec<Voter> = voters
             .map(|voter| {
-                let silence = now.since(self.last_answer(now, voter.node_id));
+                let silence = now.since(self.last_response(now, voter.node_id));
                 let ago = i64::try_from(silence.as_millis()).unwrap_or(i64::MAX);
                 let silent_since =
                     (silence > patience).then_some(TimestampMs(wall.0.saturating_sub(ago)));
@@ -166,7 +166,7 @@ impl Controller {
         }
     }
 
-    fn last_answer(&self, now: Monotonic, voter: NodeId) -> Monotonic {
+    fn last_response(&self, now: Monotonic, voter: NodeId) -> Monotonic {
         match voter == self.itself.node_id {
             true => now,
             false => self.pulse.answered(voter).unwrap_or(self.contacts.began()),
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_says_who_is_missing_since_when_and_what_to_do() {
+    fn lost_contact_message_names_silent_controllers_and_the_remedy() {
         let voter = |id, silent_since: Option<i64>| Voter {
             node_id: NodeId(id),
             address: HostPort::new(format!("c{id}"), 9093),

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
+use crate::controller::leadership::{ControllerLeadership, Pending};
 use crate::controller::machine::{
     Command, Decision, Liveness, MAX_PARTITION_CHANGES, Note, Options, Reply, Situation, decide,
     decide_once,
 };
-use crate::controller::office::{Office, Pending};
 use crate::controller::peer::Builds;
 use crate::controller::quorum_info;
 use crate::controller::raft::types::{EntryData, EntryOutcome, Raft};
@@ -47,7 +47,7 @@ const ATTEMPTS: usize = 4;
 pub struct DecisionLoop {
     pub raft: Raft,
     /// Knows whether this node is the active controller, and the brokers' sessions.
-    pub office: Arc<Office>,
+    pub leadership: Arc<ControllerLeadership>,
     /// The committed image.
     pub metadata: Arc<dyn MetadataSource>,
     pub options: Options,
@@ -81,13 +81,13 @@ struct Draft {
     size_bytes: usize,
     partition_changes: usize,
     last_signs: Vec<LastSign>,
-    asker: Asker,
+    requester: Requester,
     turns: Turns,
 }
 
 /// The client that requested the changes in an entry.
 #[derive(Debug, Default, PartialEq, Eq)]
-enum Asker {
+enum Requester {
     #[default]
     None,
     One(String),
@@ -114,9 +114,9 @@ impl DecisionLoop {
 
     async fn serve(&mut self, mut batch: Vec<Pending>) {
         for _ in 0..ATTEMPTS {
-            let Some(term) = self.office.make_certain(&self.raft).await else { break };
+            let Some(term) = self.leadership.confirm(&self.raft).await else { break };
             self.begin_term(term);
-            batch.retain(|pending| !pending.answer.is_closed());
+            batch.retain(|pending| !pending.reply_to.is_closed());
             let (base, decided, drafts) = self.decide_all(term, batch);
             match self.commit(term, base, decided, drafts).await {
                 (_, Ok(())) => return,
@@ -129,7 +129,7 @@ impl DecisionLoop {
         }
         for pending in batch {
             // A caller that is gone needs no answer.
-            let _ = pending.answer.send(Err(ErrorCode::NotController));
+            let _ = pending.reply_to.send(Err(ErrorCode::NotController));
         }
     }
 
@@ -145,8 +145,8 @@ impl DecisionLoop {
                 self.liveness.note(Note::Unfenced { node_id, broker_epoch, at });
             }
         }
-        self.liveness.live = self.office.live_brokers();
-        self.liveness.silent = self.office.silent_brokers();
+        self.liveness.live = self.leadership.live_brokers();
+        self.liveness.silent = self.leadership.silent_brokers();
         self.liveness.members = quorum_info::members(&self.raft.metrics().borrow(), &self.builds);
     }
 
@@ -158,8 +158,8 @@ impl DecisionLoop {
         let (mut decided, mut drafts) = (Vec::new(), Vec::new());
         for pending in batch {
             let decision = self.decide(&working, pending.id, pending.command.clone());
-            let sign = self.office.last_sign(&pending.command);
-            let occasion = (sign, pending.asked_by.as_deref());
+            let sign = self.leadership.last_sign(&pending.command);
+            let occasion = (sign, pending.requested_by.as_deref());
             match take_in(&mut working, &mut drafts, &decision.groups, occasion) {
                 Ok(()) => decided.push(Decided {
                     pending,
@@ -173,17 +173,17 @@ impl DecisionLoop {
                     tracing::error!(
                         "a change does not fit into an entry of the metadata log: {error}"
                     );
-                    let _ = pending.answer.send(Err(ErrorCode::UnknownServerError));
+                    let _ = pending.reply_to.send(Err(ErrorCode::UnknownServerError));
                 }
             }
         }
-        self.tell_of_office(term, &working, &mut drafts);
+        self.announce_leadership(term, &working, &mut drafts);
         (base, decided, drafts)
     }
 
     /// The first entry of a term names the new active controller. If there is nothing to decide, an
     /// entry is made for this alone; nobody waits for it.
-    fn tell_of_office(&self, term: u64, image: &Image, drafts: &mut Vec<Draft>) {
+    fn announce_leadership(&self, term: u64, image: &Image, drafts: &mut Vec<Draft>) {
         let known = image.timeline.controller();
         if known.is_some_and(|(_, known)| known == term) {
             return;
@@ -191,7 +191,7 @@ impl DecisionLoop {
         if drafts.is_empty() {
             drafts.push(Draft::default());
         }
-        let sign = known.and_then(|(node, _)| self.office.connection_broke(node));
+        let sign = known.and_then(|(node, _)| self.leadership.connection_broke(node));
         if let Some(first) = drafts.first_mut() {
             first.last_signs.extend(sign);
         }
@@ -224,7 +224,7 @@ impl DecisionLoop {
             while let Some(done) = decided.next_if(|next| next.due_after <= committed) {
                 done.notes.into_iter().for_each(|note| self.liveness.note(note));
                 // A caller that is gone needs no answer.
-                let _ = done.pending.answer.send(Ok(done.reply));
+                let _ = done.pending.reply_to.send(Ok(done.reply));
             }
             let Some(draft) = drafts.next() else { return (Vec::new(), Ok(())) };
             let data = EntryData {
@@ -235,9 +235,9 @@ impl DecisionLoop {
                     at: self.clock.wall(),
                     controller: self.options.node_id,
                     last_signs: draft.last_signs,
-                    asked_by: match draft.asker {
-                        Asker::One(client) => Some(client),
-                        Asker::None | Asker::Several => None,
+                    asked_by: match draft.requester {
+                        Requester::One(client) => Some(client),
+                        Requester::None | Requester::Several => None,
                     },
                 }),
             };
@@ -257,14 +257,14 @@ impl DecisionLoop {
             },
             Ok(Err(error)) => {
                 tracing::debug!("a proposal was not taken: {error}");
-                self.office.doubt();
+                self.leadership.doubt();
                 Err(Failure::NotController)
             }
             Err(_) => {
                 tracing::warn!(
                     "a change of the metadata was not committed in {COMMIT_PATIENCE:?}: whether it will be is not known"
                 );
-                self.office.doubt();
+                self.leadership.doubt();
                 Err(Failure::NotController)
             }
         }
@@ -276,14 +276,15 @@ fn take_in(
     working: &mut Image,
     drafts: &mut Vec<Draft>,
     groups: &[Vec<MetadataRecord>],
-    (sign, asked_by): (Option<LastSign>, Option<&str>),
+    (sign, requested_by): (Option<LastSign>, Option<&str>),
 ) -> Result<(), String> {
     let mut image = working.clone();
     let mut encoded = Vec::with_capacity(groups.len());
     for group in groups {
         let mut draft = Draft {
             last_signs: sign.into_iter().collect(),
-            asker: asked_by.map_or(Asker::None, |client| Asker::One(client.to_owned())),
+            requester: requested_by
+                .map_or(Requester::None, |client| Requester::One(client.to_owned())),
             ..Draft::default()
         };
         for record in group {
@@ -320,7 +321,9 @@ fn take_in(
 impl Draft {
     /// True if the same client requested both, or no client requested at least one of them.
     fn goes_with(&self, other: &Draft) -> bool {
-        self.asker == other.asker || self.asker == Asker::None || other.asker == Asker::None
+        self.requester == other.requester
+            || self.requester == Requester::None
+            || other.requester == Requester::None
     }
 
     fn has_room_for(&self, other: &Draft) -> bool {
@@ -333,10 +336,10 @@ impl Draft {
         self.size_bytes += other.size_bytes;
         self.partition_changes += other.partition_changes;
         self.last_signs.extend(other.last_signs);
-        self.asker = match (std::mem::take(&mut self.asker), other.asker) {
-            (asker, Asker::None) | (Asker::None, asker) => asker,
+        self.requester = match (std::mem::take(&mut self.requester), other.requester) {
+            (requester, Requester::None) | (Requester::None, requester) => requester,
             (one, another) if one == another => one,
-            _ => Asker::Several,
+            _ => Requester::Several,
         };
         self.turns.absorb(other.turns);
     }
@@ -349,7 +352,7 @@ mod tests {
     use crate::metadata::ConfigResource;
 
     #[test]
-    fn an_entry_names_its_client_while_entries_are_few() {
+    fn entry_names_its_requester_until_there_are_too_many_entries() {
         let (mut image, mut drafts) = (Image::default(), Vec::new());
         let clients = [Some("a"), None, Some("a"), Some("b"), Some("c"), Some("d"), Some("a")];
         for (number, client) in clients.into_iter().enumerate() {
@@ -360,9 +363,9 @@ mod tests {
             };
             take_in(&mut image, &mut drafts, &[vec![record]], (None, client)).unwrap();
         }
-        let found = drafts.iter().map(|draft| (&draft.asker, draft.records.len()));
-        let one = |client: &str| Asker::One(client.to_owned());
-        let expected = [(&one("a"), 3), (&one("b"), 1), (&one("c"), 1), (&Asker::Several, 2)];
+        let found = drafts.iter().map(|draft| (&draft.requester, draft.records.len()));
+        let one = |client: &str| Requester::One(client.to_owned());
+        let expected = [(&one("a"), 3), (&one("b"), 1), (&one("c"), 1), (&Requester::Several, 2)];
         assert_eq!(found.collect::<Vec<_>>(), expected);
     }
 }

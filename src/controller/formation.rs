@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::controller::peer::message::{FormAnswer, FormQuery, PeerRequest, PeerResponse};
+use crate::controller::peer::message::{FormQuery, FormResponse, PeerRequest, PeerResponse};
 use crate::controller::peer::{PeerClient, PeerError};
 use crate::controller::raft::types::{MemberNode, address};
 use crate::net::transport::HostPort;
@@ -91,15 +91,15 @@ impl Candidate {
         let request = PeerRequest::Form(FormQuery { voters: Vec::new(), cluster_id: None });
         let mut rounds = 0;
         loop {
-            let answers = futures::future::join_all(servers.iter().map(async |server| {
-                let answer = server.call(&request, PATIENCE).await?;
-                Ok::<_, PeerError>((answer, server.who(PATIENCE).await?.node_id))
+            let responses = futures::future::join_all(servers.iter().map(async |server| {
+                let response = server.call(&request, PATIENCE).await?;
+                Ok::<_, PeerError>((response, server.who(PATIENCE).await?.node_id))
             }));
             let (mut voters, mut waiting_for) = (BTreeMap::new(), Vec::new());
-            for (answer, server) in answers.await.into_iter().zip(&servers) {
+            for (response, server) in responses.await.into_iter().zip(&servers) {
                 let target = server.target();
-                match answer {
-                    Ok((PeerResponse::Form(FormAnswer::Formed), _)) => return Ok(Vec::new()),
+                match response {
+                    Ok((PeerResponse::Form(FormResponse::Formed), _)) => return Ok(Vec::new()),
                     Ok((_, node_id)) => {
                         if let Some(first) = voters.insert(node_id, target.clone()) {
                             let second = target.clone();
@@ -169,16 +169,16 @@ impl Candidate {
     async fn round(&self) -> Result<Round, FormationError> {
         let query = FormQuery { voters: self.voters.clone(), cluster_id: self.cluster_id.clone() };
         let request = PeerRequest::Form(query);
-        let answers = futures::future::join_all(
+        let responses = futures::future::join_all(
             self.clients.iter().map(|client| client.call(&request, PATIENCE)),
         )
         .await;
         let mut round = Round { bound_to: self.cluster_id.clone(), ..Round::default() };
         round.free.insert(self.directory_id, self.voters[0].clone());
-        for (answer, voter) in answers.into_iter().zip(&self.voters[1..]) {
+        for (response, voter) in responses.into_iter().zip(&self.voters[1..]) {
             let name = format!("voter {} at {}:{}", voter.node_id, voter.host, voter.port);
-            match answer {
-                Ok(PeerResponse::Form(answer)) => round.hear(voter, &name, answer)?,
+            match response {
+                Ok(PeerResponse::Form(response)) => round.hear(voter, &name, response)?,
                 Ok(_) => round.waiting_for.push(format!("{name} (it answered out of turn)")),
                 Err(error) => round.waiting_for.push(format!("{name} ({error})")),
             }
@@ -192,14 +192,14 @@ impl Round {
         &mut self,
         voter: &MemberNode,
         name: &str,
-        answer: FormAnswer,
+        response: FormResponse,
     ) -> Result<(), FormationError> {
-        match answer {
-            FormAnswer::Formed => self.formed = true,
-            FormAnswer::OtherVoters { voters } => self
+        match response {
+            FormResponse::Formed => self.formed = true,
+            FormResponse::OtherVoters { voters } => self
                 .waiting_for
                 .push(format!("{name} (its controllers are {}, not ours)", show_voters(&voters))),
-            FormAnswer::Free { directory_id, cluster_id } => {
+            FormResponse::Free { directory_id, cluster_id } => {
                 match (&self.bound_to, cluster_id) {
                     (Some(ours), Some(theirs)) if *ours != theirs => {
                         return Err(FormationError::OtherCluster {
@@ -244,28 +244,28 @@ mod tests {
         MemberNode { node_id: NodeId(id), host: "h".to_owned(), port: 9 }
     }
 
-    fn free(directory: u64, cluster: Option<&str>) -> FormAnswer {
-        FormAnswer::Free {
+    fn free(directory: u64, cluster: Option<&str>) -> FormResponse {
+        FormResponse::Free {
             directory_id: DirectoryId::from(directory),
             cluster_id: cluster.map(str::to_owned),
         }
     }
 
-    fn hear(bound_to: Option<&str>, answers: &[FormAnswer]) -> Result<Round, FormationError> {
+    fn hear(bound_to: Option<&str>, responses: &[FormResponse]) -> Result<Round, FormationError> {
         let mut round = Round { bound_to: bound_to.map(str::to_owned), ..Round::default() };
-        for (id, answer) in answers.iter().enumerate() {
-            round.hear(&voter(id as i32), "v", answer.clone())?;
+        for (id, response) in responses.iter().enumerate() {
+            round.hear(&voter(id as i32), "v", response.clone())?;
         }
         Ok(round)
     }
 
     #[test]
-    fn what_voters_answer_and_what_follows() {
+    fn formation_round_follows_from_the_voters_responses() {
         let round = hear(None, &[free(1, None), free(2, Some("x"))]).unwrap();
         assert_eq!((round.free.len(), round.bound_to.as_deref()), (2, Some("x")));
         assert!(round.waiting_for.is_empty() && !round.formed);
-        assert!(hear(None, &[free(1, None), FormAnswer::Formed]).unwrap().formed);
-        let other = FormAnswer::OtherVoters { voters: vec![voter(9)] };
+        assert!(hear(None, &[free(1, None), FormResponse::Formed]).unwrap().formed);
+        let other = FormResponse::OtherVoters { voters: vec![voter(9)] };
         assert!(hear(None, &[other]).unwrap().waiting_for[0].contains("9@h:9"));
         assert!(matches!(
             hear(Some("y"), &[free(1, Some("x"))]),

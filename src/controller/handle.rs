@@ -10,12 +10,12 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use crate::controller::admission::{self, AdmissionError};
+use crate::controller::leadership::{ControllerLeadership, Pending};
 use crate::controller::machine::{Command, Refusal, Reply};
 use crate::controller::membership::Membership;
-use crate::controller::office::{Office, Pending};
 use crate::controller::peer::message::{
-    Disown, HeartbeatAnswer, HeartbeatRequest, Origin, PeerRequest, PeerResponse, QuorumChange,
-    Submission,
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, Disown, Origin, PeerRequest, PeerResponse,
+    QuorumChange, Submission,
 };
 use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::controller::pulse::Pulse;
@@ -76,7 +76,7 @@ pub struct Controller {
     pub(super) seeds: Arc<Seeds>,
     pub(super) directory: Arc<LogDirectory>,
     pub(super) raft: Raft,
-    pub(super) office: Arc<Office>,
+    pub(super) leadership: Arc<ControllerLeadership>,
     pub(super) tally: Arc<Tally>,
     pub(super) membership: Membership,
     pub(super) metadata: Arc<dyn MetadataSource>,
@@ -97,7 +97,7 @@ pub struct Controller {
     /// Whether this node may lead: not while the other voters cannot connect to it.
     pub(super) standing: Mutex<Standing>,
     /// The cluster of the leader that last contacted this node.
-    pub(super) told_cluster_id: Mutex<Option<String>>,
+    pub(super) leader_cluster_id: Mutex<Option<String>>,
     /// False until it is certain that no other process uses this node's directory.
     pub(super) place_is_ours: watch::Sender<bool>,
     pub(super) offload: Arc<dyn Offload>,
@@ -169,7 +169,7 @@ impl Controller {
 
     /// Returns the term in which this node is the active controller at this moment.
     pub fn active_term(&self) -> Option<u64> {
-        self.office.active_term()
+        self.leadership.active_term()
     }
 
     /// Returns the active controller as far as this node knows; it may be gone already.
@@ -194,7 +194,7 @@ impl Controller {
 
     /// Returns the quorum as its leader sees it.
     pub async fn describe_quorum(&self, deadline: Monotonic) -> Result<QuorumInfo, ErrorCode> {
-        match self.ask_active(deadline, |_| PeerRequest::DescribeQuorum).await? {
+        match self.call_active(deadline, |_| PeerRequest::DescribeQuorum).await? {
             PeerResponse::DescribeQuorum(result) => result,
             _ => Err(ErrorCode::UnknownServerError),
         }
@@ -223,7 +223,7 @@ impl Controller {
                 None => PeerRequest::Submit(submission),
             }
         };
-        match self.ask_active(context.deadline, request).await? {
+        match self.call_active(context.deadline, request).await? {
             PeerResponse::Submit(result) => result,
             _ => Err(ErrorCode::UnknownServerError),
         }
@@ -245,7 +245,7 @@ impl Controller {
         };
         let mut last = Refusal::from(ErrorCode::RequestTimedOut);
         loop {
-            match self.ask_active(deadline, request).await {
+            match self.call_active(deadline, request).await {
                 Ok(PeerResponse::ChangeQuorum(Err(refusal)))
                     if refusal.code == ErrorCode::RequestTimedOut =>
                 {
@@ -264,12 +264,12 @@ impl Controller {
     /// is fenced.
     pub async fn heartbeat(
         &self,
-        request: HeartbeatRequest,
+        request: BrokerHeartbeatRequest,
         patience: Duration,
-    ) -> Result<HeartbeatAnswer, ErrorCode> {
+    ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         match self.route(0).ok_or(ErrorCode::NotController)? {
-            Route::Here => self.office.heartbeat(&request),
-            Route::There(_) if self.contacts.leaderless() > self.office.session() => {
+            Route::Here => self.leadership.heartbeat(&request),
+            Route::There(_) if self.contacts.leaderless() > self.leadership.session() => {
                 Err(ErrorCode::NotController)
             }
             Route::There(client) => {
@@ -305,23 +305,23 @@ impl Controller {
         &self,
         command: Command,
         id: Option<Uuid>,
-        asked_by: Option<String>,
+        requested_by: Option<String>,
         patience: Duration,
     ) -> Result<Reply, ErrorCode> {
-        let (answer, answered) = oneshot::channel();
-        let asking = async {
-            self.commands.send(Pending { command, id, asked_by, answer }).await.ok()?;
-            answered.await.ok()
+        let (reply_to, reply) = oneshot::channel();
+        let submitting = async {
+            self.commands.send(Pending { command, id, requested_by, reply_to }).await.ok()?;
+            reply.await.ok()
         };
-        match tokio::time::timeout(patience, asking).await {
-            Ok(answer) => answer.unwrap_or(Err(ErrorCode::NotController)),
+        match tokio::time::timeout(patience, submitting).await {
+            Ok(reply) => reply.unwrap_or(Err(ErrorCode::NotController)),
             Err(_) => Err(ErrorCode::RequestTimedOut),
         }
     }
 
     /// Asks one possible active controller after another, until one answers anything but
     /// NOT_CONTROLLER or time is up.
-    async fn ask_active(
+    async fn call_active(
         &self,
         deadline: Monotonic,
         request: impl Fn(Duration) -> PeerRequest + Send + Sync,
@@ -333,19 +333,19 @@ impl Controller {
             }
             let patience = remaining.min(ATTEMPT_PATIENCE);
             let leader = self.raft.metrics().borrow().current_leader;
-            let answer = match self.route(tried) {
+            let response = match self.route(tried) {
                 None => None,
-                Some(Route::Here) => Some(self.answer(request(patience)).await),
+                Some(Route::Here) => Some(self.respond(request(patience)).await),
                 Some(Route::There(client)) => {
-                    let asked = request(patience);
-                    let answer = tokio::select! {
+                    let peer_request = request(patience);
+                    let response = tokio::select! {
                         biased;
-                        answer = client.call(&asked, patience) => answer.map(Some),
+                        response = client.call(&peer_request, patience) => response.map(Some),
                         // The peer's machine may be gone without a word, so a new leader ends the
                         // wait.
                         () = self.until_led_by_other_than(leader) => Ok(None),
                     };
-                    match answer {
+                    match response {
                         // Every other attempt goes to the leader, and no other node could do it.
                         Err(PeerError::TooOld { .. }) if tried % 2 == 0 => {
                             return Err(ErrorCode::UnsupportedVersion);
@@ -354,12 +354,12 @@ impl Controller {
                             self.note_missed(&client);
                             None
                         }
-                        Ok(answer) => answer,
+                        Ok(response) => response,
                     }
                 }
             };
-            match answer {
-                Some(answer) if !is_not_controller(&answer) => return Ok(answer),
+            match response {
+                Some(response) if !is_not_controller(&response) => return Ok(response),
                 Some(_) | None => tokio::time::sleep(RETRY_PAUSE.min(remaining)).await,
             }
         }
@@ -432,9 +432,9 @@ impl Controller {
     }
 }
 
-fn is_not_controller(answer: &PeerResponse) -> bool {
+fn is_not_controller(response: &PeerResponse) -> bool {
     matches!(
-        answer,
+        response,
         PeerResponse::Submit(Err(ErrorCode::NotController))
             | PeerResponse::DescribeQuorum(Err(ErrorCode::NotController))
             | PeerResponse::ChangeQuorum(Err(Refusal { code: ErrorCode::NotController, .. }))

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use crate::controller::handle::{Controller, Submitter};
 use crate::controller::machine::{Command, Refusal, RegisterBroker, Reply};
-use crate::controller::peer::message::{HeartbeatAnswer, HeartbeatRequest};
+use crate::controller::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use crate::log::LogDirectory;
 use crate::metadata::{Endpoint, Image};
 use crate::storage::{Offload, offload};
@@ -66,9 +66,9 @@ pub trait ControllerChannel: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Reply, ErrorCode>> + Send;
     fn heartbeat(
         &self,
-        request: HeartbeatRequest,
+        request: BrokerHeartbeatRequest,
         patience: Duration,
-    ) -> impl Future<Output = Result<HeartbeatAnswer, ErrorCode>> + Send;
+    ) -> impl Future<Output = Result<BrokerHeartbeatResponse, ErrorCode>> + Send;
     /// Returns the newest image.
     fn image(&self) -> Arc<Image>;
     /// True if a witness has just vouched that this broker is alive. Without one, another broker
@@ -83,9 +83,9 @@ impl ControllerChannel for Controller {
 
     async fn heartbeat(
         &self,
-        request: HeartbeatRequest,
+        request: BrokerHeartbeatRequest,
         patience: Duration,
-    ) -> Result<HeartbeatAnswer, ErrorCode> {
+    ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         Controller::heartbeat(self, request, patience).await
     }
 
@@ -171,8 +171,8 @@ impl BrokerLifecycle {
             failed: watch::Sender::new(None),
         });
         let mut tasks = JoinSet::new();
-        let asking = Arc::clone(&link);
-        let is_vouched_for = Box::new(move || asking.is_vouched_for());
+        let channel = Arc::clone(&link);
+        let is_vouched_for = Box::new(move || channel.is_vouched_for());
         tasks.spawn(live(options, link, Arc::clone(&shared)));
         BrokerLifecycle { shared, is_vouched_for, tasks: Mutex::new(tasks) }
     }
@@ -208,12 +208,12 @@ impl BrokerLifecycle {
     }
 
     /// Tells whether a leader or coordinator here may send its answer to a request of the time
-    /// `asked`: it may if no other broker can have begun to answer in its place since then. `None`
+    /// `received_at`: it may if no other broker can have begun to answer in its place since then. `None`
     /// while that is not known, as a witness or the controller may be late on a busy machine.
-    pub fn may_answer(&self, asked: Monotonic) -> Option<bool> {
+    pub fn may_answer(&self, received_at: Monotonic) -> Option<bool> {
         let now = self.shared.clock.monotonic();
         let Heard { sent, given_up } = *self.shared.heard.lock();
-        if given_up.is_some_and(|at| at >= asked) {
+        if given_up.is_some_and(|at| at >= received_at) {
             return Some(false);
         }
         // A broker that was out of service all the time has refused the request.
@@ -221,7 +221,7 @@ impl BrokerLifecycle {
         let ends = sent.plus(self.shared.session);
         if now <= ends {
             (self.is_vouched_for)().then_some(true)
-        } else if ends < asked {
+        } else if ends < received_at {
             Some(true)
         } else {
             (now > ends.plus(self.shared.session)).then_some(false)
@@ -406,7 +406,7 @@ async fn heartbeat<L: ControllerChannel>(
         // A broker that was given up must know so before it serves again: anything it found until
         // then is of no use.
         let knows_that_it_is_fenced = shared.heard.lock().sent.is_none();
-        let request = HeartbeatRequest {
+        let request = BrokerHeartbeatRequest {
             node_id,
             broker_epoch,
             ready: wishes.logs_loaded
@@ -417,23 +417,23 @@ async fn heartbeat<L: ControllerChannel>(
         let sent = shared.clock.monotonic();
         let mut pause = options.heartbeat;
         match link.heartbeat(request, options.heartbeat * 2).await {
-            Ok(answer) => {
+            Ok(response) => {
                 if sent.since(answered) > options.session {
                     due = None;
                 }
                 answered = sent;
-                if answer.fenced {
+                if response.fenced {
                     due = None;
                     shared.note(None);
                 } else if shared.is_live()
-                    || link.image().offset() >= *due.get_or_insert(answer.offset)
+                    || link.image().offset() >= *due.get_or_insert(response.offset)
                 {
                     due = None;
                     shared.note(Some(sent));
                 } else {
                     pause = IMPATIENT.min(pause);
                 }
-                if wishes.stop && answer.should_shut_down {
+                if wishes.stop && response.should_shut_down {
                     let deadline = sent.plus(options.session);
                     let command = Command::CompleteControlledShutdown { node_id, broker_epoch };
                     match link.submit(command, deadline).await {
@@ -441,12 +441,16 @@ async fn heartbeat<L: ControllerChannel>(
                         other => tracing::debug!("not fenced yet: {other:?}"),
                     }
                 }
-                let state = match answer {
+                let state = match response {
                     _ if wishes.stop => BrokerState::Stopping(broker_epoch),
-                    HeartbeatAnswer { fenced: true, .. } => BrokerState::Fenced(broker_epoch),
-                    HeartbeatAnswer { fenced: false, .. } => BrokerState::Running(broker_epoch),
+                    BrokerHeartbeatResponse { fenced: true, .. } => {
+                        BrokerState::Fenced(broker_epoch)
+                    }
+                    BrokerHeartbeatResponse { fenced: false, .. } => {
+                        BrokerState::Running(broker_epoch)
+                    }
                 };
-                let changes = wishes.stop || (wishes.logs_loaded && answer.fenced);
+                let changes = wishes.stop || (wishes.logs_loaded && response.fenced);
                 if changes {
                     pause = IMPATIENT.min(pause);
                 }
@@ -538,9 +542,9 @@ mod tests {
 
         async fn heartbeat(
             &self,
-            request: HeartbeatRequest,
+            request: BrokerHeartbeatRequest,
             patience: Duration,
-        ) -> Result<HeartbeatAnswer, ErrorCode> {
+        ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
             self.state.lock().wants_to_serve = request.ready;
             if self.state.lock().silent {
                 tokio::time::sleep(patience).await;
@@ -551,7 +555,7 @@ mod tests {
                 state.is_known = false;
                 return Err(ErrorCode::StaleBrokerEpoch);
             }
-            Ok(HeartbeatAnswer {
+            Ok(BrokerHeartbeatResponse {
                 offset: Offset(state.committed),
                 fenced: state.fenced,
                 should_shut_down: request.wants_shutdown,
@@ -619,7 +623,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_broker_that_nobody_answers_is_not_live_once_its_session_is_over() {
+    async fn broker_is_not_live_after_a_session_without_heartbeat_responses() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         assert!(!lifecycle.is_live());
@@ -636,7 +640,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_silence_a_broker_learns_who_leads_before_it_answers_again() {
+    async fn broker_catches_up_on_metadata_before_it_is_live_after_a_lost_session() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
@@ -655,7 +659,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_a_broker_must_learn_grows_with_a_second_silence() {
+    async fn second_lost_session_raises_the_metadata_offset_to_catch_up_to() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
@@ -676,7 +680,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_broker_that_was_given_up_is_not_live_before_it_is_in_service_again() {
+    async fn fenced_broker_is_not_live_until_it_is_unfenced() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
@@ -689,7 +693,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_broker_asks_for_service_only_if_it_knows_that_it_is_out_of_it() {
+    async fn broker_requests_unfencing_only_if_it_knows_that_it_is_fenced() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         lifecycle.logs_loaded();
@@ -713,58 +717,62 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_waits_for_a_late_witness() {
+    async fn response_waits_for_a_late_witness() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
-        let asked = lifecycle.now();
-        assert_eq!(lifecycle.may_answer(asked), Some(true));
+        let received_at = lifecycle.now();
+        assert_eq!(lifecycle.may_answer(received_at), Some(true));
         double.state.lock().unvouched_for = true;
-        assert_eq!(lifecycle.may_answer(asked), None);
+        assert_eq!(lifecycle.may_answer(received_at), None);
         assert!(lifecycle.is_live(), "a broker does not refuse what it may answer in a moment");
         double.state.lock().unvouched_for = false;
-        assert_eq!(lifecycle.may_answer(asked), Some(true));
+        assert_eq!(lifecycle.may_answer(received_at), Some(true));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_waits_for_a_late_controller_but_not_for_ever() {
+    async fn response_waits_for_a_late_controller_but_not_for_ever() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
         for returns in [true, false] {
-            let asked = lifecycle.now();
+            let received_at = lifecycle.now();
             double.state.lock().silent = true;
             tokio::time::sleep(Duration::from_secs(3)).await;
             assert!(!lifecycle.is_live());
-            assert_eq!(lifecycle.may_answer(asked), None);
+            assert_eq!(lifecycle.may_answer(received_at), None);
             assert_eq!(lifecycle.may_answer(lifecycle.now()), Some(true), "that is a refusal");
             double.state.lock().silent = !returns;
             tokio::time::sleep(Duration::from_secs(3)).await;
-            assert_eq!(lifecycle.may_answer(asked), Some(returns), "nobody was put in its place");
+            assert_eq!(
+                lifecycle.may_answer(received_at),
+                Some(returns),
+                "nobody was put in its place"
+            );
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_was_found_before_a_broker_was_given_up_is_never_answered() {
+    async fn request_from_before_a_fencing_is_never_answered() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
-        let asked = lifecycle.now();
-        assert_eq!(lifecycle.may_answer(asked), Some(true));
+        let received_at = lifecycle.now();
+        assert_eq!(lifecycle.may_answer(received_at), Some(true));
         double.state.lock().fenced = true;
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert_eq!(lifecycle.may_answer(asked), Some(false));
+        assert_eq!(lifecycle.may_answer(received_at), Some(false));
         let refused = lifecycle.now();
         assert_eq!(lifecycle.may_answer(refused), Some(true));
         double.state.lock().fenced = false;
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert!(lifecycle.is_live());
-        assert_eq!(lifecycle.may_answer(asked), Some(false), "others led in between");
+        assert_eq!(lifecycle.may_answer(received_at), Some(false), "others led in between");
         assert_eq!(lifecycle.may_answer(refused), Some(true));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_lost_registration_is_made_again() {
+    async fn broker_registers_again_after_stale_broker_epoch() {
         let double = Arc::new(Double::default());
         double.state.lock().fenced = true;
         let lifecycle = start(&double);
@@ -775,7 +783,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_cluster_learns_of_other_listeners_while_the_broker_serves() {
+    async fn changed_listeners_are_registered_while_the_broker_serves() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
@@ -792,7 +800,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_broker_leaves_in_order() {
+    async fn controlled_shutdown_completes_and_ends_stopped() {
         let double = Arc::new(Double::default());
         let lifecycle = start(&double);
         reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
@@ -802,16 +810,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stop_does_not_wait_for_controllers_that_are_gone() {
+    async fn shutdown_does_not_wait_for_controllers_that_are_gone() {
         for (others, seconds) in [(false, 2), (true, 4)] {
             let double = Arc::new(Double::default());
             double.state.lock().others = others;
             let lifecycle = start(&double);
             reaches(&lifecycle, BrokerState::Running(BrokerEpoch(1))).await;
             double.state.lock().silent = true;
-            let asked = tokio::time::Instant::now();
+            let began = tokio::time::Instant::now();
             assert!(!lifecycle.shutdown(Duration::from_secs(30)).await);
-            let took = asked.elapsed();
+            let took = began.elapsed();
             assert!(took < Duration::from_secs(seconds), "others {others}: {took:?}");
             assert!(
                 !others || took >= Duration::from_millis(1500),

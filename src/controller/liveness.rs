@@ -67,7 +67,7 @@ pub struct BrokerSessions {
 
 impl BrokerSessions {
     /// Creates the table of a new active controller: each unfenced broker has a fresh session.
-    pub fn take_office(
+    pub fn for_new_controller(
         options: LivenessOptions,
         now: Monotonic,
         unfenced: impl IntoIterator<Item = (NodeId, BrokerEpoch)>,
@@ -204,7 +204,7 @@ mod tests {
     }
 
     fn table() -> BrokerSessions {
-        BrokerSessions::take_office(LivenessOptions::default(), at(0), [(A, BrokerEpoch(7))])
+        BrokerSessions::for_new_controller(LivenessOptions::default(), at(0), [(A, BrokerEpoch(7))])
     }
 
     /// Ticks every 100 ms up to `until`, and returns the time at which the session ended.
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn who_misses_heartbeats_is_silent_long_before_its_session_ends() {
+    fn broker_that_misses_heartbeats_is_silent_before_its_session_ends() {
         let mut table = table();
         assert!(table.silent(at(1)).eq([A]), "nothing was heard in this term");
         table.heartbeat(at(100), A, heard(7));

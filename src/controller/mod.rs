@@ -4,7 +4,7 @@
 //! - [`handle`]: [`Controller`], the interface to the rest of the broker; `start` creates it
 //! - [`machine`]: the decisions, as pure functions
 //! - [`decision`]: the loop that makes the decisions and commits them
-//! - [`office`]: whether this node is the active controller, and the brokers' heartbeats
+//! - [`leadership`]: whether this node is the active controller, and the brokers' heartbeats
 //! - [`liveness`]: the brokers' sessions
 //! - [`lifecycle`]: the broker as the controller's client
 //! - [`pulse`]: this node's requests to its witnesses (`witnesses`); [`vouching`]: its answers as a
@@ -29,11 +29,11 @@ pub mod contact;
 pub mod decision;
 pub mod formation;
 pub mod handle;
+pub mod leadership;
 pub mod lifecycle;
 pub mod liveness;
 pub mod machine;
 pub mod membership;
-pub mod office;
 pub mod peer;
 pub mod pulse;
 pub mod quorum_info;
@@ -59,7 +59,7 @@ mod witnesses;
 pub use handle::{Controller, Submitter};
 pub use lifecycle::{BrokerLifecycle, BrokerState, LifecycleOptions};
 pub use peer::Build;
-pub use peer::message::{HeartbeatAnswer, HeartbeatRequest, QuorumChange};
+pub use peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, QuorumChange};
 pub use quorum_info::{QuorumInfo, QuorumMember};
 pub use raft::types::MemberNode;
 pub use seeds::Bootstrap;

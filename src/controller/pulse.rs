@@ -71,7 +71,7 @@ struct State {
     depends: bool,
     /// Where the quorum has shrunk to too few witnesses: those that know that this process wants to
     /// depend on them no longer. Each of them may be the controller.
-    told: BTreeSet<NodeId>,
+    notified: BTreeSet<NodeId>,
     under_way: BTreeMap<NodeId, usize>,
 }
 
@@ -155,27 +155,27 @@ impl Pulse {
     /// Asks every witness once.
     pub fn beat(&self, tasks: &mut JoinSet<()>) {
         let (now, reliance) = (self.clock.monotonic(), RELIANCE + self.peers.round_trips.longest());
-        let (asked, witnesses) = self.state.lock().begin_beat(now, reliance);
+        let (polled, witnesses) = self.state.lock().begin_beat(now, reliance);
         let clients: Vec<_> = {
             let clients = self.clients.lock();
             let client = |node: NodeId| Some((node, Arc::clone(&clients.get(&node)?.client)));
-            asked.into_iter().filter_map(client).collect()
+            polled.into_iter().filter_map(client).collect()
         };
         let for_ms = u32::try_from(reliance.as_millis()).unwrap_or(u32::MAX);
-        let asked = Vouch { process: self.peers.process, for_ms, witnesses };
+        let request = Vouch { process: self.peers.process, for_ms, witnesses };
         for (node, client) in clients {
             let mut state = self.state.lock();
             let under_way = state.under_way.entry(node).or_default();
             if *under_way < UNDER_WAY {
                 *under_way += 1;
-                let question = Question {
+                let call = VouchCall {
                     node,
                     client,
                     peers: Arc::clone(&self.peers),
                     clock: Arc::clone(&self.clock),
                     state: Arc::clone(&self.state),
                 };
-                tasks.spawn(question.ask(asked.clone()));
+                tasks.spawn(call.send(request.clone()));
             }
         }
     }
@@ -188,16 +188,16 @@ impl State {
         let is_enough = self.witnesses.count() >= ENOUGH;
         let recent = self.vouched.values().filter(|at| now.since(**at) < reliance);
         if is_enough {
-            self.told.clear();
+            self.notified.clear();
             self.depends |= recent.count() >= ENOUGH;
-        } else if self.witnesses.are_all_in(&self.told) {
+        } else if self.witnesses.are_all_in(&self.notified) {
             self.depends = false;
         }
         let named = match self.depends && is_enough {
             true => self.witnesses.named(now),
             false => Vec::new(),
         };
-        (self.witnesses.asked(now).collect(), named)
+        (self.witnesses.polled(now).collect(), named)
     }
 }
 
@@ -206,7 +206,7 @@ fn client(peers: &Arc<PeerClientOptions>, address: HostPort) -> Arc<PeerClient> 
 }
 
 /// A request to a witness that is under way.
-struct Question {
+struct VouchCall {
     node: NodeId,
     client: Arc<PeerClient>,
     peers: Arc<PeerClientOptions>,
@@ -214,25 +214,26 @@ struct Question {
     state: Arc<Mutex<State>>,
 }
 
-impl Question {
-    async fn ask(self, asked: Vouch) {
-        let (sent, reliance) = (self.clock.monotonic(), Duration::from_millis(asked.for_ms.into()));
-        let is_free = asked.witnesses.is_empty();
-        let mut answer = self.client.call(&PeerRequest::Vouch(asked), PATIENCE).await;
-        if matches!(answer, Err(PeerError::TooOld { .. })) {
-            answer = self.client.call(&PeerRequest::Ping, PATIENCE).await;
+impl VouchCall {
+    async fn send(self, request: Vouch) {
+        let (sent, reliance) =
+            (self.clock.monotonic(), Duration::from_millis(request.for_ms.into()));
+        let is_free = request.witnesses.is_empty();
+        let mut response = self.client.call(&PeerRequest::Vouch(request), PATIENCE).await;
+        if matches!(response, Err(PeerError::TooOld { .. })) {
+            response = self.client.call(&PeerRequest::Ping, PATIENCE).await;
         }
-        let Ok(answer) = answer else { return };
+        let Ok(response) = response else { return };
         let now = self.clock.monotonic();
         self.peers.round_trips.note(self.node, sent, now);
         let mut state = self.state.lock();
         state.answered.insert(self.node, now);
-        if is_free && matches!(answer, PeerResponse::Vouched(_)) {
-            state.told.insert(self.node);
+        if is_free && matches!(response, PeerResponse::Vouched(_)) {
+            state.notified.insert(self.node);
         }
         // A voter of release 0.1.0 vouches for this node by answering at all: it promises nobody to
         // stop doing so.
-        if matches!(answer, PeerResponse::Vouched(true) | PeerResponse::Pong) {
+        if matches!(response, PeerResponse::Vouched(true) | PeerResponse::Pong) {
             let last = state.vouched.entry(self.node).or_insert(sent);
             *last = sent.max(*last);
             state.until = sent.plus(reliance).max(state.until);
@@ -240,7 +241,7 @@ impl Question {
     }
 }
 
-impl Drop for Question {
+impl Drop for VouchCall {
     fn drop(&mut self) {
         let mut state = self.state.lock();
         if let Some(under_way) = state.under_way.get_mut(&self.node) {

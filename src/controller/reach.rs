@@ -15,7 +15,7 @@ use crate::types::{Monotonic, NodeId};
 const SILENCE: Duration = Duration::from_secs(1);
 
 /// A voter that has not answered for this time and a round trip may be down.
-const ANSWER: Duration = Duration::from_millis(500);
+const RESPONSE_TIME: Duration = Duration::from_millis(500);
 
 /// After a longer pause between two looks this process was busy or stood still. Then the silence of
 /// others says nothing new.
@@ -130,7 +130,7 @@ impl Reach {
         }
         let answers = |voter: &NodeId, since: Monotonic| {
             let answered = view.signs.get(voter).and_then(|signs| signs.answered);
-            now.since(answered.unwrap_or_default().max(since)) <= ANSWER + view.round_trip
+            now.since(answered.unwrap_or_default().max(since)) <= RESPONSE_TIME + view.round_trip
         };
         // Answers that came during a pause are taken in after it.
         let resumed = self.resumed;
@@ -174,7 +174,7 @@ pub struct Standing {
     pub reach: Reach,
     pub is_barred: bool,
     /// Time at which it last asked who leads.
-    pub asked: Monotonic,
+    pub polled_at: Monotonic,
     /// Time at which it last heard of another leader.
     pub led: Option<Monotonic>,
 }
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_gives_way_only_to_others_that_do_not_reach_it_and_can_do_without_it() {
+    fn voter_resigns_only_if_unreachable_and_the_others_can_elect_a_leader() {
         for (others, gives_way, what) in [
             (&[][..], false, "a single voter"),
             (&[SHUT_OUT], false, "one of two"),
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn it_may_lead_again_as_soon_as_a_majority_reaches_it_or_depends_on_it() {
+    fn voter_may_lead_again_once_a_majority_reaches_it_or_depends_on_it() {
         let mut quorum = Quorum::new(3);
         assert_eq!(quorum.pass(3_000, &[WELL, WELL]), NEVER);
         assert_eq!(quorum.pass(3_000, &[SHUT_OUT, SHUT_OUT]).len(), 1);
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_says_nothing_after_a_pause_of_its_own_or_while_others_start() {
+    fn voter_does_not_resign_after_its_own_pause_or_while_others_start() {
         let mut quorum = Quorum::new(3);
         for _ in 0..10 {
             assert_eq!(quorum.pass(900, &[SHUT_OUT, SHUT_OUT]), NEVER);
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_of_its_own_does_not_let_it_stand_again() {
+    fn own_pause_does_not_let_an_unreachable_voter_lead_again() {
         let mut quorum = Quorum::new(3);
         assert_eq!(quorum.pass(3_000, &[SHUT_OUT, SHUT_OUT]).len(), 1);
         for pause_ms in [350, 2_000, 600_000] {
@@ -304,14 +304,14 @@ mod tests {
     }
 
     #[test]
-    fn over_long_ways_silence_takes_longer_to_tell() {
+    fn long_round_trips_delay_the_resignation_of_an_unreachable_voter() {
         let mut quorum = Quorum::new(3);
         quorum.view.round_trip = Duration::from_secs(1);
         assert!(matches!(quorum.pass(9_000, &[SHUT_OUT, SHUT_OUT])[..], [5_000..5_200]));
     }
 
     #[test]
-    fn a_new_voter_is_not_asked_at_once() {
+    fn new_voter_gets_time_before_it_counts_as_unreachable() {
         let mut quorum = Quorum::new(3);
         quorum.view.itself = NodeId(4);
         let others = [SHUT_OUT; 2];
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nobody_else_can_lead_it_does_for_a_while() {
+    fn unreachable_voter_may_lead_for_a_while_if_nobody_else_does() {
         let mut quorum = Quorum::new(3);
         let changes = quorum.pass(80_000, &[SHUT_OUT, SHUT_OUT]);
         assert!(

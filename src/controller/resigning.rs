@@ -16,7 +16,7 @@ use crate::net::transport::HostPort;
 use crate::types::{DirectoryId, Monotonic, NodeId};
 
 /// Interval at which a node to which nobody can connect asks who leads, and the time limit for an answer.
-const ASKED_EVERY: Duration = Duration::from_secs(1);
+const WHO_LEADS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Another leader that was heard of this long ago may be gone.
 const FORGOTTEN: Duration = Duration::from_secs(3);
@@ -130,14 +130,14 @@ impl Controller {
             Some((node_id, signs))
         });
         let is_led = metrics.current_leader.is_some_and(|leader| leader != metrics.id)
-            && self.contacts.leaderless() < ASKED_EVERY;
-        let told = self.standing.lock().led;
+            && self.contacts.leaderless() < WHO_LEADS_INTERVAL;
+        let leader_heard_at = self.standing.lock().led;
         View {
             itself: self.itself.node_id,
             voters: voters.collect(),
             signs: signs.collect(),
             round_trip: self.peers.round_trips.longest(),
-            is_led: is_led || told.is_some_and(|at| now.since(at) < FORGOTTEN),
+            is_led: is_led || leader_heard_at.is_some_and(|at| now.since(at) < FORGOTTEN),
         }
     }
 
@@ -145,16 +145,16 @@ impl Controller {
     fn ask_who_leads(self: &Arc<Self>, now: Monotonic, view: &View) {
         let is_due = {
             let mut standing = self.standing.lock();
-            let is_due = now.since(standing.asked) >= ASKED_EVERY;
-            standing.asked = if is_due { now } else { standing.asked };
+            let is_due = now.since(standing.polled_at) >= WHO_LEADS_INTERVAL;
+            standing.polled_at = if is_due { now } else { standing.polled_at };
             is_due
         };
         for client in view.signs.keys().filter(|_| is_due).filter_map(|it| self.pulse.witness(*it))
         {
             let controller = Arc::clone(self);
             self.spawn(async move {
-                let answer = client.call(&PeerRequest::WhoLeads, ASKED_EVERY).await;
-                if let Ok(PeerResponse::Leader(Some(leader))) = answer
+                let response = client.call(&PeerRequest::WhoLeads, WHO_LEADS_INTERVAL).await;
+                if let Ok(PeerResponse::Leader(Some(leader))) = response
                     && leader.node_id != controller.itself.node_id
                 {
                     controller.standing.lock().led = Some(controller.clock.monotonic());

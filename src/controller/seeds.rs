@@ -57,7 +57,7 @@ impl Seeds {
     }
 
     /// Returns the list for another node, without ids if there are none.
-    pub fn told(&self) -> Vec<MemberNode> {
+    pub fn advertised(&self) -> Vec<MemberNode> {
         let nameless = |server: &HostPort| MemberNode {
             node_id: NodeId::NONE,
             host: server.host.clone(),
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_with_and_without_ids_are_compared_by_what_both_have() {
+    fn voter_lists_with_and_without_ids_are_compared_by_what_both_have() {
         let voters = [voter(1, "a"), voter(2, "b")];
         let listed = Seeds::new(vec![voters[1].clone(), voters[0].clone()], Vec::new());
         let served = Seeds::new(Vec::new(), ["b", "a"].map(|host| HostPort::new(host, 9)).into());
@@ -90,6 +90,6 @@ mod tests {
         }
         let others = [voter(1, "a"), voter(3, "b")];
         assert!(served.agree(&others) && !listed.agree(&others));
-        assert_eq!(served.told()[0], voter(-1, "b"));
+        assert_eq!(served.advertised()[0], voter(-1, "b"));
     }
 }

@@ -10,9 +10,9 @@ use uuid::Uuid;
 use crate::controller::handle::Controller;
 use crate::controller::peer::frame::{Hello, Introduction};
 use crate::controller::peer::message::{
-    FormAnswer, FormQuery, PeerRequest, PeerResponse, Submission,
+    FormQuery, FormResponse, PeerRequest, PeerResponse, Submission,
 };
-use crate::controller::peer::presence::{Taken, Visit};
+use crate::controller::peer::presence::{PeerSession, Taken};
 use crate::controller::peer::{Build, Kind, PeerService, Welcome, serve_peer};
 use crate::controller::raft::types::{MemberNode, Metrics};
 use crate::net::transport::{BoxStream, HostPort};
@@ -59,33 +59,33 @@ impl PeerService for ControllerService {
         let ours = controller.peers.builds.this();
         let version = ours.agree(us, (hello.node_id, &them.build), levels)?;
         self.check(hello)?;
-        let visit = self.visit(hello, them)?;
+        let session = self.session(hello, them)?;
         controller.peers.builds.note(hello.directory_id, &them.build, them.is_controller);
-        Ok(Welcome { node_id: us, directory_id: controller.directory_id(), version, visit })
+        Ok(Welcome { node_id: us, directory_id: controller.directory_id(), version, session })
     }
 
     fn handle(&self, peer: Arc<Hello>, request: PeerRequest) -> BoxFuture<'static, PeerResponse> {
         let controller = Arc::clone(&self.controller);
         Box::pin(async move {
             match request {
-                PeerRequest::Vouch(asked) => {
+                PeerRequest::Vouch(vouch) => {
                     let now = controller.clock.monotonic();
                     // Others lead in the place of a fenced broker. The image shows that even after
                     // a restart, which loses the promises that this witness made about it.
                     let image = controller.metadata.image();
                     let is_fenced = image
                         .broker(peer.node_id)
-                        .is_some_and(|broker| broker.fenced && broker.incarnation == asked.process);
-                    let vouched = controller.vouching.lock().vouch(now, peer.node_id, asked);
+                        .is_some_and(|broker| broker.fenced && broker.incarnation == vouch.process);
+                    let vouched = controller.vouching.lock().vouch(now, peer.node_id, vouch);
                     PeerResponse::Vouched(vouched && !is_fenced)
                 }
-                request => controller.answer(request).await,
+                request => controller.respond(request).await,
             }
         })
     }
 
     fn closed(&self, peer: &Hello) {
-        self.controller.office.note_broken(peer.node_id);
+        self.controller.leadership.note_broken(peer.node_id);
         if peer.kind == Kind::Requests && self.controller.is_active() {
             self.controller.suspect(peer.node_id);
         }
@@ -117,7 +117,7 @@ impl ControllerService {
                 Err(format!("this node belongs to cluster {ours}, not to {theirs}"))
             }
             (None, Some(theirs)) if hello.kind != Kind::Requests => {
-                *controller.told_cluster_id.lock() = Some(theirs.clone());
+                *controller.leader_cluster_id.lock() = Some(theirs.clone());
                 Ok(())
             }
             _ => Ok(()),
@@ -126,15 +126,15 @@ impl ControllerService {
 
     /// Refuses a copy of another connected node. A copy of this node may send requests, and so
     /// learns that the original is here.
-    fn visit(&self, hello: &Hello, them: &Introduction) -> Result<Option<Visit>, String> {
+    fn session(&self, hello: &Hello, them: &Introduction) -> Result<Option<PeerSession>, String> {
         let (peers, directory_id) = (&self.controller.peers, hello.directory_id);
         let is_copy = directory_id == peers.directory_id && them.process != peers.process;
         if is_copy {
             let taken = || Taken::by(peers.node_id, directory_id).to_string();
             return if hello.kind == Kind::Requests { Ok(None) } else { Err(taken()) };
         }
-        let visit = peers.presence.enter(directory_id, hello.node_id, them.process);
-        visit.map(Some).map_err(|taken| taken.to_string())
+        let session = peers.presence.enter(directory_id, hello.node_id, them.process);
+        session.map(Some).map_err(|taken| taken.to_string())
     }
 }
 
@@ -149,7 +149,7 @@ impl Controller {
     }
 
     /// Answers one request, whoever sent it.
-    pub(super) async fn answer(&self, request: PeerRequest) -> PeerResponse {
+    pub(super) async fn respond(&self, request: PeerRequest) -> PeerResponse {
         let raft = &self.raft;
         if matches!(
             request,
@@ -198,7 +198,7 @@ impl Controller {
                 PeerResponse::ChangeQuorum(changed)
             }
             PeerRequest::Heartbeat(request) => {
-                PeerResponse::Heartbeat(self.office.heartbeat(&request))
+                PeerResponse::Heartbeat(self.leadership.heartbeat(&request))
             }
             PeerRequest::DescribeQuorum => PeerResponse::DescribeQuorum(
                 self.is_active().then(|| self.quorum()).ok_or(ErrorCode::NotController),
@@ -234,21 +234,21 @@ impl Controller {
 
     async fn carry_out(&self, id: Option<Uuid>, submission: Submission) -> PeerResponse {
         let patience = Duration::from_millis(submission.remaining_ms);
-        let asked_by = submission.origin.client();
-        let done = self.submit_here(submission.command, id, asked_by, patience).await;
+        let requested_by = submission.origin.client();
+        let done = self.submit_here(submission.command, id, requested_by, patience).await;
         PeerResponse::Submit(done)
     }
 
     /// Tells whether a cluster can be formed with this node. It cannot if the node belongs to a
     /// group already, or does not know.
-    async fn form(&self, query: &FormQuery) -> FormAnswer {
+    async fn form(&self, query: &FormQuery) -> FormResponse {
         if self.raft.is_initialized().await.unwrap_or(true) {
-            FormAnswer::Formed
+            FormResponse::Formed
         } else if !self.seeds.agree(&query.voters) {
-            FormAnswer::OtherVoters { voters: self.seeds.told() }
+            FormResponse::OtherVoters { voters: self.seeds.advertised() }
         } else {
             let cluster_id = self.directory.cluster_id();
-            FormAnswer::Free { directory_id: self.directory_id(), cluster_id }
+            FormResponse::Free { directory_id: self.directory_id(), cluster_id }
         }
     }
 }

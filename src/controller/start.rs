@@ -17,10 +17,10 @@ use tokio::task::JoinSet;
 use crate::controller::admission::Admission;
 use crate::controller::decision::{DecisionLoop, QUEUE_COMMANDS};
 use crate::controller::handle::Controller;
+use crate::controller::leadership::ControllerLeadership;
 use crate::controller::liveness::LivenessOptions;
 use crate::controller::machine::{self, Command, Liveness};
 use crate::controller::membership::{Membership, MembershipOptions};
-use crate::controller::office::Office;
 use crate::controller::peer::message::QuorumChange;
 use crate::controller::peer::{Build, Builds, PeerClientOptions, Presence, RoundTrips};
 use crate::controller::pulse::{self, Pulse};
@@ -227,7 +227,7 @@ impl Controller {
         .map_err(|error| StartError::Raft(error.to_string()))?;
 
         let (commands, queue) = mpsc::channel(QUEUE_COMMANDS);
-        let office = Arc::new(Office::new(
+        let leadership = Arc::new(ControllerLeadership::new(
             Arc::clone(&clock),
             Arc::clone(&lease),
             Arc::clone(&metadata),
@@ -237,7 +237,7 @@ impl Controller {
         let tally = Arc::new(Tally::default());
         let decisions = DecisionLoop {
             raft: raft.clone(),
-            office: Arc::clone(&office),
+            leadership: Arc::clone(&leadership),
             metadata: Arc::clone(&metadata),
             options: options.decisions,
             clock: Arc::clone(&clock),
@@ -255,7 +255,7 @@ impl Controller {
             suspects: Mutex::default(),
             standing: Mutex::default(),
             place_is_ours: watch::Sender::new(false),
-            told_cluster_id: Mutex::default(),
+            leader_cluster_id: Mutex::default(),
             random: Arc::clone(&environment.random),
             raft_network: network,
             lease,
@@ -269,7 +269,7 @@ impl Controller {
             ),
             directory,
             raft,
-            office,
+            leadership,
             tally,
             metadata,
             contacts,
@@ -384,8 +384,8 @@ impl Controller {
             }
             // Without heartbeats the others elect a leader, to which this one then gives way.
             controller.raft.runtime_config().heartbeat(!has_to_resign(&now));
-            if controller.office.observe(&now) {
-                controller.spawn_taking_office();
+            if controller.leadership.observe(&now) {
+                controller.spawn_assume_leadership();
             }
             drop(controller);
             if metrics.changed().await.is_err() {
@@ -399,7 +399,7 @@ impl Controller {
 
     /// Does what a new leader has to do at once: confirm its leadership, record the cluster's id,
     /// dial the brokers.
-    fn spawn_taking_office(self: &Arc<Self>) {
+    fn spawn_assume_leadership(self: &Arc<Self>) {
         let controller = Arc::clone(self);
         self.spawn(async move {
             while leads(&controller.raft.metrics().borrow()) {
@@ -453,12 +453,12 @@ impl Controller {
             let is_former =
                 |id: &Arc<str>| controller.directory.former_cluster_id().as_deref() == Some(&**id);
             // A new node reads the former id first, in old entries.
-            let is_told = |id: &Arc<str>| {
-                let told = controller.told_cluster_id.lock();
+            let matches_leader = |id: &Arc<str>| {
+                let of_leader = controller.leader_cluster_id.lock();
                 controller.directory.cluster_id().is_some()
-                    || told.as_deref().is_none_or(|told| told == &**id)
+                    || of_leader.as_deref().is_none_or(|of_leader| of_leader == &**id)
             };
-            if let Some(cluster_id) = cluster_id.filter(|id| !is_former(id) && is_told(id)) {
+            if let Some(cluster_id) = cluster_id.filter(|id| !is_former(id) && matches_leader(id)) {
                 match controller.bind(&cluster_id).await {
                     Ok(()) => return,
                     Err(error) => return controller.fail(error.to_string()),
@@ -480,7 +480,7 @@ impl Controller {
         loop {
             ticks.tick().await;
             let Some(controller) = this.upgrade() else { return };
-            controller.office.tick();
+            controller.leadership.tick();
             controller.watch_contact(&mut lost);
             let level = controller.metadata.image().metadata_level();
             if level < std::mem::replace(&mut known_level, level) {
@@ -496,9 +496,9 @@ impl Controller {
             since_command += tick;
             // This is also done if the leader doubts that a majority still follows it: the loop
             // then confirms its leadership, and nobody else may have a reason to send it a command.
-            if since_command >= TICK_COMMAND && controller.office.leads() {
+            if since_command >= TICK_COMMAND && controller.leadership.leads() {
                 since_command = Duration::ZERO;
-                controller.office.look_what_is_due();
+                controller.leadership.propose_tick();
                 controller.finish_joint_change();
             }
         }
@@ -584,9 +584,9 @@ impl Controller {
                 AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
             let raft = self.raft.clone();
             tasks.spawn(async move {
-                // A leader that hangs, for instance on its disk, must not be kept in office.
-                let asking = tokio::time::timeout(pulse::BEAT * 2, raft.is_initialized());
-                if !matches!(asking.await, Ok(Ok(true))) {
+                // A leader that hangs, for instance on its disk, must not be kept as the leader.
+                let checking = tokio::time::timeout(pulse::BEAT * 2, raft.is_initialized());
+                if !matches!(checking.await, Ok(Ok(true))) {
                     return;
                 }
                 // openraft learns of a higher vote by its own messages.

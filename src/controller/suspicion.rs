@@ -39,7 +39,7 @@ const SILENT_TURN: Duration = ELECTION_TURN.saturating_add(LOOK);
 
 /// A machine that answers does so within this time and a round trip. It is dialled several times,
 /// as a packet may get lost.
-const ANSWER: Duration = Duration::from_millis(80);
+const RESPONSE_TIME: Duration = Duration::from_millis(80);
 const DIALS_MS: [u64; 3] = [0, 20, 40];
 
 /// A leader's last heartbeat may have come this much later than its last request to this witness.
@@ -69,13 +69,13 @@ impl Controller {
         if node_id == self.itself.node_id {
             return;
         }
-        let (network, office) = (Arc::clone(&self.network), Arc::clone(&self.office));
+        let (network, leadership) = (Arc::clone(&self.network), Arc::clone(&self.leadership));
         self.spawn(async move {
             for pause in DIAL_PAUSES_MS {
                 tokio::time::sleep(Duration::from_millis(pause)).await;
                 if dial(&*network, &addresses(&broker), DIAL_PATIENCE).await == Dialled::Refused {
                     let died = FenceCause::ProcessDied;
-                    if office.end_session(node_id, broker.broker_epoch, died) {
+                    if leadership.end_session(node_id, broker.broker_epoch, died) {
                         tracing::warn!(node = %node_id, "the broker's process is dead");
                     }
                     return;
@@ -104,7 +104,7 @@ impl Controller {
         let silence = SILENCE + self.peers.round_trips.longest();
         // The leader is dialled before its lease is over, which the others count from its last
         // heartbeat.
-        let (lease, patience) = (self.lease.length() + HEARTBEAT, self.answer_patience());
+        let (lease, patience) = (self.lease.length() + HEARTBEAT, self.response_patience());
         let almost_over = lease.saturating_sub(patience);
         if !self.vouching.lock().is_any_silent(now, silence.min(almost_over)) {
             return;
@@ -115,7 +115,7 @@ impl Controller {
                 let known = self.vouching.lock().known(broker.node_id).cloned();
                 let silent = known.filter(|known| {
                     known.depends_on_witnesses()
-                        && known.asked.process == broker.incarnation
+                        && known.last_request.process == broker.incarnation
                         && now.since(known.heard) > silence
                 });
                 if let Some(known) = silent
@@ -167,9 +167,9 @@ impl Controller {
         let this = Arc::clone(self);
         self.spawn(async move {
             // The leader is dialled at the end of the wait, so that the result is still true then.
-            let early = wait.saturating_sub(this.answer_patience());
+            let early = wait.saturating_sub(this.response_patience());
             tokio::time::sleep(early).await;
-            let patience = this.answer_patience();
+            let patience = this.response_patience();
             let (dialled, ()) = tokio::join!(
                 dial(&*this.network, &address, patience),
                 tokio::time::sleep(wait - early),
@@ -217,15 +217,15 @@ impl Controller {
         let Some(term) = self.active_term() else { return };
         let (node_id, began) = (broker.node_id, self.clock.monotonic());
         let silent = began.since(known.heard);
-        let session = self.office.session();
+        let session = self.leadership.session();
         let request = Disown {
             node_id,
-            process: known.asked.process,
+            process: known.last_request.process,
             term,
             silent_ms: millis(silent.min(SILENCE)),
             // Nothing renews the broker's session in the meantime, so after that it does not depend
             // on witnesses alone.
-            for_ms: millis(session + session / 8).saturating_add(known.asked.for_ms),
+            for_ms: millis(session + session / 8).saturating_add(known.last_request.for_ms),
         };
         let addresses = addresses(broker);
         let lost = self.suspects.lock().lost_leader;
@@ -236,14 +236,14 @@ impl Controller {
             match is_lost {
                 // This node has just been elected in its place, and has dialled it before.
                 true => Dialled::Silent,
-                false => dial(&*self.network, &addresses, self.answer_patience()).await,
+                false => dial(&*self.network, &addresses, self.response_patience()).await,
             }
         };
         let (dialled, ends) =
-            tokio::join!(dialling, self.disown_everywhere(&known.asked.witnesses, request));
+            tokio::join!(dialling, self.disown_everywhere(&known.last_request.witnesses, request));
         // If a host that was restarted refuses the connection, the process is dead as well.
         let Some(ends) = ends.filter(|_| dialled != Dialled::Accepted) else {
-            self.own_again(&known.asked.witnesses, request).await;
+            self.own_again(&known.last_request.witnesses, request).await;
             return;
         };
         let wait = ends.since(self.clock.monotonic());
@@ -252,7 +252,7 @@ impl Controller {
         let is_heard = {
             let vouching = self.vouching.lock();
             vouching.known(node_id).is_none_or(|now| now.heard != known.heard)
-                || self.office.last_heartbeat(node_id).is_some_and(|at| at > began)
+                || self.leadership.last_heartbeat(node_id).is_some_and(|at| at > began)
         };
         if !is_heard {
             if !self.is_active() {
@@ -264,9 +264,9 @@ impl Controller {
             };
             tracing::warn!(node = %node_id, "the broker's {found}: giving it up");
             let broker_epoch = broker.broker_epoch;
-            self.office.end_session(node_id, broker_epoch, cause);
+            self.leadership.end_session(node_id, broker_epoch, cause);
             let fence = Command::FenceBroker { node_id, broker_epoch, cause };
-            // The office asks for the same, but here the outcome is awaited. If it is unknown
+            // `leadership` proposes the same, but here the outcome is awaited. If it is unknown
             // others may lead in the broker's place, so the witnesses keep their word until its
             // session is over.
             if self.submit_here(fence, None, None, session).await.is_err() {
@@ -274,7 +274,7 @@ impl Controller {
             }
             self.until_back(node_id, session).await;
         }
-        self.own_again(&known.asked.witnesses, request).await;
+        self.own_again(&known.last_request.witnesses, request).await;
     }
 
     /// Waits until a fenced broker is in service again, at most for its session: then it does not
@@ -298,9 +298,9 @@ impl Controller {
     /// Asks all witnesses of a broker to stop vouching for it. Returns the time until which it may
     /// still rely on any of them; none if one of them has heard it, or does not answer.
     async fn disown_everywhere(&self, witnesses: &[NodeId], request: Disown) -> Option<Monotonic> {
-        let answers =
+        let responses =
             join_all(witnesses.iter().map(|witness| self.ask_to_disown(*witness, request)));
-        let ends: Option<Vec<Monotonic>> = answers.await.into_iter().collect();
+        let ends: Option<Vec<Monotonic>> = responses.await.into_iter().collect();
         ends?.into_iter().max()
     }
 
@@ -310,9 +310,9 @@ impl Controller {
             return self.vouching.lock().disown(now, &request).map(|left| now.plus(left));
         }
         let client = self.pulse.witness(witness)?;
-        let answer = client.call(&PeerRequest::Disown(request), self.answer_patience()).await;
+        let response = client.call(&PeerRequest::Disown(request), self.response_patience()).await;
         let now = self.clock.monotonic();
-        match answer {
+        match response {
             Ok(PeerResponse::Disowned(left)) => {
                 left.map(|left| now.plus(Duration::from_millis(left.into())))
             }
@@ -328,8 +328,8 @@ impl Controller {
         join_all(witnesses.iter().map(|witness| self.ask_to_disown(*witness, again))).await;
     }
 
-    fn answer_patience(&self) -> Duration {
-        ANSWER + self.peers.round_trips.longest()
+    fn response_patience(&self) -> Duration {
+        RESPONSE_TIME + self.peers.round_trips.longest()
     }
 }
 
@@ -355,10 +355,10 @@ async fn dial(network: &dyn Network, addresses: &[HostPort], patience: Duration)
         }
     }
     let mut refused = BTreeSet::new();
-    let mut answers = dials;
+    let mut responses = dials;
     let all = async {
-        while let Some((address, answer)) = answers.next().await {
-            match answer {
+        while let Some((address, response)) = responses.next().await {
+            match response {
                 Ok(()) => return Dialled::Accepted,
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                     refused.insert(address);

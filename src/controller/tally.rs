@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_counted_by_what_they_change() {
+    fn elections_and_isr_changes_are_counted_by_cause() {
         let topic_id = TopicId(Uuid::from_u128(1));
         let died = Cause::ProcessDied(NodeId(1));
         let records = [

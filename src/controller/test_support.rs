@@ -17,8 +17,8 @@ use crate::controller::peer::{Build, Builds, PeerClientOptions, Presence, RoundT
 use crate::controller::start::{Environment, metadata_log};
 use crate::controller::test_network::{NodeNetwork, Switch};
 use crate::controller::{
-    Bootstrap, BrokerLifecycle, Controller, ControllerOptions, HeartbeatRequest, LifecycleOptions,
-    MemberNode, RaftTimings, Submitter,
+    Bootstrap, BrokerHeartbeatRequest, BrokerLifecycle, Controller, ControllerOptions,
+    LifecycleOptions, MemberNode, RaftTimings, Submitter,
 };
 use crate::log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError};
 use crate::metadata::{Endpoint, Image, MetadataSource, SecurityProtocol};
@@ -375,13 +375,16 @@ impl Cluster {
     /// Sends one heartbeat of a broker that is ready to serve. Returns true if the broker is in
     /// service.
     pub async fn heartbeat(&self, id: i32, broker_epoch: BrokerEpoch) -> bool {
-        let request = HeartbeatRequest {
+        let request = BrokerHeartbeatRequest {
             node_id: NodeId(id),
             broker_epoch,
             ready: true,
             wants_shutdown: false,
         };
-        self.controller(id).heartbeat(request, PATIENCE).await.is_ok_and(|answer| !answer.fenced)
+        self.controller(id)
+            .heartbeat(request, PATIENCE)
+            .await
+            .is_ok_and(|response| !response.fenced)
     }
 
     /// Registers a broker and has it unfenced.

@@ -22,14 +22,14 @@ fn is_fenced(id: i32) -> impl Fn(&Image) -> bool {
 async fn submit_once(cluster: &Cluster, id: Uuid, command: Command) -> Reply {
     let submission = Submission { command, origin: Origin::default(), remaining_ms: 10_000 };
     let active = cluster.controller(cluster.active().await);
-    match active.answer(PeerRequest::SubmitOnce(id, submission)).await {
+    match active.respond(PeerRequest::SubmitOnce(id, submission)).await {
         PeerResponse::Submit(Ok(reply)) => reply,
         other => panic!("{other:?}"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_sent_twice_is_done_once_whoever_leads_by_then() {
+async fn command_sent_twice_is_applied_once_even_after_a_leader_change() {
     let mut cluster = Cluster::new(3);
     let first = cluster.start_all().await;
     cluster.bring_up(cluster.follower().await).await;
@@ -55,17 +55,17 @@ async fn what_is_sent_twice_is_done_once_whoever_leads_by_then() {
     assert!(kept.is_some(), "it was made after it had been deleted");
     cluster.kill(first).await;
     submit_once(&cluster, deleted, delete()).await;
-    let Reply::CreatedTopics(told) = submit_once(&cluster, made_again, create_topic("t")).await
+    let Reply::CreatedTopics(results) = submit_once(&cluster, made_again, create_topic("t")).await
     else {
         panic!("another answer");
     };
-    assert_eq!(told[0].result.as_ref().ok().map(|topic| topic.topic_id), kept);
+    assert_eq!(results[0].result.as_ref().ok().map(|topic| topic.topic_id), kept);
     cluster.all_images("the topic as it was", |image| id(image) == kept).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_of_a_node_beside_it_is_refused_and_told_who_holds_the_place() {
+async fn copy_of_a_running_node_is_refused_with_the_holder_of_its_directory() {
     let mut cluster = Cluster::new(3);
     cluster.start_all().await;
     cluster.bring_up(1).await;
@@ -103,7 +103,7 @@ fn patient() -> LivenessOptions {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_machine_that_answers_nobody_is_given_up_once_nobody_vouches_for_it() {
+async fn partitioned_broker_is_fenced_once_no_witness_vouches_for_it() {
     for is_controller in [false, true] {
         let mut cluster = Cluster::new(3);
         cluster.liveness = patient();
@@ -168,7 +168,7 @@ async fn a_broker_that_others_still_hear_keeps_its_session() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_quorum_works_over_long_ways() {
+async fn quorum_works_with_long_round_trips() {
     let mut cluster = Cluster::new(3);
     cluster.timings = RaftTimings::default();
     cluster.switch.set_latency(Duration::from_millis(100));
@@ -193,7 +193,7 @@ async fn a_quorum_works_over_long_ways() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_of_voters_that_is_cut_off_halfway_ends_by_itself() {
+async fn interrupted_change_of_voters_completes_by_itself() {
     let mut cluster = Cluster::new(3);
     cluster.membership.replace_after = Duration::from_millis(500);
     cluster.membership.between_replacements = Duration::ZERO;
@@ -218,7 +218,7 @@ async fn a_change_of_voters_that_is_cut_off_halfway_ends_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_controller_to_which_nobody_can_connect_resigns_until_somebody_can() {
+async fn unreachable_controller_resigns_until_it_is_reachable_again() {
     let mut cluster = Cluster::new(3);
     let old = cluster.start_all().await;
     let others: Vec<i32> = (1..=3).filter(|id| *id != old).collect();
@@ -237,8 +237,8 @@ async fn a_controller_to_which_nobody_can_connect_resigns_until_somebody_can() {
     }
     let reason = format!("controller {old} resigns: nodes {}, {}", others[0], others[1]);
     let image = cluster.controller(others[0]).metadata().image();
-    let told: Vec<String> = image.timeline.newest_first().map(ToString::to_string).collect();
-    assert!(told.iter().any(|event| event.starts_with(&reason)), "{told:?}");
+    let events: Vec<String> = image.timeline.newest_first().map(ToString::to_string).collect();
+    assert!(events.iter().any(|event| event.starts_with(&reason)), "{events:?}");
     assert_eq!(term(old), before, "it has not stood again");
 
     cluster.switch.heal();

@@ -20,7 +20,7 @@ pub struct Vouching {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Known {
     /// Its last request.
-    pub asked: Vouch,
+    pub last_request: Vouch,
     /// The time of that request.
     pub heard: Monotonic,
     /// Time until which it may rely on the answers that it got.
@@ -41,14 +41,14 @@ impl Vouching {
     }
 
     /// Takes in a node's request. Returns true if this witness vouches for it.
-    pub fn vouch(&mut self, now: Monotonic, node: NodeId, asked: Vouch) -> bool {
-        let reliance = now.plus(Duration::from_millis(asked.for_ms.into()));
-        let known = self.nodes.entry(node).or_insert_with(|| Known::new(asked.clone()));
-        if known.asked.process != asked.process {
+    pub fn vouch(&mut self, now: Monotonic, node: NodeId, request: Vouch) -> bool {
+        let reliance = now.plus(Duration::from_millis(request.for_ms.into()));
+        let known = self.nodes.entry(node).or_insert_with(|| Known::new(request.clone()));
+        if known.last_request.process != request.process {
             // A refusal to vouch for its predecessor does not apply to it.
-            *known = Known::new(asked.clone());
+            *known = Known::new(request.clone());
         }
-        (known.asked, known.heard) = (asked, now);
+        (known.last_request, known.heard) = (request, now);
         let is_vouched_for = now >= known.disowned_until;
         if is_vouched_for {
             known.until = reliance.max(known.until);
@@ -60,8 +60,8 @@ impl Vouching {
     /// which the broker may still rely on this witness; none if it was heard here more recently, or
     /// this witness cannot promise anything.
     pub fn disown(&mut self, now: Monotonic, request: &Disown) -> Option<Duration> {
-        let asked = Vouch { process: request.process, ..Vouch::default() };
-        let known = self.nodes.entry(request.node_id).or_insert_with(|| Known::new(asked));
+        let vouch = Vouch { process: request.process, ..Vouch::default() };
+        let known = self.nodes.entry(request.node_id).or_insert_with(|| Known::new(vouch));
         if request.term < known.term {
             return None;
         }
@@ -75,7 +75,7 @@ impl Vouching {
         }
         let silence = Duration::from_millis(request.silent_ms.into());
         let is_heard = known.heard != Monotonic::default() && now.since(known.heard) < silence;
-        if is_heard || known.asked.process != request.process {
+        if is_heard || known.last_request.process != request.process {
             return None;
         }
         known.disowned_until = now.plus(Duration::from_millis(request.for_ms.into()));
@@ -85,7 +85,7 @@ impl Vouching {
     /// True if that process of a node is being given up, so that nobody vouches for it any more.
     pub fn has_disowned(&self, now: Monotonic, node: NodeId, process: IncarnationId) -> bool {
         let known = self.nodes.get(&node);
-        known.is_some_and(|it| it.asked.process == process && now < it.disowned_until)
+        known.is_some_and(|it| it.last_request.process == process && now < it.disowned_until)
     }
 
     /// True if a node that has asked has not done so for longer than that.
@@ -100,14 +100,14 @@ impl Vouching {
 }
 
 impl Known {
-    fn new(asked: Vouch) -> Known {
+    fn new(request: Vouch) -> Known {
         let never = Monotonic::default();
-        Known { asked, heard: never, until: never, disowned_until: never, term: 0 }
+        Known { last_request: request, heard: never, until: never, disowned_until: never, term: 0 }
     }
 
     /// True if the node answers nobody once its witnesses have disowned it.
     pub fn depends_on_witnesses(&self) -> bool {
-        !self.asked.witnesses.is_empty()
+        !self.last_request.witnesses.is_empty()
     }
 }
 
@@ -123,26 +123,26 @@ mod tests {
         Monotonic(Duration::from_secs(10) + Duration::from_millis(ms))
     }
 
-    fn asked(process: u128) -> Vouch {
+    fn request(process: u128) -> Vouch {
         let process = IncarnationId(Uuid::from_u128(process));
         Vouch { process, for_ms: 300, witnesses: vec![NodeId(1), NodeId(3)] }
     }
 
     fn lost(silent_ms: u32, for_ms: u32) -> Disown {
-        Disown { node_id: BROKER, process: asked(1).process, term: 1, silent_ms, for_ms }
+        Disown { node_id: BROKER, process: request(1).process, term: 1, silent_ms, for_ms }
     }
 
     #[test]
-    fn whoever_is_disowned_may_rely_on_what_it_was_told_and_on_nothing_new() {
+    fn disowned_broker_keeps_earlier_vouches_and_gets_no_new_ones() {
         let mut book = Vouching::default();
-        assert!(book.vouch(at(0), BROKER, asked(1)));
+        assert!(book.vouch(at(0), BROKER, request(1)));
         assert_eq!(book.disown(at(100), &lost(200, 2_000)), None, "it was heard a moment ago");
-        assert!(book.vouch(at(150), BROKER, asked(1)));
+        assert!(book.vouch(at(150), BROKER, request(1)));
         let left = book.disown(at(400), &lost(200, 2_000));
         assert_eq!(left, Some(Duration::from_millis(50)));
-        assert!(!book.vouch(at(500), BROKER, asked(1)), "others may answer in its place");
+        assert!(!book.vouch(at(500), BROKER, request(1)), "others may answer in its place");
         assert_eq!(book.disown(at(800), &lost(200, 2_000)), Some(Duration::ZERO));
-        assert!(book.vouch(at(900), BROKER, asked(2)), "another process is none of theirs");
+        assert!(book.vouch(at(900), BROKER, request(2)), "another process is none of theirs");
         assert_eq!(book.disown(at(9_000), &lost(200, 2_000)), None, "and is not lost with them");
     }
 
@@ -150,25 +150,25 @@ mod tests {
     fn a_broker_is_vouched_for_again_when_it_was_found_or_its_session_is_over() {
         let mut book = Vouching::default();
         assert_eq!(book.disown(at(0), &lost(200, 2_000)), Some(Duration::ZERO), "never heard here");
-        assert!(!book.vouch(at(10), BROKER, asked(1)));
+        assert!(!book.vouch(at(10), BROKER, request(1)));
         assert_eq!(book.disown(at(20), &lost(0, 0)), None);
-        assert!(book.vouch(at(30), BROKER, asked(1)));
+        assert!(book.vouch(at(30), BROKER, request(1)));
         assert!(book.disown(at(500), &lost(200, 2_000)).is_some());
-        assert!(book.vouch(at(2_500), BROKER, asked(1)));
+        assert!(book.vouch(at(2_500), BROKER, request(1)));
     }
 
     #[test]
-    fn a_controller_that_was_replaced_has_no_say_any_more() {
+    fn disown_request_of_an_older_term_is_ignored() {
         let mut book = Vouching::default();
         let later = Disown { term: 2, ..lost(200, 2_000) };
         assert_eq!(book.disown(at(0), &later), Some(Duration::ZERO));
         assert_eq!(book.disown(at(10), &lost(0, 0)), None);
-        assert!(!book.vouch(at(20), BROKER, asked(1)), "the later one has given its place away");
+        assert!(!book.vouch(at(20), BROKER, request(1)), "the later one has given its place away");
         assert_eq!(book.disown(at(500), &lost(200, 2_000)), None);
     }
 
     #[test]
-    fn who_has_just_started_cannot_say_what_was_promised_before() {
+    fn witness_that_has_just_started_refuses_to_disown() {
         let mut book = Vouching::begin(at(0));
         assert_eq!(book.disown(at(900), &lost(200, 2_000)), None);
         assert_eq!(book.disown(at(1_000), &lost(200, 2_000)), Some(Duration::ZERO));

@@ -35,7 +35,7 @@ impl Witnesses {
     }
 
     /// Returns the witnesses to ask.
-    pub fn asked(&self, now: Monotonic) -> impl Iterator<Item = NodeId> {
+    pub fn polled(&self, now: Monotonic) -> impl Iterator<Item = NodeId> {
         self.present.iter().filter(move |(_, from)| **from <= now).map(|(node, _)| *node)
     }
 
@@ -69,24 +69,24 @@ mod tests {
     }
 
     #[test]
-    fn a_witness_is_named_before_it_is_asked_and_after() {
+    fn witness_is_named_before_and_after_the_time_it_is_polled() {
         let mut witnesses = Witnesses::default();
         witnesses.change(at(0), &nodes(&[1, 2]), false);
         witnesses.change(at(20), &nodes(&[2, 3]), true);
-        for (second, asked, named) in [
+        for (second, polled, named) in [
             (0, nodes(&[2]), nodes(&[2, 3, 1])),
             (20, nodes(&[2]), nodes(&[2, 3, 1])),
             (29, nodes(&[2]), nodes(&[2, 3, 1])),
             (30, nodes(&[2, 3]), nodes(&[2, 3])),
         ] {
-            assert_eq!(witnesses.asked(at(second)).collect::<Vec<_>>(), asked, "at {second} s");
+            assert_eq!(witnesses.polled(at(second)).collect::<Vec<_>>(), polled, "at {second} s");
             assert_eq!(witnesses.named(at(second)), named, "at {second} s");
         }
     }
 
     /// Whatever happens to the voters, no witness is relied on that was not named long before.
     #[test]
-    fn every_witness_that_is_asked_was_named_for_a_whole_session() {
+    fn every_polled_witness_was_named_for_a_whole_session() {
         use crate::types::Random;
         use crate::types::random::SeededRandom;
         for seed in 0..200 {
@@ -101,7 +101,7 @@ mod tests {
                     witnesses.change(at(second), &nodes(&voters), true);
                 }
                 history.push(witnesses.named(at(second)));
-                for node in witnesses.asked(at(second)) {
+                for node in witnesses.polled(at(second)) {
                     let lately = history.iter().rev().take(9);
                     assert!(lately.clone().all(|named| named.contains(&node)), "seed {seed}");
                 }

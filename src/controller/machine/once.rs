@@ -15,7 +15,7 @@ use crate::types::{ErrorCode, TopicId};
 /// Decides a command that may arrive more than once under the same id.
 pub fn decide_once(situation: &Situation<'_>, id: Uuid, command: Command) -> Decision {
     if let Some(done) = situation.image.done_command(id) {
-        let reply = answer_again(situation, &command, done);
+        let reply = reply_again(situation, &command, done);
         return Decision { groups: Vec::new(), notes: Vec::new(), reply };
     }
     let mut decision = decide(situation, command);
@@ -66,7 +66,7 @@ fn results(reply: &Reply) -> Vec<ErrorCode> {
 
 /// Returns the lost answer, as far as it was kept: of a refusal the error code, but not the
 /// message.
-fn answer_again(situation: &Situation<'_>, command: &Command, done: &DoneCommand) -> Reply {
+fn reply_again(situation: &Situation<'_>, command: &Command, done: &DoneCommand) -> Reply {
     let mut results = done.results.iter().map(|code| match code {
         ErrorCode::None => Ok(()),
         code => Err(Refusal::from(*code)),

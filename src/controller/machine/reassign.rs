@@ -57,7 +57,7 @@ fn begin(
     let partition = topic
         .partition(index)
         .ok_or_else(|| unknown(format!("Unable to find partition {name}:{index}.")))?;
-    let staff = match wanted.replicas {
+    let replica_sets = match wanted.replicas {
         None => cancelled(situation, topic, partition)?,
         Some(target) => {
             replicas::check_assignments(
@@ -72,11 +72,11 @@ fn begin(
                     format!("The replication factor is changed from {factor} to {}", target.len());
                 return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
             }
-            Staff::on_the_way(partition, &target)
+            ReplicaSets::on_the_way(partition, &target)
         }
     };
     let cause = Cause::reassigned(situation.image.metadata_level());
-    enter(situation, draft, loads, (topic, index), staff, cause);
+    enter(situation, draft, loads, (topic, index), replica_sets, cause);
     Ok(())
 }
 
@@ -86,11 +86,12 @@ pub(super) fn enter(
     draft: &mut Draft,
     loads: &mut DirectoryLoads<'_>,
     (topic, index): (&Topic, PartitionId),
-    staff: Staff,
+    replica_sets: ReplicaSets,
     cause: Cause,
 ) {
     let Some(partition) = topic.partition(index) else { return };
-    let next = staffed(situation, topic, partition, staff, |node| loads.place_on(node));
+    let next =
+        with_replica_sets(situation, topic, partition, replica_sets, |node| loads.place_on(node));
     let next = completed(situation, topic, &next)
         .map(|done| Partition { partition_epoch: next.partition_epoch, ..done })
         .unwrap_or(next);
@@ -102,18 +103,18 @@ pub(super) fn enter(
 }
 
 /// The replicas of a partition, and what becomes of them.
-pub(super) struct Staff {
+pub(super) struct ReplicaSets {
     replicas: Vec<NodeId>,
     adding: Vec<NodeId>,
     removing: Vec<NodeId>,
 }
 
-impl Staff {
+impl ReplicaSets {
     /// The replicas between what is there and `target`.
-    pub(super) fn on_the_way(partition: &Partition, target: &[NodeId]) -> Staff {
+    pub(super) fn on_the_way(partition: &Partition, target: &[NodeId]) -> ReplicaSets {
         let original = without(&partition.replicas, &partition.adding);
         let removing = without(&original, target);
-        Staff {
+        ReplicaSets {
             replicas: target.iter().chain(&removing).copied().collect(),
             adding: without(target, &original),
             removing,
@@ -130,7 +131,7 @@ pub(super) fn cancelled(
     situation: &Situation<'_>,
     topic: &Topic,
     partition: &Partition,
-) -> Result<Staff, Refusal> {
+) -> Result<ReplicaSets, Refusal> {
     if !partition.is_reassigned() {
         return Err(ErrorCode::NoReassignmentInProgress.into());
     }
@@ -145,18 +146,18 @@ pub(super) fn cancelled(
         );
         return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
-    Ok(Staff { replicas, adding: Vec::new(), removing: Vec::new() })
+    Ok(ReplicaSets { replicas, adding: Vec::new(), removing: Vec::new() })
 }
 
 /// Gives a partition these replicas. `place` finds a directory for a new one.
-fn staffed(
+fn with_replica_sets(
     situation: &Situation<'_>,
     topic: &Topic,
     partition: &Partition,
-    staff: Staff,
+    replica_sets: ReplicaSets,
     mut place: impl FnMut(NodeId) -> DirectoryId,
 ) -> Partition {
-    let Staff { replicas, adding, removing } = staff;
+    let ReplicaSets { replicas, adding, removing } = replica_sets;
     let kept = |nodes: &[NodeId]| -> Vec<NodeId> {
         nodes.iter().copied().filter(|node| replicas.contains(node)).collect()
     };
@@ -211,8 +212,10 @@ fn completed(situation: &Situation<'_>, topic: &Topic, partition: &Partition) ->
     let may_go_on = ready >= needed.max(1)
         && partition.adding.iter().all(is_ready)
         && (!shrinks || ready == target.len());
-    let staff = Staff { replicas: target, adding: Vec::new(), removing: Vec::new() };
-    may_go_on.then(|| staffed(situation, topic, partition, staff, |_| DirectoryId::ZERO))
+    let replica_sets = ReplicaSets { replicas: target, adding: Vec::new(), removing: Vec::new() };
+    may_go_on.then(|| {
+        with_replica_sets(situation, topic, partition, replica_sets, |_| DirectoryId::ZERO)
+    })
 }
 
 /// Ends the reassignments that may end. Returns true if there were any.
@@ -224,8 +227,8 @@ pub(super) fn complete(situation: &Situation<'_>, draft: &mut Draft) -> bool {
     let is_any = !done.is_empty();
     for (topic, index, next) in done {
         let place = TopicIdPartition { topic_id: topic.id, partition: index };
-        let asked_for = || Cause::reassigned(situation.image.metadata_level());
-        let cause = situation.image.moved_for(place).unwrap_or_else(asked_for);
+        let manual = || Cause::reassigned(situation.image.metadata_level());
+        let cause = situation.image.moved_for(place).unwrap_or_else(manual);
         draft.push_partition(topic, index, next, cause);
     }
     is_any

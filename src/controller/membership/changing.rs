@@ -185,10 +185,10 @@ mod tests {
     /// A member that answered a moment ago, or not for long.
     fn member(id: i32, voter: bool, answers: bool) -> (DirectoryId, Member) {
         let node = MemberNode { node_id: NodeId(id), host: "h".to_owned(), port: 9 };
-        let last_answer = Some(Monotonic(Duration::from_secs(if answers { 999 } else { 100 })));
+        let last_response = Some(Monotonic(Duration::from_secs(if answers { 999 } else { 100 })));
         let itself = id == 1;
         let directory_id = DirectoryId::from(u64::from(id.unsigned_abs()));
-        (directory_id, Member { node, voter, itself, last_answer, matching: Some(500) })
+        (directory_id, Member { node, voter, itself, last_response, matching: Some(500) })
     }
 
     /// Node 1 leads. Each voter and learner is given with whether it answers.
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_gone_is_forgotten() {
+    fn only_a_non_voter_that_is_gone_can_be_unregistered() {
         let view = view(ALL, &[(4, true), (5, false)]);
         let forget = |id| QuorumChange::Forget { node_id: NodeId(id) };
         let gone = ChangeMembers::RemoveNodes(BTreeSet::from([DirectoryId::from(5)]));

@@ -30,7 +30,7 @@ pub(super) fn judge(
         **directory_id != request.directory_id && same_node(member) && !member.node.is_given_up()
     });
     if let Some((old_id, old)) = old {
-        let since_claim = old.last_answer.is_some_and(|at| at > view.claimed_at);
+        let since_claim = old.last_response.is_some_and(|at| at > view.claimed_at);
         if old.itself || since_claim {
             return Step::Refuse(format!(
                 "node.id {} belongs to a node with the metadata directory {old_id}, which is \
@@ -38,7 +38,7 @@ pub(super) fn judge(
                 request.node.node_id
             ));
         }
-        if old.last_answer.is_some_and(|at| now.since(at) < options.healthy) {
+        if old.last_response.is_some_and(|at| now.since(at) < options.healthy) {
             return Step::Wait(format!("the metadata directory {old_id} answered a moment ago"));
         }
     }
@@ -64,7 +64,7 @@ pub(super) fn judge(
         },
         None => Step::Nothing,
         Some((old_id, old)) => {
-            let silent_since = old.last_answer.unwrap_or(view.leader_since);
+            let silent_since = old.last_response.unwrap_or(view.leader_since);
             let silent = now.since(silent_since.max(view.leader_since));
             if silent < options.replace_after {
                 return Step::Wait(format!(
@@ -134,9 +134,9 @@ mod tests {
         MemberNode { node_id: NodeId(id), host: "h".to_owned(), port: 9 }
     }
 
-    fn member(id: i32, voter: bool, last_answer: Option<u64>) -> Member {
-        let last_answer = last_answer.map(at);
-        Member { node: node(id), voter, itself: id == 1, last_answer, matching: Some(500) }
+    fn member(id: i32, voter: bool, last_response: Option<u64>) -> Member {
+        let last_response = last_response.map(at);
+        Member { node: node(id), voter, itself: id == 1, last_response, matching: Some(500) }
     }
 
     /// Voters 1 (the leader), 2 and 3 in directories of the same numbers. 3 fell silent at 100 s,
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_node_becomes_a_learner_and_a_member_keeps_its_place() {
+    fn new_node_becomes_a_learner_and_a_member_is_left_as_it_is() {
         assert_eq!(verdict(1000, &view(), &claim(40, 4)), Step::AddLearner);
         assert_eq!(verdict(1000, &view(), &claim(2, 2)), Step::Nothing);
         let mut moved = claim(2, 2);
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_disk_replaces_its_old_self_only_when_all_is_well() {
+    fn empty_disk_replaces_its_old_voter_only_in_a_healthy_quorum() {
         assert_eq!(verdict(111, &view(), &claim(30, 3)), Step::AddLearner);
         let mut joined = view();
         joined.members.insert(DirectoryId::from(30), member(3, false, Some(1000)));
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pure_brokers_old_self_is_removed() {
+    fn old_directory_of_a_pure_broker_is_removed_from_the_members() {
         let mut joined = view();
         joined.members.insert(DirectoryId::from(4), member(4, false, None));
         joined.members.insert(DirectoryId::from(40), member(4, false, Some(1000)));

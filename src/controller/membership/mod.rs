@@ -17,7 +17,7 @@ use crate::controller::machine::Refusal;
 use crate::controller::membership::changing::Verdict;
 use crate::controller::membership::joining::Step;
 use crate::controller::membership::view::{Member, View};
-use crate::controller::peer::message::{JoinAnswer, JoinRequest, QuorumChange};
+use crate::controller::peer::message::{JoinRequest, JoinResponse, QuorumChange};
 use crate::controller::raft::contacts::Contacts;
 use crate::controller::raft::types::{MemberNode, Metrics, Raft, leads};
 use crate::types::{Clock, DirectoryId, ErrorCode, Monotonic};
@@ -76,22 +76,22 @@ impl Membership {
     }
 
     /// Answers a node that wants to be a member. Only the leader can accept it.
-    pub async fn join(&self, raft: &Raft, request: &JoinRequest) -> JoinAnswer {
+    pub async fn join(&self, raft: &Raft, request: &JoinRequest) -> JoinResponse {
         let Ok(_alone) = self.changing.try_lock() else {
-            return JoinAnswer::Wait { reason: "another member is being changed".to_owned() };
+            return JoinResponse::Wait { reason: "another member is being changed".to_owned() };
         };
         let metrics = raft.metrics().borrow().clone();
         if !leads(&metrics) {
-            return JoinAnswer::NotLeader;
+            return JoinResponse::NotLeader;
         }
         let now = self.clock.monotonic();
         let view =
             View { claimed_at: self.claimed(now, &metrics, request), ..self.view(&metrics, now) };
         let step = joining::judge(&self.options, now, &view, request);
         let change = match step {
-            Step::Nothing => return JoinAnswer::Member,
-            Step::Wait(reason) => return JoinAnswer::Wait { reason },
-            Step::Refuse(reason) => return JoinAnswer::Refused { reason },
+            Step::Nothing => return JoinResponse::Member,
+            Step::Wait(reason) => return JoinResponse::Wait { reason },
+            Step::Refuse(reason) => return JoinResponse::Refused { reason },
             Step::AddLearner => ChangeMembers::AddNodes(one(request)),
             Step::UpdateAddress => ChangeMembers::SetNodes(one(request)),
             Step::RemoveLearner(old) => ChangeMembers::RemoveNodes(BTreeSet::from([old])),
@@ -115,8 +115,8 @@ impl Membership {
         };
         let retain = !matches!(change, ChangeMembers::ReplaceAllVoters(_));
         match self.change(raft, change, retain).await {
-            Ok(()) => JoinAnswer::Wait { reason: "it is being taken in".to_owned() },
-            Err(reason) => JoinAnswer::Wait { reason },
+            Ok(()) => JoinResponse::Wait { reason: "it is being taken in".to_owned() },
+            Err(reason) => JoinResponse::Wait { reason },
         }
     }
 
@@ -129,7 +129,7 @@ impl Membership {
         &self,
         raft: &Raft,
         only_brokers: &BTreeSet<DirectoryId>,
-        asked: &QuorumChange,
+        request: &QuorumChange,
         patience: Duration,
     ) -> Result<(), Refusal> {
         let deadline = self.clock.monotonic().plus(patience);
@@ -146,11 +146,11 @@ impl Membership {
                 }
                 Ok(_alone) => {
                     let view = self.view(&metrics, now);
-                    match changing::judge(&self.options, now, &view, only_brokers, asked) {
+                    match changing::judge(&self.options, now, &view, only_brokers, request) {
                         Verdict::Refuse(refusal) => return Err(refusal),
                         Verdict::Wait(reason) => reason,
                         Verdict::Change { change, retain } => {
-                            tracing::info!("changing the quorum: {asked}");
+                            tracing::info!("changing the quorum: {request}");
                             match self.change(raft, change, retain).await {
                                 Ok(()) => return Ok(()),
                                 Err(reason) => reason,
@@ -216,7 +216,7 @@ impl Membership {
                 node: node.clone(),
                 voter: voters.contains(directory_id),
                 itself: *directory_id == metrics.id,
-                last_answer: self.contacts.last(*directory_id),
+                last_response: self.contacts.last(*directory_id),
                 matching: matching.map(|id| id.index),
             };
             (*directory_id, member)

@@ -39,14 +39,14 @@ pub(super) struct Member {
     pub(super) node: MemberNode,
     pub(super) voter: bool,
     pub(super) itself: bool,
-    pub(super) last_answer: Option<Monotonic>,
+    pub(super) last_response: Option<Monotonic>,
     pub(super) matching: Option<u64>,
 }
 
 impl Member {
     /// True if the member is this leader or has answered it a moment ago.
     pub(super) fn is_healthy(&self, options: &MembershipOptions, now: Monotonic) -> bool {
-        self.itself || self.last_answer.is_some_and(|at| now.since(at) <= options.healthy)
+        self.itself || self.last_response.is_some_and(|at| now.since(at) <= options.healthy)
     }
 }
 

@@ -80,7 +80,7 @@ impl Build {
     }
 
     /// True if nodes of this build describe it when they connect.
-    pub fn is_told(&self) -> bool {
+    pub fn is_announced(&self) -> bool {
         self.newest > FIRST
     }
 
@@ -208,17 +208,17 @@ mod tests {
     }
 
     #[test]
-    fn both_sides_are_told_who_is_too_old() {
+    fn version_mismatch_names_the_older_node_on_both_sides() {
         let (old, new) = (speaks(5, 6), speaks(7, 9));
-        let told = agree(&old, &new, 30).unwrap_err();
-        assert!(told.starts_with("node 1 runs Ottla 6.0, which is too old"), "{told}");
-        assert!(told.contains("versions 5 to 6 and 7 to 9"), "{told}");
-        let told = agree(&new, &old, 30).unwrap_err();
-        assert!(told.starts_with("node 2 runs Ottla 6.0, which is too old"), "{told}");
-        let told = agree(&Build::this(), &Build::first_release(), 33).unwrap_err();
+        let error = agree(&old, &new, 30).unwrap_err();
+        assert!(error.starts_with("node 1 runs Ottla 6.0, which is too old"), "{error}");
+        assert!(error.contains("versions 5 to 6 and 7 to 9"), "{error}");
+        let error = agree(&new, &old, 30).unwrap_err();
+        assert!(error.starts_with("node 2 runs Ottla 6.0, which is too old"), "{error}");
+        let error = agree(&Build::this(), &Build::first_release(), 33).unwrap_err();
         assert!(
-            told.starts_with("node 2 runs Ottla 0.1.0, which knows metadata.version only"),
-            "{told}"
+            error.starts_with("node 2 runs Ottla 0.1.0, which knows metadata.version only"),
+            "{error}"
         );
     }
 

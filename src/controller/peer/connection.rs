@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 
 use crate::controller::peer::frame::{self, Greeting, Hello, Introduction};
 use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::peer::presence::Visit;
+use crate::controller::peer::presence::PeerSession;
 use crate::controller::peer::{Build, PeerClientOptions, PeerError, edge};
 use crate::net::transport::{BoxStream, HostPort};
 use crate::types::{DirectoryId, IncarnationId, NodeId, watch};
@@ -97,10 +97,10 @@ impl PeerConnection {
                     reason: "timed out".to_owned(),
                 },
                 Ok(Err(error)) => error,
-                Ok(Ok((stream, met, visit))) => {
+                Ok(Ok((stream, met, session))) => {
                     let version = met.version;
                     end.shared.status.send_replace(Status::Open(met));
-                    exchange(stream, queue, &end.shared, (version, &visit)).await;
+                    exchange(stream, queue, &end.shared, (version, &session)).await;
                     PeerError::Closed { target: end.target.clone() }
                 }
             };
@@ -144,8 +144,8 @@ impl PeerConnection {
         let frame = edge::request(met.version, correlation_id, request).map_err(|error| {
             PeerError::Unexpected { target: self.target.clone(), what: error.to_string() }
         })?;
-        let (answer, answered) = oneshot::channel();
-        self.shared.pending.lock().insert(correlation_id, answer);
+        let (reply_to, reply) = oneshot::channel();
+        self.shared.pending.lock().insert(correlation_id, reply_to);
         let _forget = ForgetsWhenDropped { shared: &self.shared, correlation_id };
         self.frames.send(frame).await.map_err(|_| self.closed())?;
         // The connection may have ended after the status was checked and before the request was in
@@ -153,7 +153,7 @@ impl PeerConnection {
         if self.is_ended() {
             return Err(self.closed());
         }
-        answered.await.map_err(|_| self.closed())
+        reply.await.map_err(|_| self.closed())
     }
 
     fn closed(&self) -> PeerError {
@@ -212,7 +212,7 @@ async fn connect(
     options: &PeerClientOptions,
     target: &HostPort,
     hello: &Hello,
-) -> Result<(BoxStream, Met, Visit), PeerError> {
+) -> Result<(BoxStream, Met, PeerSession), PeerError> {
     let unreachable = |error: io::Error| PeerError::Unreachable {
         target: target.to_string(),
         reason: error.to_string(),
@@ -232,11 +232,11 @@ async fn connect(
             let Introduction { build, process, is_controller } = terms.introduction;
             let agreed = builds.this().agree(options.node_id, (node_id, &build), levels);
             let version = agreed.map_err(refused)?.min(terms.version);
-            let visit = options.presence.enter(directory_id, node_id, process);
-            let visit = visit.map_err(|taken| refused(taken.to_string()))?;
+            let session = options.presence.enter(directory_id, node_id, process);
+            let session = session.map_err(|taken| refused(taken.to_string()))?;
             builds.note(directory_id, &build, is_controller);
             let identity = Identity { node_id, directory_id, process };
-            Ok((stream, Met { identity, version, build: Arc::new(build) }, visit))
+            Ok((stream, Met { identity, version, build: Arc::new(build) }, session))
         }
     }
 }
@@ -246,7 +246,7 @@ async fn exchange(
     stream: BoxStream,
     mut queue: mpsc::Receiver<Vec<u8>>,
     shared: &Shared,
-    (version, visit): (u16, &Visit),
+    (version, session): (u16, &PeerSession),
 ) {
     let (reader, mut writer) = tokio::io::split(stream);
     let mut reader = BufReader::new(reader);
@@ -260,14 +260,14 @@ async fn exchange(
     let read = async {
         while let Ok((correlation_id, body)) = frame::read_frame(&mut reader).await {
             shared.unanswered.store(0, Ordering::Relaxed);
-            visit.note_heard();
+            session.note_heard();
             let Ok(response) = edge::read_response(version, &body) else {
                 tracing::warn!("a peer sent an answer that cannot be read");
                 return;
             };
-            if let Some(answer) = shared.pending.lock().remove(&correlation_id) {
+            if let Some(reply_to) = shared.pending.lock().remove(&correlation_id) {
                 // The caller may have given up just now; nobody else wants the answer.
-                let _ = answer.send(response);
+                let _ = reply_to.send(response);
             }
         }
     };

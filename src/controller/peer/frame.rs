@@ -95,7 +95,7 @@ pub async fn write_hello<W: AsyncWrite + Unpin>(
     introduction: &Introduction,
 ) -> io::Result<()> {
     let (mut body, build) = (encode(hello)?, &introduction.build);
-    if build.is_told() {
+    if build.is_announced() {
         body.extend(encode(introduction)?);
     }
     let mut bytes = Vec::with_capacity(10 + body.len());
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_opening_words_round_trip() {
+    async fn hello_and_greeting_round_trip() {
         let today = Introduction {
             build: Build::this(),
             process: IncarnationId(uuid::Uuid::from_u128(9)),
@@ -276,7 +276,7 @@ mod tests {
 
     /// In the form in which release 0.1.0 reads and writes them.
     #[tokio::test]
-    async fn the_release_before_understands_the_opening_words() {
+    async fn previous_release_reads_hello_and_greeting() {
         let mut bytes = Vec::new();
         let today = Introduction {
             build: Build::this(),

@@ -43,7 +43,7 @@ pub enum PeerRequest {
     /// A command for the active controller.
     Submit(Submission),
     /// A broker's heartbeat to the active controller.
-    Heartbeat(HeartbeatRequest),
+    Heartbeat(BrokerHeartbeatRequest),
     /// Asks for the leader's view of the quorum.
     DescribeQuorum,
     /// A command for the active controller that is carried out once, however often it arrives.
@@ -73,12 +73,12 @@ pub enum PeerResponse {
         Result<InstallSnapshotResponse<DirectoryId>, RaftError<DirectoryId, InstallSnapshotError>>,
     ),
     /// Tells whether the cluster can be formed.
-    Form(FormAnswer),
+    Form(FormResponse),
     /// The node is durably bound to the cluster, or the reason why it is not.
     Bind(Result<(), String>),
-    Join(JoinAnswer),
+    Join(JoinResponse),
     Submit(Result<Reply, ErrorCode>),
-    Heartbeat(Result<HeartbeatAnswer, ErrorCode>),
+    Heartbeat(Result<BrokerHeartbeatResponse, ErrorCode>),
     /// The quorum as its leader sees it.
     DescribeQuorum(Result<QuorumInfo, ErrorCode>),
     /// True if the voter vouches for the node.
@@ -128,7 +128,7 @@ pub struct FormQuery {
 
 /// A listed voter's answer to a [`FormQuery`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum FormAnswer {
+pub enum FormResponse {
     /// It belongs to no raft group and has the same list of voters.
     Free {
         /// Its id in the future group.
@@ -158,7 +158,7 @@ pub struct JoinRequest {
 
 /// The leader's answer to a [`JoinRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum JoinAnswer {
+pub enum JoinResponse {
     /// The node is a member: a voter, or a learner if it did not ask to vote.
     Member,
     /// Not yet: the node has to ask again.
@@ -231,7 +231,7 @@ pub struct Submission {
 
 /// A broker's heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HeartbeatRequest {
+pub struct BrokerHeartbeatRequest {
     pub node_id: NodeId,
     /// The broker's registration.
     pub broker_epoch: BrokerEpoch,
@@ -242,7 +242,7 @@ pub struct HeartbeatRequest {
 
 /// The controller's answer to a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HeartbeatAnswer {
+pub struct BrokerHeartbeatResponse {
     /// The offset that the controller's metadata has reached.
     pub offset: Offset,
     /// True if the broker is fenced: in no ISR, leader of nothing, hidden from clients.

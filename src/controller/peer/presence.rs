@@ -32,7 +32,7 @@ struct Holder {
 
 /// A connection with a process. It counts until it is dropped.
 #[derive(Debug)]
-pub struct Visit {
+pub struct PeerSession {
     presence: Arc<Presence>,
     directory: DirectoryId,
     process: IncarnationId,
@@ -70,7 +70,7 @@ impl Presence {
         directory: DirectoryId,
         node_id: NodeId,
         process: IncarnationId,
-    ) -> Result<Visit, Taken> {
+    ) -> Result<PeerSession, Taken> {
         let heard = self.clock.monotonic();
         let mut holders = self.holders.lock();
         let newcomer = Holder { process, node_id, connections: 0, heard };
@@ -83,11 +83,11 @@ impl Presence {
         }
         holder.connections += 1;
         holder.heard = heard;
-        Ok(Visit { presence: Arc::clone(self), directory, process })
+        Ok(PeerSession { presence: Arc::clone(self), directory, process })
     }
 }
 
-impl Visit {
+impl PeerSession {
     /// Records that the process has sent something.
     pub fn note_heard(&self) {
         let now = self.presence.clock.monotonic();
@@ -105,7 +105,7 @@ impl Visit {
     }
 }
 
-impl Drop for Visit {
+impl Drop for PeerSession {
     fn drop(&mut self) {
         self.change(|holder| holder.connections = holder.connections.saturating_sub(1));
     }
@@ -127,7 +127,7 @@ mod tests {
     use crate::types::clock::ManualClock;
 
     #[test]
-    fn of_two_processes_with_one_directory_the_first_holds_its_place_while_it_is_heard() {
+    fn first_process_holds_a_metadata_directory_while_it_is_heard() {
         let clock = Arc::new(ManualClock::at(TimestampMs(0)));
         let presence = Arc::new(Presence::new(clock.clone()));
         let enter = |process: u128| {

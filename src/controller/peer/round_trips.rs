@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_longest_way_counts_and_one_late_answer_is_soon_forgotten() {
+    fn longest_round_trip_counts_and_one_late_response_is_soon_forgotten() {
         let trips = RoundTrips::default();
         assert_eq!(trips.longest(), UNKNOWN);
         let ms = Duration::from_millis;
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_late_after_a_cut_says_nothing_about_the_way() {
+    fn responses_delayed_by_a_partition_do_not_raise_the_round_trip() {
         let trips = RoundTrips::default();
         let ms = |ms| Monotonic(Duration::from_millis(ms));
         (20..120).for_each(|at| trips.note(NodeId(1), ms(at * 50 - 1), ms(at * 50)));

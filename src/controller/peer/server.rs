@@ -14,7 +14,7 @@ use crate::controller::peer::build::{Build, FIRST};
 use crate::controller::peer::edge;
 use crate::controller::peer::frame::{self, Greeting, Hello, Introduction, Terms};
 use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::peer::presence::Visit;
+use crate::controller::peer::presence::PeerSession;
 use crate::types::{DirectoryId, NodeId};
 
 /// Maximum number of requests of one connection that are handled at a time; further frames wait.
@@ -31,7 +31,7 @@ pub struct Welcome {
     /// The version in which the two will speak.
     pub version: u16,
     /// Marks the peer as present for as long as the connection lasts.
-    pub visit: Option<Visit>,
+    pub session: Option<PeerSession>,
 }
 
 /// Answers the requests of peers.
@@ -71,7 +71,7 @@ where
     };
     let introduction = service.introduction();
     let version = greeted.as_ref().map_or(FIRST, |welcome| welcome.version);
-    let terms = introduction.build.is_told().then_some(Terms { version, introduction });
+    let terms = introduction.build.is_announced().then_some(Terms { version, introduction });
     frame::write_greeting(&mut stream, &greeting, terms.as_ref()).await?;
     let welcome = match greeted {
         Ok(welcome) => welcome,
@@ -101,7 +101,7 @@ where
 {
     let (reader, mut writer) = tokio::io::split(stream);
     let mut reader = BufReader::new(reader);
-    let (answers, mut queue) = mpsc::channel::<Vec<u8>>(IN_FLIGHT);
+    let (responses, mut queue) = mpsc::channel::<Vec<u8>>(IN_FLIGHT);
     let write = async {
         while let Some(frame) = queue.recv().await {
             writer.write_all(&frame).await?;
@@ -114,8 +114,8 @@ where
         let mut handlers = JoinSet::new();
         loop {
             let (correlation_id, body) = frame::read_frame(&mut reader).await?;
-            if let Some(visit) = &welcome.visit {
-                visit.note_heard();
+            if let Some(session) = &welcome.session {
+                session.note_heard();
             }
             let request = frame::decode::<PeerRequest>(&body)?;
             if !service.is_followed_by(theirs) {
@@ -126,7 +126,7 @@ where
             if matches!(request, PeerRequest::Vouch(_)) {
                 let response = service.handle(Arc::clone(hello), request).await;
                 // The other half of this future takes the answers out.
-                answer(&answers, welcome.version, correlation_id, response).await;
+                send_response(&responses, welcome.version, correlation_id, response).await;
                 continue;
             }
             let Ok(permit) = Arc::clone(&permits).acquire_owned().await else {
@@ -138,9 +138,9 @@ where
                 }
             }
             let handling = service.handle(Arc::clone(hello), request);
-            let (answers, version) = (answers.clone(), welcome.version);
+            let (responses, version) = (responses.clone(), welcome.version);
             handlers.spawn(async move {
-                answer(&answers, version, correlation_id, handling.await).await;
+                send_response(&responses, version, correlation_id, handling.await).await;
                 drop(permit);
             });
         }
@@ -156,15 +156,15 @@ where
 }
 
 /// Hands an answer to the half of the connection that writes.
-async fn answer(
-    answers: &mpsc::Sender<Vec<u8>>,
+async fn send_response(
+    responses: &mpsc::Sender<Vec<u8>>,
     version: u16,
     correlation_id: u64,
     response: PeerResponse,
 ) {
     match edge::response(version, correlation_id, response) {
         // The connection may have ended in the meantime; the peer asks again on the next one.
-        Ok(frame) => drop(answers.send(frame).await),
+        Ok(frame) => drop(responses.send(frame).await),
         Err(error) => tracing::error!("an answer cannot be sent: {error}"),
     }
 }
@@ -186,12 +186,12 @@ mod tests {
 
     /// Welcomes node 1, answers pings, and holds back the answer to a bind until `let_go`.
     #[derive(Debug, Default)]
-    struct Answers {
+    struct Signals {
         let_go: Notify,
         closed: Notify,
     }
 
-    struct Service(Arc<Answers>, Build);
+    struct Service(Arc<Signals>, Build);
 
     impl PeerService for Service {
         fn introduction(&self) -> Introduction {
@@ -207,16 +207,16 @@ mod tests {
             let version = self.1.newest.min(them.build.newest);
             let (node_id, directory_id) = (NodeId(2), DirectoryId::from(2));
             let is_known = hello.node_id == NodeId(1);
-            let welcome = Welcome { node_id, directory_id, version, visit: None };
+            let welcome = Welcome { node_id, directory_id, version, session: None };
             is_known.then_some(welcome).ok_or_else(|| "not you".to_owned())
         }
 
         fn handle(&self, _: Arc<Hello>, request: PeerRequest) -> BoxFuture<'static, PeerResponse> {
-            let answers = Arc::clone(&self.0);
+            let signals = Arc::clone(&self.0);
             Box::pin(async move {
                 match request {
                     PeerRequest::Bind { .. } => {
-                        answers.let_go.notified().await;
+                        signals.let_go.notified().await;
                         PeerResponse::Bind(Ok(()))
                     }
                     PeerRequest::DescribeQuorum => {
@@ -232,7 +232,7 @@ mod tests {
         }
     }
 
-    async fn serve(answers: Arc<Answers>, build: Build) -> (HostPort, JoinSet<()>) {
+    async fn serve(signals: Arc<Signals>, build: Build) -> (HostPort, JoinSet<()>) {
         let listener = TcpNetwork.bind(&HostPort::new("127.0.0.1", 0)).await.unwrap();
         let address = listener.local_addr().unwrap().into();
         let mut tasks = JoinSet::new();
@@ -240,7 +240,7 @@ mod tests {
             let mut connections = JoinSet::new();
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let service = Arc::new(Service(Arc::clone(&answers), build.clone()));
+                let service = Arc::new(Service(Arc::clone(&signals), build.clone()));
                 connections.spawn(serve_peer(stream, service, std::future::pending()));
             }
         });
@@ -253,9 +253,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_overtake_each_other_and_a_dropped_call_leaves_no_trace() {
-        let answers = Arc::new(Answers::default());
-        let (address, _server) = serve(Arc::clone(&answers), Build::this()).await;
+    async fn responses_overtake_each_other_and_a_dropped_call_leaves_no_trace() {
+        let signals = Arc::new(Signals::default());
+        let (address, _server) = serve(Arc::clone(&signals), Build::this()).await;
         let client = client(1, &address);
         let (directory_id, process) = (DirectoryId::from(2), IncarnationId::ZERO);
         let who = Identity { node_id: NodeId(2), directory_id, process };
@@ -269,14 +269,14 @@ mod tests {
         let overtaking = async {
             let pong = client.call(&PeerRequest::Ping, PATIENCE).await;
             assert!(matches!(pong, Ok(PeerResponse::Pong)), "{pong:?}");
-            answers.let_go.notify_waiters();
+            signals.let_go.notify_waiters();
         };
         let (bound, ()) = tokio::join!(held, overtaking);
         assert!(matches!(bound, Ok(PeerResponse::Bind(Ok(())))), "{bound:?}");
     }
 
     #[tokio::test]
-    async fn a_peer_of_the_release_before_is_asked_only_what_it_knows() {
+    async fn peer_of_the_previous_release_gets_only_requests_that_it_knows() {
         let update = || {
             let command = Command::UpdateFeatures { updates: Vec::new(), validate_only: true };
             PeerRequest::Submit(Submission { command, origin: Default::default(), remaining_ms: 1 })
@@ -284,24 +284,24 @@ mod tests {
         for (build, is_known) in [(Build::this(), true), (Build::first_release(), false)] {
             let (address, _server) = serve(Arc::default(), build).await;
             let client = client(1, &address);
-            let answer = client.call(&update(), PATIENCE).await;
-            assert_eq!(answer.is_ok(), is_known, "{answer:?}");
-            assert!(is_known || matches!(answer, Err(PeerError::TooOld { .. })), "{answer:?}");
+            let response = client.call(&update(), PATIENCE).await;
+            assert_eq!(response.is_ok(), is_known, "{response:?}");
+            assert!(is_known || matches!(response, Err(PeerError::TooOld { .. })), "{response:?}");
             let quorum = client.call(&PeerRequest::DescribeQuorum, PATIENCE).await;
             assert!(matches!(quorum, Ok(PeerResponse::DescribeQuorum(Err(_)))), "{quorum:?}");
         }
     }
 
     #[tokio::test]
-    async fn a_refusal_says_why_and_an_end_is_noticed() {
-        let answers = Arc::new(Answers::default());
-        let (address, server) = serve(Arc::clone(&answers), Build::this()).await;
+    async fn refused_peer_gets_the_reason_and_a_closed_connection_is_noticed() {
+        let signals = Arc::new(Signals::default());
+        let (address, server) = serve(Arc::clone(&signals), Build::this()).await;
         let refused = client(9, &address).call(&PeerRequest::Ping, PATIENCE).await;
         assert!(matches!(&refused, Err(PeerError::Refused { reason, .. }) if reason == "not you"));
         let first = client(1, &address);
         first.call(&PeerRequest::Ping, PATIENCE).await.unwrap();
         drop(first);
-        tokio::time::timeout(PATIENCE, answers.closed.notified())
+        tokio::time::timeout(PATIENCE, signals.closed.notified())
             .await
             .expect("the service to be told of the end");
         drop(server);

@@ -6,7 +6,9 @@ use openraft::raft::{AppendEntriesResponse, InstallSnapshotResponse, VoteRespons
 use serde::{Deserialize, Serialize};
 
 use crate::controller::machine::Reply;
-use crate::controller::peer::message::{FormAnswer, HeartbeatAnswer, JoinAnswer, PeerResponse};
+use crate::controller::peer::message::{
+    BrokerHeartbeatResponse, FormResponse, JoinResponse, PeerResponse,
+};
 use crate::controller::quorum_info;
 use crate::types::{DirectoryId, ErrorCode, NodeId, Offset, TimestampMs};
 
@@ -19,11 +21,11 @@ pub enum Response {
     InstallSnapshot(
         Result<InstallSnapshotResponse<DirectoryId>, RaftError<DirectoryId, InstallSnapshotError>>,
     ),
-    Form(FormAnswer),
+    Form(FormResponse),
     Bind(Result<(), String>),
-    Join(JoinAnswer),
+    Join(JoinResponse),
     Submit(Result<Reply, ErrorCode>),
-    Heartbeat(Result<HeartbeatAnswer, ErrorCode>),
+    Heartbeat(Result<BrokerHeartbeatResponse, ErrorCode>),
     DescribeQuorum(Result<QuorumInfo, ErrorCode>),
 }
 
@@ -52,16 +54,16 @@ impl From<PeerResponse> for Response {
     fn from(today: PeerResponse) -> Response {
         match today {
             PeerResponse::Pong => Response::Pong,
-            PeerResponse::AppendEntries(answer) => Response::AppendEntries(answer),
-            PeerResponse::Vote(answer) => Response::Vote(answer),
-            PeerResponse::InstallSnapshot(answer) => Response::InstallSnapshot(answer),
-            PeerResponse::Form(answer) => Response::Form(answer),
-            PeerResponse::Bind(answer) => Response::Bind(answer),
-            PeerResponse::Join(answer) => Response::Join(answer),
-            PeerResponse::Submit(answer) => Response::Submit(answer),
-            PeerResponse::Heartbeat(answer) => Response::Heartbeat(answer),
-            PeerResponse::DescribeQuorum(answer) => {
-                Response::DescribeQuorum(answer.map(QuorumInfo::from))
+            PeerResponse::AppendEntries(body) => Response::AppendEntries(body),
+            PeerResponse::Vote(body) => Response::Vote(body),
+            PeerResponse::InstallSnapshot(body) => Response::InstallSnapshot(body),
+            PeerResponse::Form(body) => Response::Form(body),
+            PeerResponse::Bind(body) => Response::Bind(body),
+            PeerResponse::Join(body) => Response::Join(body),
+            PeerResponse::Submit(body) => Response::Submit(body),
+            PeerResponse::Heartbeat(body) => Response::Heartbeat(body),
+            PeerResponse::DescribeQuorum(body) => {
+                Response::DescribeQuorum(body.map(QuorumInfo::from))
             }
             // No peer of this version asks for those.
             PeerResponse::Vouched(_)
@@ -76,16 +78,16 @@ impl From<Response> for PeerResponse {
     fn from(then: Response) -> PeerResponse {
         match then {
             Response::Pong => PeerResponse::Pong,
-            Response::AppendEntries(answer) => PeerResponse::AppendEntries(answer),
-            Response::Vote(answer) => PeerResponse::Vote(answer),
-            Response::InstallSnapshot(answer) => PeerResponse::InstallSnapshot(answer),
-            Response::Form(answer) => PeerResponse::Form(answer),
-            Response::Bind(answer) => PeerResponse::Bind(answer),
-            Response::Join(answer) => PeerResponse::Join(answer),
-            Response::Submit(answer) => PeerResponse::Submit(answer),
-            Response::Heartbeat(answer) => PeerResponse::Heartbeat(answer),
-            Response::DescribeQuorum(answer) => {
-                PeerResponse::DescribeQuorum(answer.map(quorum_info::QuorumInfo::from))
+            Response::AppendEntries(body) => PeerResponse::AppendEntries(body),
+            Response::Vote(body) => PeerResponse::Vote(body),
+            Response::InstallSnapshot(body) => PeerResponse::InstallSnapshot(body),
+            Response::Form(body) => PeerResponse::Form(body),
+            Response::Bind(body) => PeerResponse::Bind(body),
+            Response::Join(body) => PeerResponse::Join(body),
+            Response::Submit(body) => PeerResponse::Submit(body),
+            Response::Heartbeat(body) => PeerResponse::Heartbeat(body),
+            Response::DescribeQuorum(body) => {
+                PeerResponse::DescribeQuorum(body.map(quorum_info::QuorumInfo::from))
             }
         }
     }

@@ -20,8 +20,8 @@ use crate::controller::machine::{
 use crate::controller::peer::edge;
 use crate::controller::peer::frame::{decode, frame};
 use crate::controller::peer::message::{
-    FormAnswer, FormQuery, HeartbeatAnswer, HeartbeatRequest, JoinAnswer, JoinRequest, Origin,
-    PeerRequest, PeerResponse, Submission,
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, FormQuery, FormResponse, JoinRequest,
+    JoinResponse, Origin, PeerRequest, PeerResponse, Submission,
 };
 use crate::controller::quorum_info::{QuorumInfo, QuorumMember};
 use crate::controller::raft::types::{EntryData, MemberNode, Vote, log_id};
@@ -205,7 +205,7 @@ pub(super) fn requests() -> Vec<PeerRequest> {
         PeerRequest::Form(FormQuery { voters: vec![member()], cluster_id: None }),
         PeerRequest::Bind { cluster_id: "c".into() },
         PeerRequest::Join(JoinRequest { directory_id: directory(), node: member(), voter: true }),
-        PeerRequest::Heartbeat(HeartbeatRequest {
+        PeerRequest::Heartbeat(BrokerHeartbeatRequest {
             node_id: NODE,
             broker_epoch: EPOCH,
             ready: true,
@@ -280,16 +280,16 @@ pub(super) fn responses() -> Vec<PeerResponse> {
         PeerResponse::InstallSnapshot(Ok(InstallSnapshotResponse {
             vote: Vote::new(3, directory()),
         })),
-        PeerResponse::Form(FormAnswer::Free { directory_id: directory(), cluster_id: None }),
-        PeerResponse::Form(FormAnswer::Formed),
-        PeerResponse::Form(FormAnswer::OtherVoters { voters: vec![member()] }),
+        PeerResponse::Form(FormResponse::Free { directory_id: directory(), cluster_id: None }),
+        PeerResponse::Form(FormResponse::Formed),
+        PeerResponse::Form(FormResponse::OtherVoters { voters: vec![member()] }),
         PeerResponse::Bind(Err("no".into())),
-        PeerResponse::Join(JoinAnswer::Member),
-        PeerResponse::Join(JoinAnswer::Wait { reason: "w".into() }),
-        PeerResponse::Join(JoinAnswer::Refused { reason: "r".into() }),
-        PeerResponse::Join(JoinAnswer::NotLeader),
+        PeerResponse::Join(JoinResponse::Member),
+        PeerResponse::Join(JoinResponse::Wait { reason: "w".into() }),
+        PeerResponse::Join(JoinResponse::Refused { reason: "r".into() }),
+        PeerResponse::Join(JoinResponse::NotLeader),
         PeerResponse::Submit(Err(ErrorCode::NotController)),
-        PeerResponse::Heartbeat(Ok(HeartbeatAnswer {
+        PeerResponse::Heartbeat(Ok(BrokerHeartbeatResponse {
             offset: Offset(5),
             fenced: true,
             should_shut_down: false,
@@ -315,7 +315,7 @@ pub(super) fn body(line: &str) -> Vec<u8> {
 }
 
 #[test]
-fn every_message_has_the_bytes_that_it_had() {
+fn version_5_messages_match_their_golden_bytes() {
     let requests = requests();
     let written = requests.iter().map(|request| {
         assert_eq!(edge::since(request), 5, "{request:?}");
@@ -326,12 +326,12 @@ fn every_message_has_the_bytes_that_it_had() {
     let golden: Vec<&str> = GOLDEN.lines().collect();
     assert_eq!(lines, golden, "{}", lines.join("\n"));
 
-    let (asked, answers) = golden.split_at(requests.len());
-    for line in asked {
+    let (request_lines, response_lines) = golden.split_at(requests.len());
+    for line in request_lines {
         let read: PeerRequest = decode(&body(line)).unwrap();
         assert_eq!(hex(&frame(1, &read).unwrap()), *line, "{read:?}");
     }
-    for line in answers {
+    for line in response_lines {
         let read = edge::read_response(5, &body(line)).unwrap();
         assert_eq!(hex(&edge::response(5, 1, read).unwrap()), *line);
     }

@@ -270,7 +270,7 @@ fn hello() -> Hello {
 }
 
 /// The whole handshake, of either side.
-async fn opening_words() -> Vec<Vec<u8>> {
+async fn hello_and_greeting() -> Vec<Vec<u8>> {
     let (mut opener, mut welcome, mut refused) = (Vec::new(), Vec::new(), Vec::new());
     write_hello(&mut opener, &hello(), &introduction()).await.unwrap();
     let terms = Terms { version: VERSION, introduction: introduction() };
@@ -282,14 +282,14 @@ async fn opening_words() -> Vec<Vec<u8>> {
 }
 
 #[tokio::test]
-async fn every_message_has_the_bytes_that_it_had() {
+async fn version_6_messages_match_their_golden_bytes() {
     let requests = requests();
     let written = requests.iter().map(|request| {
         assert!(edge::since(request) <= VERSION, "{request:?}");
         edge::request(VERSION, 1, request).unwrap()
     });
     let answered = responses().into_iter().map(|it| edge::response(VERSION, 1, it).unwrap());
-    let all = opening_words().await.into_iter().chain(written).chain(answered);
+    let all = hello_and_greeting().await.into_iter().chain(written).chain(answered);
     let lines: Vec<String> = all.map(|bytes| hex(&bytes)).collect();
     let golden: Vec<&str> = FRAMES.lines().collect();
     assert_eq!(lines, golden, "{}", lines.join("\n"));
@@ -298,8 +298,8 @@ async fn every_message_has_the_bytes_that_it_had() {
     let common = version5::requests().into_iter().map(|it| edge::request(VERSION, 1, &it).unwrap());
     let lines: Vec<String> = common.map(|bytes| hex(&bytes)).collect();
     assert_eq!(lines, version5::GOLDEN.lines().take(lines.len()).collect::<Vec<_>>());
-    let answers = version5::GOLDEN.lines().skip(lines.len());
-    for (response, line) in version5::responses().into_iter().zip(answers) {
+    let response_lines = version5::GOLDEN.lines().skip(lines.len());
+    for (response, line) in version5::responses().into_iter().zip(response_lines) {
         if !matches!(response, PeerResponse::DescribeQuorum(_)) {
             assert_eq!(hex(&edge::response(VERSION, 1, response).unwrap()), line);
         }
@@ -307,7 +307,7 @@ async fn every_message_has_the_bytes_that_it_had() {
 }
 
 #[tokio::test]
-async fn every_message_is_read_as_it_was() {
+async fn golden_messages_decode_as_released() {
     let mut lines = FRAMES.lines();
     let mut opening = || bytes(lines.next().unwrap());
     let (opener, welcome) = (opening(), opening());
@@ -335,7 +335,7 @@ fn variants<T: DeserializeOwned + Debug>(name: &str) -> String {
 }
 
 #[test]
-fn every_kind_has_the_number_that_it_had() {
+fn enum_variants_keep_their_released_numbers() {
     let lines = [
         variants::<ErrorCode>("ErrorCode"),
         variants::<Cause>("Cause"),

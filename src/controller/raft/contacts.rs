@@ -114,7 +114,7 @@ mod tests {
     use crate::types::clock::ManualClock;
 
     #[test]
-    fn a_silence_begins_once_and_ends_once() {
+    fn member_failure_and_recovery_are_each_reported_once() {
         let contacts = Contacts::new(Arc::new(ManualClock::at(TimestampMs(0))));
         let member = DirectoryId(uuid::Uuid::from_u128(1));
         assert!(!contacts.answered(member), "it was never silent");
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_led_while_it_works_on_what_a_leader_has_sent() {
+    fn node_is_not_leaderless_while_it_handles_a_leaders_message() {
         let clock = Arc::new(ManualClock::at(TimestampMs(0)));
         let contacts = Contacts::new(clock.clone());
         let pass = |seconds| clock.advance(Duration::from_secs(seconds));

@@ -38,7 +38,7 @@ enum Damage {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum DamageTarget {
     /// Entries that were synced and acknowledged.
     Synced,
     /// Entries that were written but not synced.
@@ -66,8 +66,8 @@ enum Outcome {
 }
 
 use Damage::*;
+use DamageTarget::*;
 use Outcome::*;
-use Place::*;
 
 const REFUSED: Outcome = Refused("must not vote again");
 const INCOMPLETE: Outcome = Refused("join anew");
@@ -75,7 +75,7 @@ const INCOMPLETE: Outcome = Refused("join anew");
 /// Damage, place, and the outcomes while running and between runs. A directory that cannot be
 /// changed is refused as for any other log, see `log::tests::damage`. `store_tests` covers a full
 /// disk and failed writes and syncs, at every call in turn.
-const TABLE: &[(Damage, Place, [Outcome; 2])] = &[
+const TABLE: &[(Damage, DamageTarget, [Outcome; 2])] = &[
     (BitFlip, Synced, [Fails, REFUSED]),
     (ZeroedPage, Synced, [Fails, REFUSED]),
     (TruncatedTail, Synced, [Fails, REFUSED]),
@@ -136,7 +136,7 @@ struct Voter {
 }
 
 impl Voter {
-    async fn play(seed: u64, damage: Damage, place: Place) -> Voter {
+    async fn play(seed: u64, damage: Damage, target: DamageTarget) -> Voter {
         let mut random = StdRng::seed_from_u64(seed);
         let node = Node::fresh();
         let (mut store, mut state_machine) = open(&node).await;
@@ -149,7 +149,7 @@ impl Voter {
         let (ends, purged) = (batch_ends(&node, &log), account.purged as usize);
         let synced = ends[purged - 1]..*ends.last().unwrap();
         let last_synced = ends[ends.len() - 2];
-        let unsynced = place == Place::Beyond && damage != Damage::ExtraFile;
+        let unsynced = target == DamageTarget::Beyond && damage != Damage::ExtraFile;
         if unsynced {
             for index in 12..15 {
                 let entry = blank(4, index);
@@ -176,9 +176,9 @@ impl Voter {
         }
     }
 
-    fn path(&self, place: Place) -> PathBuf {
+    fn path(&self, target: DamageTarget) -> PathBuf {
         let directory = self.log.path();
-        match place {
+        match target {
             Synced | Beyond => directory.join("00000000000000000000.log"),
             OneSlot | QuorumState => directory.join("quorum-state"),
             Directory => directory.to_owned(),
@@ -198,15 +198,15 @@ impl Voter {
         write(&self.node, path, &content);
     }
 
-    fn inflict(&mut self, damage: Damage, place: Place) {
-        let path = self.path(place);
+    fn inflict(&mut self, damage: Damage, target: DamageTarget) {
+        let path = self.path(target);
         match damage {
-            Missing if place == Directory => self.node.disk.remove_dir_all(&path).unwrap(),
+            Missing if target == Directory => self.node.disk.remove_dir_all(&path).unwrap(),
             Missing => self.node.disk.remove_file(&path).unwrap(),
             Unreadable => self.node.disk.set_unreadable(&path, true),
-            ExtraFile | Duplicate => self.add_file(damage, place, &path),
+            ExtraFile | Duplicate => self.add_file(damage, target, &path),
             BitFlip | ZeroedPage | TruncatedTail | TornBatch => {
-                for range in self.ranges(damage, place, &path) {
+                for range in self.ranges(damage, target, &path) {
                     let at = self.random.random_range(range.clone()) as usize;
                     let bit = self.random.random_range(0..8);
                     self.change(&path, |content| match damage {
@@ -224,11 +224,16 @@ impl Voter {
     }
 
     /// Returns the byte ranges of the file that are to be damaged.
-    fn ranges(&mut self, damage: Damage, place: Place, path: &Path) -> Vec<std::ops::Range<u64>> {
+    fn ranges(
+        &mut self,
+        damage: Damage,
+        target: DamageTarget,
+        path: &Path,
+    ) -> Vec<std::ops::Range<u64>> {
         // The used part of each 4 KiB slot.
         let slots = [0..60, 4096..4156];
         let torn = damage == TornBatch;
-        match place {
+        match target {
             Synced if torn => vec![self.last_synced..self.synced.end],
             Synced => vec![self.synced.clone()],
             Beyond if torn => vec![self.last_beyond..self.beyond.end],
@@ -243,10 +248,10 @@ impl Voter {
         }
     }
 
-    fn add_file(&mut self, damage: Damage, place: Place, path: &Path) {
+    fn add_file(&mut self, damage: Damage, target: DamageTarget, path: &Path) {
         let content = self.node.disk.read(path).unwrap();
         let beside = |name: &str| path.with_file_name(name);
-        match (place, damage) {
+        match (target, damage) {
             (Synced, ExtraFile) => write(&self.node, &beside("00000000000000000009.log"), b"?"),
             (Synced, _) => write(&self.node, &beside("00000000000000000007.log"), &content),
             (Beyond, _) => write(&self.node, &beside("00000000000000000077.log"), b"?"),
@@ -285,8 +290,8 @@ fn batch_ends(node: &Node, log: &Log) -> Vec<u64> {
         .collect()
 }
 
-async fn running(mut voter: Voter, damage: Damage, place: Place, outcome: Outcome) {
-    voter.inflict(damage, place);
+async fn running(mut voter: Voter, damage: Damage, target: DamageTarget, outcome: Outcome) {
+    voter.inflict(damage, target);
     let from = voter.account.purged;
     let entries = voter.store.try_get_log_entries(from..).await;
     let snapshot = voter.state_machine.get_current_snapshot().await;
@@ -298,8 +303,8 @@ async fn running(mut voter: Voter, damage: Damage, place: Place, outcome: Outcom
     }
 }
 
-async fn between(mut voter: Voter, damage: Damage, place: Place, outcome: Outcome) {
-    voter.inflict(damage, place);
+async fn between(mut voter: Voter, damage: Damage, target: DamageTarget, outcome: Outcome) {
+    voter.inflict(damage, target);
     let Voter { mut node, store, state_machine, log, account, .. } = voter;
     drop((store, state_machine, log));
     for attempt in 0..3 {
@@ -327,7 +332,7 @@ async fn between(mut voter: Voter, damage: Damage, place: Place, outcome: Outcom
 fn rule_quorum_every_cell_ends_as_the_table_says() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut wrong = Vec::new();
-    for (damage, place, outcomes) in TABLE {
+    for (damage, target, outcomes) in TABLE {
         for (is_running, outcome) in [true, false].iter().zip(outcomes) {
             for seed in 0..8 {
                 if *outcome == Senseless {
@@ -335,17 +340,18 @@ fn rule_quorum_every_cell_ends_as_the_table_says() {
                 }
                 let cell = AssertUnwindSafe(|| {
                     runtime.block_on(async {
-                        let voter = Voter::play(seed, *damage, *place).await;
+                        let voter = Voter::play(seed, *damage, *target).await;
                         match is_running {
-                            true => running(voter, *damage, *place, *outcome).await,
-                            false => between(voter, *damage, *place, *outcome).await,
+                            true => running(voter, *damage, *target, *outcome).await,
+                            false => between(voter, *damage, *target, *outcome).await,
                         }
                     });
                 });
                 if catch_unwind(cell).is_err() {
                     let when = if *is_running { "running" } else { "between runs" };
-                    wrong
-                        .push(format!("{damage:?} × {place:?} × {when}: {outcome:?}, seed {seed}"));
+                    wrong.push(format!(
+                        "{damage:?} × {target:?} × {when}: {outcome:?}, seed {seed}"
+                    ));
                     break;
                 }
             }

@@ -19,13 +19,13 @@ pub struct Lease {
     length: Duration,
     pace: Arc<Pace>,
     contacts: Arc<Contacts>,
-    reign: Mutex<Option<Reign>>,
+    leader_term: Mutex<Option<LeaderTerm>>,
     /// True while this node may not lead, whoever follows it.
     is_waived: AtomicBool,
 }
 
 #[derive(Debug, Clone)]
-struct Reign {
+struct LeaderTerm {
     term: u64,
     itself: DirectoryId,
     /// Time of the election. The lease of a leader that nobody has answered yet begins here.
@@ -42,7 +42,7 @@ impl Lease {
         contacts: Arc<Contacts>,
     ) -> Lease {
         let is_waived = AtomicBool::new(false);
-        Lease { clock, length, pace, contacts, reign: Mutex::new(None), is_waived }
+        Lease { clock, length, pace, contacts, leader_term: Mutex::new(None), is_waived }
     }
 
     /// Gives up the right to lead, or takes it back. Without it a leader sends the others nothing more,
@@ -59,16 +59,17 @@ impl Lease {
     /// Updates the lease from the raft node's metrics.
     pub fn observe(&self, metrics: &Metrics) {
         let now = self.clock.monotonic();
-        let mut reign = self.reign.lock();
+        let mut leader_term = self.leader_term.lock();
         if !leads(metrics) {
-            *reign = None;
+            *leader_term = None;
             return;
         }
-        let before = reign.as_ref().filter(|reign| reign.term == metrics.current_term);
-        *reign = Some(Reign {
+        let before =
+            leader_term.as_ref().filter(|leader_term| leader_term.term == metrics.current_term);
+        *leader_term = Some(LeaderTerm {
             term: metrics.current_term,
             itself: metrics.id,
-            since: before.map_or(now, |reign| reign.since),
+            since: before.map_or(now, |leader_term| leader_term.since),
             membership: Arc::clone(&metrics.membership_config),
         });
     }
@@ -82,19 +83,19 @@ impl Lease {
     /// whole one.
     pub fn is_held(&self) -> bool {
         let now = self.clock.monotonic();
-        let reign = self.reign.lock();
-        let Some(reign) = &*reign else { return true };
+        let leader_term = self.leader_term.lock();
+        let Some(leader_term) = &*leader_term else { return true };
         if self.is_waived() {
             return false;
         }
         let length = self.length();
         let hears = |voter: &DirectoryId| {
             let followed = self.contacts.followed(*voter);
-            let last = followed.map_or(reign.since, |at| at.max(reign.since));
-            *voter == reign.itself || now.since(last) <= length
+            let last = followed.map_or(leader_term.since, |at| at.max(leader_term.since));
+            *voter == leader_term.itself || now.since(last) <= length
         };
         // While the voters change there are two configurations, and a majority of each is needed.
-        reign
+        leader_term
             .membership
             .membership()
             .get_joint_config()

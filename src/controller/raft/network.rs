@@ -384,7 +384,7 @@ mod tests {
 
         fn greet(&self, _: &Hello, _: &Introduction) -> Result<Welcome, String> {
             let (node_id, directory_id) = (NodeId(2), DirectoryId::from(2));
-            Ok(Welcome { node_id, directory_id, version: self.1.newest, visit: None })
+            Ok(Welcome { node_id, directory_id, version: self.1.newest, session: None })
         }
 
         fn handle(&self, _: Arc<Hello>, request: PeerRequest) -> BoxFuture<'static, PeerResponse> {

@@ -82,7 +82,7 @@ mod tests {
     use crate::types::{Monotonic, NodeId};
 
     #[tokio::test(start_paused = true)]
-    async fn time_passes_more_slowly_the_further_apart_nodes_are_and_never_goes_back() {
+    async fn raft_clock_slows_with_long_round_trips_and_never_goes_back() {
         let trips = Arc::<RoundTrips>::default();
         let at = |ms| Monotonic(Duration::from_millis(ms));
         (1..100).for_each(|ms| trips.note(NodeId(2), at(ms - 1), at(ms)));

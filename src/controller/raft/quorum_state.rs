@@ -257,7 +257,7 @@ mod tests {
     /// Otherwise the next write would begin at sequence number 0 again and be older than the state
     /// that it replaces.
     #[test]
-    fn a_slot_that_nothing_can_follow_is_damaged() {
+    fn quorum_state_slot_with_an_exhausted_sequence_counts_as_damaged() {
         let open = |disk: &MemoryDisk| QuorumStateFile::open(disk, Path::new("/m"));
         for last in [u64::MAX, u64::MAX - 1, MAX_SEQUENCE + 1] {
             let disk = with_slots([(last, 7), (5, 4)]);

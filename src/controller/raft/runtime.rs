@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn voters_do_not_tick_together_for_ever() {
+    async fn raft_ticks_have_jitter_that_differs_by_seed() {
         let tick = Duration::from_millis(75);
         let ticks = |seed| async move {
             within(seeded(seed), async {

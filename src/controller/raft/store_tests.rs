@@ -41,14 +41,14 @@ pub(super) async fn try_open(node: &Node) -> Result<(LogStore, StateMachine), St
 }
 
 #[test]
-fn openrafts_own_tests_pass() {
+fn log_store_passes_the_openraft_test_suite() {
     Suite::test_all(Builder).unwrap();
 }
 
 /// openraft stores a snapshot from the leader concurrently with the purge that follows it. A crash
 /// between the two would leave a voter with neither.
 #[tokio::test]
-async fn the_log_forgets_only_what_a_snapshot_on_the_disk_covers() {
+async fn log_is_purged_only_up_to_a_snapshot_on_disk() {
     let node = Node::fresh();
     let (mut store, mut state_machine) = open(&node).await;
     append(&mut store, &mut Account::default(), 1, 0..6).await.unwrap();

@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_survivor_votes_alone_behind_all_that_it_knows() {
+    fn unsafe_recovery_makes_the_survivor_the_only_voter_in_a_later_term() {
         let known = known(vec![membership(0, &[&[1, 2, 3]], &[1, 2, 3, 4])]);
         let plan = plan(&known, DirectoryId::from(3), &node(33)).unwrap();
         assert_eq!(plan.entry.log_id, log_id(1007, 41));
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_may_be_a_voter_is_given_up() {
+    fn unsafe_recovery_gives_up_every_possible_voter() {
         // 2 is being replaced by 5, and perhaps only the step before is committed.
         let joint = membership(30, &[&[1, 2, 3], &[1, 3, 5]], &[1, 2, 3, 5]);
         let plan = decide(&known(vec![joint]), 1).unwrap();
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_nothing_to_recover_is_told_so() {
+    fn unsafe_recovery_is_refused_with_the_reason_where_it_cannot_apply() {
         let three = || vec![membership(0, &[&[1, 2, 3]], &[1, 2, 3, 4])];
         assert_eq!(decide(&Known::default(), 1), Err(PlanError::NoMember));
         assert_eq!(decide(&known(vec![StoredMembership::default()]), 1), Err(PlanError::NoMember));

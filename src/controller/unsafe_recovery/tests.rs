@@ -48,7 +48,7 @@ async fn stopped_voter() -> Node {
 }
 
 #[tokio::test]
-async fn the_recovery_is_durable_and_leaves_nothing_to_do() {
+async fn unsafe_recovery_is_durable_and_leaves_nothing_to_do() {
     let node = stopped_voter().await;
     let found = survivor(&node).await.unwrap();
     assert_eq!((found.last_offset(), found.last_term()), (Offset(4), 2));
@@ -72,7 +72,7 @@ async fn the_recovery_is_durable_and_leaves_nothing_to_do() {
 }
 
 #[tokio::test]
-async fn whichever_call_fails_the_node_is_recovered_or_can_be_recovered_again() {
+async fn unsafe_recovery_completes_or_can_be_repeated_after_any_disk_error() {
     let operations = {
         let node = stopped_voter().await;
         let found = survivor(&node).await.unwrap();
@@ -102,7 +102,7 @@ async fn whichever_call_fails_the_node_is_recovered_or_can_be_recovered_again() 
 }
 
 #[tokio::test]
-async fn what_the_node_would_refuse_is_refused() {
+async fn unsafe_recovery_refuses_a_missing_or_damaged_store() {
     let fresh = Node::fresh();
     assert!(matches!(survivor(&fresh).await, Err(RecoveryError::NoLog)));
     fresh.metadata_log().await;

@@ -85,8 +85,8 @@ fn somebody_moved(before: &Image, old: &Topic, after: &Image, new: &Topic) -> bo
         let is_own = before.moved_for(place).or(after.moved_for(place)).is_some();
         let known = old.partition(*partition);
         known.is_some_and(|known| {
-            let staff = (&known.replicas, &known.adding, &known.removing);
-            staff != (&now.replicas, &now.adding, &now.removing) && !is_own
+            let replica_sets = (&known.replicas, &known.adding, &known.removing);
+            replica_sets != (&now.replicas, &now.adding, &now.removing) && !is_own
         })
     })
 }

@@ -12,12 +12,12 @@ use crate::types::{NodeId, TopicIdPartition};
 
 type Changed = BTreeMap<TopicIdPartition, Arc<Partition>>;
 
-/// Adds what follows from the draft's changes of partitions. `is_asked` is true if somebody asked for
+/// Adds what follows from the draft's changes of partitions. `is_manual` is true if somebody asked for
 /// them, false if reassignments have ended.
 pub(in crate::controller::machine) fn remember(
     situation: &Situation<'_>,
     draft: &mut Draft,
-    is_asked: bool,
+    is_manual: bool,
 ) {
     let image = situation.image;
     if image.metadata_level() < BALANCE_IS_STORED {
@@ -29,7 +29,7 @@ pub(in crate::controller::machine) fn remember(
     for (place, after) in &changed {
         let Some(before) = partition(image, *place) else { continue };
         match image.moved_for(*place) {
-            Some(cause) if is_asked && before.is_reassigned() => {
+            Some(cause) if is_manual && before.is_reassigned() => {
                 next.moves.remove(place);
                 stop(image, &mut next, cause);
             }
@@ -39,11 +39,11 @@ pub(in crate::controller::machine) fn remember(
                 given_up.extend(had.filter(|node| !after.is_replica(**node)).copied());
             }
         }
-        if is_asked {
+        if is_manual {
             next.left_alone.retain(|node, _| before.is_replica(*node) || !after.is_replica(*node));
         }
     }
-    if !is_asked {
+    if !is_manual {
         next.moves.retain(|place, _| {
             let now = changed.get(place).or_else(|| partition(image, *place));
             now.is_some_and(|partition| partition.is_reassigned())

@@ -114,8 +114,15 @@ fn take_one(
         if image.moved_for(place).is_none() {
             return outdated("The cluster does not move the partition");
         }
-        let staff = reassign::cancelled(situation, topic, partition)?;
-        reassign::enter(situation, draft, loads, (topic, name.partition), staff, wanted.cause);
+        let replica_sets = reassign::cancelled(situation, topic, partition)?;
+        reassign::enter(
+            situation,
+            draft,
+            loads,
+            (topic, name.partition),
+            replica_sets,
+            wanted.cause,
+        );
         next.moves.remove(&place);
         return Ok(());
     };
@@ -134,8 +141,8 @@ fn take_one(
         return outdated("A broker is away that was to get a replica");
     }
     replicas::check_assignments(image, std::slice::from_ref(&to), to.len(), &wanted.from)?;
-    let staff = reassign::Staff::on_the_way(partition, &to);
-    reassign::enter(situation, draft, loads, (topic, name.partition), staff, wanted.cause);
+    let replica_sets = reassign::ReplicaSets::on_the_way(partition, &to);
+    reassign::enter(situation, draft, loads, (topic, name.partition), replica_sets, wanted.cause);
     next.moves.insert(place, wanted.cause);
     next.is_spreading |= wanted.cause == Cause::Balanced;
     *under_way += 1;

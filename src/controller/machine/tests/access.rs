@@ -5,7 +5,7 @@ use crate::controller::machine::AlterAccess;
 use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 
 #[test]
-fn ranges_of_addresses_are_checked_for_brokers_that_do_not() {
+fn create_acls_rejects_an_invalid_cidr_host() {
     let mut world = World::of(1);
     for (host, expected) in [("10.0.0.0/8", None), ("10.0.0.0/99", Some(ErrorCode::InvalidRequest))]
     {

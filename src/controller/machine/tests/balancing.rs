@@ -72,7 +72,7 @@ fn reassign(world: &mut World, target: Option<&[i32]>) {
 }
 
 #[test]
-fn nothing_is_due_before_the_cluster_has_been_calm() {
+fn no_balancing_is_due_before_the_cluster_has_been_calm() {
     type Event = fn(&mut World);
     let events: [(&str, Event, bool); 6] = [
         ("nothing", |_| {}, true),
@@ -93,7 +93,7 @@ fn nothing_is_due_before_the_cluster_has_been_calm() {
 }
 
 #[test]
-fn nothing_is_due_while_somebody_moves_replicas() {
+fn no_balancing_is_due_during_a_manual_reassignment() {
     let mut cluster = Balanced::of(World::of(4).with_topic());
     reassign(&mut cluster.world, Some(&[1, 2, 4]));
     assert_eq!(cluster.after(CALM * 9), Due::Nothing);
@@ -106,7 +106,7 @@ fn nothing_is_due_while_somebody_moves_replicas() {
 }
 
 #[test]
-fn the_replicas_of_a_broker_that_stays_away_are_made_anew() {
+fn healing_replaces_the_replicas_of_a_broker_that_stays_away() {
     let mut cluster = Balanced::of(World::of(4).with_topic());
     cluster.world.fence(3);
     assert_eq!(cluster.after(AWAY / 2), Due::Nothing);
@@ -115,8 +115,8 @@ fn the_replicas_of_a_broker_that_stays_away_are_made_anew() {
     assert_eq!(step, BalanceStep::Move(vec![healed]));
     assert_eq!(cluster.world.partition().replicas, nodes(&[1, 2, 4, 3]));
     assert_eq!(cluster.after(AWAY), Due::Nothing, "the copy is under way");
-    let told = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
-    assert_eq!(told, "t-0: a replica moves 3 → 4, because broker 3 has been away for too long");
+    let event = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
+    assert_eq!(event, "t-0: a replica moves 3 → 4, because broker 3 has been away for too long");
     cluster.world.set_isr(&[1, 2, 4]);
     cluster.world.pass(Duration::from_secs(1));
     assert_eq!(cluster.world.partition().replicas, nodes(&[1, 2, 4]));
@@ -125,7 +125,7 @@ fn the_replicas_of_a_broker_that_stays_away_are_made_anew() {
 }
 
 #[test]
-fn a_broker_that_comes_back_keeps_what_is_not_copied_yet() {
+fn healing_is_cancelled_when_the_broker_returns_before_the_copy_is_done() {
     let mut cluster = Balanced::of(World::of(4).with_topic());
     cluster.world.fence(3);
     cluster.heal(AWAY);
@@ -136,13 +136,13 @@ fn a_broker_that_comes_back_keeps_what_is_not_copied_yet() {
     assert_eq!(cluster.heal(Duration::ZERO), BalanceStep::Move(vec![given_up]));
     assert_eq!(cluster.world.partition().replicas, nodes(&[1, 2, 3]));
     assert!(!cluster.world.partition().is_reassigned());
-    let told = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
-    assert_eq!(told, "t-0: the replicas stay on 1, 2, 3, the move is given up");
+    let event = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
+    assert_eq!(event, "t-0: the replicas stay on 1, 2, 3, the move is given up");
     assert!(cluster.world.image.balancing.left_alone.is_empty(), "nobody has asked for it");
 }
 
 #[test]
-fn a_copy_on_a_broker_that_dies_is_made_elsewhere() {
+fn healing_picks_another_target_when_the_target_broker_dies() {
     let mut cluster = Balanced::of(World::of(5).with_topic());
     cluster.world.fence(3);
     cluster.heal(AWAY);
@@ -155,7 +155,7 @@ fn a_copy_on_a_broker_that_dies_is_made_elsewhere() {
 }
 
 #[test]
-fn a_partition_without_a_leader_is_not_touched() {
+fn healing_skips_a_partition_without_a_leader() {
     let mut cluster = Balanced::of(World::of(4));
     cluster.world.create(&[1], &[]);
     cluster.world.fence(1);
@@ -179,7 +179,7 @@ fn in_racks(world: &mut World, racks: &[&str]) {
 }
 
 #[test]
-fn a_cluster_that_has_lost_too_much_only_says_so() {
+fn healing_only_reports_when_too_many_brokers_are_away() {
     for (brokers, racks, lost, heals) in [
         (4, &[][..], &[3][..], true),
         (4, &[], &[2, 3], false),
@@ -200,15 +200,15 @@ fn a_cluster_that_has_lost_too_much_only_says_so() {
         }
         assert_eq!(step, BalanceStep::TooManyAway(nodes(lost).into_iter().collect()), "{case}");
         assert_eq!(cluster.after(AWAY), Due::Nothing, "{case}: it is said once");
-        let told = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
-        assert!(told.ends_with("brokers 2, 3 are away at the same time"), "{told}");
+        let event = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
+        assert!(event.ends_with("brokers 2, 3 are away at the same time"), "{event}");
         cluster.world.start(2, cluster.world.died(2));
         assert_eq!(cluster.heal(Duration::ZERO), BalanceStep::TooManyAway(BTreeSet::new()));
     }
 }
 
 #[test]
-fn what_somebody_has_stopped_does_not_begin_again() {
+fn cancelled_automatic_reassignment_does_not_begin_again() {
     let mut cluster = Balanced::of(World::of(4).with_topic());
     let step = BalanceStep::Move(vec![moved(&[1, 2, 3], Some(&[1, 2, 4]), Cause::Balanced)]);
     assert_eq!(cluster.take(step), [Ok(())]);
@@ -261,7 +261,7 @@ fn count(world: &World, node: i32) -> usize {
 }
 
 #[test]
-fn a_new_broker_gets_its_share_in_small_steps() {
+fn balancing_gives_a_new_broker_its_share_in_small_steps() {
     let mut world = World::of(3);
     create_many(&mut world, 80, 1);
     assert_eq!(spreading(&world, 1), [], "it is even already");
@@ -274,12 +274,12 @@ fn a_new_broker_gets_its_share_in_small_steps() {
     assert_eq!(count(&cluster.world, 4), MOVES_AT_A_TIME);
     assert_eq!(cluster.after(CALM), Due::Spread, "its own moves do not disturb it");
     assert_eq!(cluster.take(BalanceStep::IsEven), []);
-    let told = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
-    assert_eq!(told, "cluster: partitions are spread evenly over the brokers");
+    let event = cluster.world.image.timeline.newest_first().next().unwrap().to_string();
+    assert_eq!(event, "cluster: partitions are spread evenly over the brokers");
 }
 
 #[test]
-fn a_broker_that_somebody_has_emptied_stays_empty() {
+fn balancing_leaves_a_manually_emptied_broker_empty() {
     let mut cluster = Balanced::of(World::of(4));
     create_many(&mut cluster.world, 12, 1);
     let on_4: Vec<_> = cluster.world.image.partitions().collect();
@@ -322,7 +322,7 @@ fn a_broker_that_somebody_has_emptied_stays_empty() {
 }
 
 #[test]
-fn small_differences_are_left_alone() {
+fn balancing_ignores_small_differences() {
     let mut world = World::of(3);
     create_many(&mut world, 30, 1);
     let few = world.image.partitions().filter(|(_, _, it)| it.is_replica(NodeId(1)));

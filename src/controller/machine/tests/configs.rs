@@ -55,7 +55,7 @@ fn configs(world: &World, resource: &ConfigResource) -> String {
 }
 
 #[test]
-fn keys_are_set_deleted_appended_to_and_taken_from() {
+fn alter_configs_sets_deletes_appends_and_subtracts() {
     use ConfigOperation::{Append, Delete, Set, Subtract};
     let text = |value: &str| value.to_owned();
     let mut world = World::of(3).with_topic();
@@ -77,7 +77,7 @@ fn keys_are_set_deleted_appended_to_and_taken_from() {
 }
 
 #[test]
-fn what_cannot_be_is_refused_in_kafkas_words_and_changes_nothing() {
+fn invalid_alter_configs_gets_kafkas_error_and_changes_nothing() {
     use ErrorCode::{
         BrokerIdNotRegistered, InvalidConfig, InvalidRequest, InvalidTopicException,
         UnknownTopicOrPartition,
@@ -170,7 +170,7 @@ fn what_cannot_be_is_refused_in_kafkas_words_and_changes_nothing() {
 }
 
 #[test]
-fn each_resource_is_answered_by_itself_and_validation_changes_nothing() {
+fn alter_configs_has_a_result_per_resource_and_validate_only_is_dry() {
     let resources = vec![
         (topic("t"), set(&[("retention.ms", "1")])),
         (topic("u"), set(&[("retention.ms", "1")])),
@@ -200,7 +200,7 @@ fn each_resource_is_answered_by_itself_and_validation_changes_nothing() {
 }
 
 #[test]
-fn a_topics_configuration_goes_with_it() {
+fn deleting_a_topic_deletes_its_configs() {
     let mut world = World::of(3).with_topic();
     alter(&mut world, topic("t"), set(&[("retention.ms", "1")])).unwrap();
     world.run(Command::DeleteTopics { topics: vec![TopicRef::Name("t".into())] });
@@ -210,7 +210,7 @@ fn a_topics_configuration_goes_with_it() {
 }
 
 #[test]
-fn a_lower_minimum_ends_eligible_leaders_that_will_lack_what_is_acknowledged_now() {
+fn lowering_min_insync_replicas_clears_eligible_leader_replicas() {
     // The minimum is 2 (see `World::of`). Only the leader is in sync; broker 2 is eligible.
     let lowered = [
         (topic("t"), set(&[("min.insync.replicas", "1")])),
@@ -253,7 +253,7 @@ fn a_lower_minimum_ends_eligible_leaders_that_will_lack_what_is_acknowledged_now
 /// contains its decision. Leaders commit nothing while there are eligible leaders, so the next
 /// controller may remove them.
 #[test]
-fn the_next_controller_ends_eligible_leaders_that_its_own_file_does_not_ask_for() {
+fn new_controller_with_lower_min_insync_replicas_clears_eligible_leaders() {
     let mut world = World::of(3).with_topic();
     world.set_isr(&[1]);
     assert_eq!(world.state(), (1, vec![1], vec![2, 3], vec![]));
@@ -271,7 +271,7 @@ fn the_next_controller_ends_eligible_leaders_that_its_own_file_does_not_ask_for(
 }
 
 #[test]
-fn the_answer_to_a_leader_names_those_who_may_be_elected() {
+fn alter_partition_reply_names_the_eligible_leader_replicas() {
     let mut world = World::of(3).with_topic();
     let command = Command::AlterPartition(AlterPartition {
         node_id: NodeId(1),
@@ -310,7 +310,7 @@ fn an_offline_partition_is_elected_once_unclean_elections_are_switched_on() {
 }
 
 #[test]
-fn what_is_asked_travels_between_nodes() {
+fn alter_configs_command_and_reply_round_trip_through_bincode() {
     let change = one("cleanup.policy", ConfigOperation::Append("compact".to_owned()));
     let command = Command::AlterConfigs(AlterConfigs {
         resources: vec![(topic("t"), change), (group("g"), ConfigChange::Replace(vec![]))],

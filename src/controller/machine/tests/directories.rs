@@ -46,7 +46,7 @@ fn lies_in(world: &World, node: i32) -> DirectoryId {
 }
 
 #[test]
-fn new_replicas_go_where_fewest_are() {
+fn new_replicas_go_to_the_directory_with_the_fewest() {
     let mut world = two_each();
     let topic = |name: &str, count| NewTopic {
         name: name.into(),
@@ -112,9 +112,9 @@ fn a_full_directory_leaves_the_isrs_that_others_are_in() {
     assert_eq!(world.state(), (1, vec![1, 2, 3], vec![], vec![]), "nothing lies there");
     leave(&mut world, 1, directory(1));
     assert_eq!(world.state(), (2, vec![2, 3], vec![], vec![]));
-    let told = world.image.timeline.newest_first().map(|event| event.to_string());
+    let events = world.image.timeline.newest_first().map(|event| event.to_string());
     let expected = "t-0: leader 1 → 2, because the disk of broker 1 is full; epoch 0 → 1";
-    assert!(told.into_iter().any(|it| it == expected));
+    assert!(events.into_iter().any(|it| it == expected));
     leave(&mut world, 2, directory(2));
     assert_eq!(world.state(), (3, vec![3], vec![2], vec![]), "2 has all that is committed");
     leave(&mut world, 3, directory(3));
@@ -125,7 +125,7 @@ fn a_full_directory_leaves_the_isrs_that_others_are_in() {
 }
 
 #[test]
-fn a_failure_under_another_registration_is_refused() {
+fn directory_failure_with_a_stale_broker_epoch_is_refused() {
     let mut world = two_each();
     let (node_id, directories) = (NodeId(1), vec![directory(1)]);
     let broker_epoch = BrokerEpoch(99);
@@ -174,7 +174,7 @@ fn an_unclean_recovery_waits_for_a_directory_that_is_offline() {
 }
 
 #[test]
-fn where_a_replica_lies_in_truth_is_taken_down() {
+fn assign_replicas_to_dirs_records_the_actual_directory() {
     let mut world = two_each().with_topic();
     let before = world.partition().clone();
     assign(&mut world, 2, second(2));
@@ -214,7 +214,7 @@ fn place(world: &mut World, factor: i16) -> Result<Vec<DirectoryId>, Refusal> {
 }
 
 #[test]
-fn nothing_new_goes_to_a_cordoned_directory() {
+fn new_replicas_avoid_a_cordoned_directory() {
     let mut world = two_each().with_topic();
     let before = world.partition().clone();
     assert_eq!(cordon(&mut world, 1, &[directory(1)]), Reply::Done);

@@ -31,7 +31,7 @@ fn mixed() -> World {
 }
 
 #[test]
-fn a_level_is_raised_only_where_every_node_knows_it() {
+fn feature_level_is_raised_only_if_every_node_supports_it() {
     use FeatureUpdateKind::Upgrade;
     let mut world = mixed();
     assert_eq!(world.image.metadata_level(), 30);
@@ -57,18 +57,18 @@ fn a_level_is_raised_only_where_every_node_knows_it() {
 }
 
 #[test]
-fn a_downgrade_says_what_it_would_lose_and_loses_it_only_when_told_to() {
+fn lossy_downgrade_names_the_loss_and_needs_unsafe_downgrade() {
     use FeatureUpdateKind::{SafeDowngrade, UnsafeDowngrade, Upgrade};
     let mut world = World::of(3);
     assert_eq!(world.image.metadata_level(), NEWEST_METADATA_LEVEL);
     assert!(update(&mut world, 30, Upgrade).unwrap_err().contains("Can't downgrade"));
     assert_eq!(update(&mut world, 30, SafeDowngrade), Ok(()), "nothing was written yet");
     assert_eq!(update(&mut world, 33, Upgrade), Ok(()));
-    let told = |world: &World| {
+    let events = |world: &World| {
         let sentences = world.image.timeline.newest_first().map(|event| event.to_string());
         sentences.filter(|it| it.contains("metadata.version")).collect::<Vec<_>>()
     };
-    assert_eq!(told(&world), ["cluster: metadata.version 4.3-IV0 → 4.4-IV2"]);
+    assert_eq!(events(&world), ["cluster: metadata.version 4.3-IV0 → 4.4-IV2"]);
     let refused = update(&mut world, 30, SafeDowngrade).unwrap_err();
     assert!(
         refused.contains("from 4.4-IV2 to 4.3-IV0") && refused.contains("1 event"),
@@ -76,13 +76,13 @@ fn a_downgrade_says_what_it_would_lose_and_loses_it_only_when_told_to() {
     );
     assert_eq!(update(&mut world, 31, SafeDowngrade), Ok(()), "that level knows such events");
     assert_eq!(update(&mut world, 30, UnsafeDowngrade), Ok(()));
-    assert_eq!(told(&world), [""; 0]);
+    assert_eq!(events(&world), [""; 0]);
     let records = world.image.to_records();
     assert!(records.iter().all(|record| record.since_level() <= 30));
 }
 
 #[test]
-fn that_a_disk_is_full_is_told_as_the_level_allows() {
+fn full_disk_is_reported_as_far_as_the_metadata_version_allows() {
     use FeatureUpdateKind::{SafeDowngrade, UnsafeDowngrade};
     let mut world = World::of(3).with_topic();
     let leave = |world: &mut World, node| {
@@ -91,19 +91,19 @@ fn that_a_disk_is_full_is_told_as_the_level_allows() {
         world.run(Command::LeaveIsrs { node_id, broker_epoch, directories });
         world.image.timeline.newest_first().next().unwrap().to_string()
     };
-    let told = leave(&mut world, 3);
-    assert!(told.contains("because the disk of broker 3 is full"), "{told}");
+    let event = leave(&mut world, 3);
+    assert!(event.contains("because the disk of broker 3 is full"), "{event}");
     let refused = update(&mut world, 30, SafeDowngrade).unwrap_err();
     assert!(refused.contains("would lose 1 event of the timeline"), "{refused}");
     assert_eq!(update(&mut world, 30, UnsafeDowngrade), Ok(()));
     world.set_isr(&[1, 2, 3]);
-    let told = leave(&mut world, 3);
-    assert!(told.contains("because a data directory of broker 3 is offline"), "{told}");
+    let event = leave(&mut world, 3);
+    assert!(event.contains("because a data directory of broker 3 is offline"), "{event}");
     assert_eq!(world.image.check_features(), Ok(()));
 }
 
 #[test]
-fn all_updates_are_made_or_none() {
+fn update_features_applies_all_updates_or_none() {
     let mut world = World::of(1);
     let update = |name: &str, level, kind| FeatureUpdate { name: name.to_owned(), level, kind };
     let down = FeatureUpdateKind::SafeDowngrade;

@@ -261,7 +261,7 @@ fn directory(node: i32) -> DirectoryId {
 }
 
 #[test]
-fn commands_and_replies_travel_between_nodes() {
+fn commands_and_replies_round_trip_between_nodes() {
     let mut world = World::of(3).with_topic();
     let alter = AlterPartition {
         node_id: NodeId(1),

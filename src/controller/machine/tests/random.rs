@@ -395,12 +395,12 @@ fn check_delta(old: &Image, new: &Image) {
             let known = old.topic_by_id(topic.id).and_then(|topic| topic.partition(index));
             let list =
                 if partition.leader == Some(node) { &delta.leaders } else { &delta.followers };
-            let told = list.iter().any(|replica| {
+            let is_in_delta = list.iter().any(|replica| {
                 replica.topic_id == topic.id
                     && replica.topic_partition.partition == index
                     && replica.partition == *partition
             });
-            assert_eq!(told, known != Some(partition));
+            assert_eq!(is_in_delta, known != Some(partition));
         }
         let gone = old.partitions().filter(|(topic, index, partition)| {
             let left = new.topic_by_id(topic.id).and_then(|topic| topic.partition(*index));
@@ -416,7 +416,7 @@ fn check_delta(old: &Image, new: &Image) {
 }
 
 #[test]
-fn the_same_seed_decides_the_same() {
+fn same_seed_gives_the_same_decisions() {
     let history = |seed| {
         let dice = Dice(SeededRandom::new(seed));
         let mut world = World::of(3);

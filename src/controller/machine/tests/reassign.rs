@@ -20,7 +20,7 @@ fn reassign_within(
 }
 
 /// Returns the replicas, those that are added, and those that are removed.
-fn staff(world: &World) -> [Vec<i32>; 3] {
+fn replica_sets(world: &World) -> [Vec<i32>; 3] {
     let partition = world.partition();
     [&partition.replicas, &partition.adding, &partition.removing]
         .map(|nodes| nodes.iter().map(|node| node.0).collect())
@@ -35,33 +35,33 @@ fn rule_reassignment_old_replicas_stay_until_the_new_ones_are_in_sync() {
     let mut world = World::of(4).with_topic();
     let before = world.partition().leader_epoch;
     assert_eq!(reassign(&mut world, Some(&[4, 2, 3])), Ok(()));
-    assert_eq!(staff(&world), [vec![4, 2, 3, 1], vec![4], vec![1]]);
+    assert_eq!(replica_sets(&world), [vec![4, 2, 3, 1], vec![4], vec![1]]);
     assert_eq!(world.state(), (1, vec![1, 2, 3], vec![], vec![]));
     world.pass(Duration::from_secs(1));
-    assert_eq!(staff(&world)[0], [4, 2, 3, 1], "4 is not in sync");
+    assert_eq!(replica_sets(&world)[0], [4, 2, 3, 1], "4 is not in sync");
     world.set_isr(&[1, 2, 3, 4]);
     world.pass(Duration::from_secs(1));
-    assert_eq!(staff(&world), settled(&[4, 2, 3]));
+    assert_eq!(replica_sets(&world), settled(&[4, 2, 3]));
     assert_eq!(world.state(), (4, vec![2, 3, 4], vec![], vec![]), "the first of them leads");
     assert_eq!(world.partition().leader_epoch, before.next(), "rule `epochs`");
 }
 
 #[test]
-fn a_move_is_cancelled_without_a_trace_or_takes_another_way() {
+fn reassignment_can_be_cancelled_or_given_another_target() {
     let mut world = World::of(5).with_topic();
     assert_eq!(reassign(&mut world, Some(&[1, 2, 4])), Ok(()));
     world.set_isr(&[1, 2, 3]);
     assert_eq!(reassign(&mut world, Some(&[1, 2, 5])), Ok(()));
-    assert_eq!(staff(&world), [vec![1, 2, 5, 3], vec![5], vec![3]], "4 is forgotten");
+    assert_eq!(replica_sets(&world), [vec![1, 2, 5, 3], vec![5], vec![3]], "4 is forgotten");
     assert_eq!(reassign(&mut world, None), Ok(()));
-    assert_eq!(staff(&world), settled(&[1, 2, 3]));
+    assert_eq!(replica_sets(&world), settled(&[1, 2, 3]));
     assert_eq!(world.state(), (1, vec![1, 2, 3], vec![], vec![]));
     let nothing = reassign(&mut world, None).unwrap_err();
     assert_eq!(nothing.code, ErrorCode::NoReassignmentInProgress);
 }
 
 #[test]
-fn nothing_returns_to_replicas_that_lack_records() {
+fn reassignment_is_not_cancelled_if_the_old_replicas_lack_records() {
     let mut world = World::of(5).with_topic();
     assert_eq!(reassign(&mut world, Some(&[4, 5])), Ok(()));
     world.set_isr(&[1, 2, 3, 4]);
@@ -76,35 +76,35 @@ fn nothing_returns_to_replicas_that_lack_records() {
 }
 
 #[test]
-fn a_topic_gets_fewer_and_more_replicas() {
+fn reassignment_lowers_and_raises_the_replication_factor() {
     let mut world = World::of(3).with_topic();
     world.fence(1);
     assert_eq!(reassign(&mut world, Some(&[1])), Ok(()));
-    assert_eq!(staff(&world), [vec![1, 2, 3], vec![], vec![2, 3]], "1 is not in sync");
+    assert_eq!(replica_sets(&world), [vec![1, 2, 3], vec![], vec![2, 3]], "1 is not in sync");
     assert_eq!(reassign(&mut world, Some(&[3])), Ok(()));
-    assert_eq!(staff(&world), settled(&[3]), "at once");
+    assert_eq!(replica_sets(&world), settled(&[3]), "at once");
     assert_eq!(world.state(), (3, vec![3], vec![], vec![]));
     assert_eq!(reassign(&mut world, Some(&[2, 3])), Ok(()));
-    assert_eq!(staff(&world), [vec![2, 3], vec![2], vec![]]);
+    assert_eq!(replica_sets(&world), [vec![2, 3], vec![2], vec![]]);
     assert_eq!(world.partition().factor(), 1, "2 does not count for min.insync.replicas yet");
     world.set_isr(&[2, 3]);
     world.pass(Duration::from_secs(1));
-    assert_eq!(staff(&world), settled(&[2, 3]));
+    assert_eq!(replica_sets(&world), settled(&[2, 3]));
 }
 
 #[test]
-fn an_order_of_replicas_is_a_change_by_itself() {
+fn reassignment_that_only_reorders_replicas_completes_at_once() {
     let mut world = World::of(3).with_topic();
     let version = world.partition().partition_epoch;
     assert_eq!(reassign(&mut world, Some(&[1, 2, 3])), Ok(()));
     assert_eq!(world.partition().partition_epoch, version, "nothing changes");
     assert_eq!(reassign(&mut world, Some(&[3, 1, 2])), Ok(()));
-    assert_eq!(staff(&world), settled(&[3, 1, 2]));
+    assert_eq!(replica_sets(&world), settled(&[3, 1, 2]));
     assert_eq!(world.state().0, 1, "the leader stays until preferred leaders are elected");
 }
 
 #[test]
-fn a_plan_that_cannot_be_is_refused_with_its_reason() {
+fn invalid_reassignment_is_refused_with_its_reason() {
     let mut world = World::of(3).with_topic();
     for (target, code, says) in [
         (&[][..], ErrorCode::InvalidReplicaAssignment, "an empty replica list"),
@@ -116,5 +116,5 @@ fn a_plan_that_cannot_be_is_refused_with_its_reason() {
         assert_eq!(refused.code, code, "{target:?}");
         assert!(refused.message.contains(says), "{refused}");
     }
-    assert_eq!(staff(&world), settled(&[1, 2, 3]));
+    assert_eq!(replica_sets(&world), settled(&[1, 2, 3]));
 }

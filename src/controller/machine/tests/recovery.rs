@@ -33,7 +33,7 @@ fn report(world: &mut World, node: i32, last_epoch: i32, log_end: i64) -> Reply 
 }
 
 #[test]
-fn a_lost_partition_waits_for_all_that_were_in_sync_and_elects_the_greatest() {
+fn unclean_recovery_waits_for_the_last_isr_and_elects_the_longest_log() {
     for (one, two, leader) in [
         ((0, 10), (0, 9), 1),
         ((0, 9), (0, 10), 2),
@@ -96,7 +96,7 @@ fn recovery_after_a_power_loss_is_linear_in_the_partitions() {
 }
 
 #[test]
-fn who_had_just_left_the_isr_leads_if_it_has_what_the_others_lost() {
+fn unclean_recovery_elects_a_former_isr_member_with_a_longer_log() {
     for (end, leader) in [(10, 3), (8, 1)] {
         let mut world = all_lost();
         world.start(3, PreviousRun::Unclean);
@@ -117,7 +117,7 @@ fn who_had_just_left_the_isr_leads_if_it_has_what_the_others_lost() {
 }
 
 #[test]
-fn a_report_of_an_earlier_process_counts_for_nothing() {
+fn log_end_report_of_an_earlier_process_is_ignored() {
     let mut world = all_lost();
     report(&mut world, 2, 0, 10);
     world.start(2, PreviousRun::Unclean);
@@ -128,7 +128,7 @@ fn a_report_of_an_earlier_process_counts_for_nothing() {
 }
 
 #[test]
-fn a_wiped_or_removed_broker_is_not_waited_for() {
+fn unclean_recovery_does_not_wait_for_a_wiped_or_removed_broker() {
     let mut world = all_lost();
     report(&mut world, 2, 0, 10);
     world.liveness.live.clear();
@@ -148,7 +148,7 @@ fn a_wiped_or_removed_broker_is_not_waited_for() {
 }
 
 #[test]
-fn a_member_that_only_died_needs_no_reports() {
+fn eligible_replica_that_lost_nothing_is_elected_without_log_end_reports() {
     let mut world = World::of(3).with_topic();
     for node in [3, 2, 1] {
         world.fence(node);
@@ -187,7 +187,7 @@ fn a_preferred_leader_returns_after_thirty_seconds_of_stability() {
 }
 
 #[test]
-fn a_leader_that_misses_heartbeats_keeps_what_it_leads() {
+fn preferred_election_skips_a_leader_that_misses_heartbeats() {
     let mut world = World::of(3).with_topic();
     world.fence(1);
     world.start(1, world.died(1));
@@ -201,7 +201,7 @@ fn a_leader_that_misses_heartbeats_keeps_what_it_leads() {
 }
 
 #[test]
-fn elections_on_request_say_why_not() {
+fn elect_leaders_gives_the_reason_for_each_refusal() {
     let elect = |world: &mut World, election, topic: &str| {
         let partitions = Some(vec![TopicPartition::new(topic, 0)]);
         match world.run(Command::ElectLeaders { election, partitions }) {
@@ -234,7 +234,7 @@ fn elections_on_request_say_why_not() {
 }
 
 #[test]
-fn producer_ids_come_in_blocks_that_nobody_gets_twice() {
+fn producer_id_blocks_are_never_allocated_twice() {
     let mut world = World::of(1);
     let ask = Command::AllocateProducerIds { node_id: NodeId(1), broker_epoch: world.epoch(1) };
     for first in [0, 1000, 2000] {
@@ -272,7 +272,7 @@ fn an_unclean_election_that_is_allowed_later_is_held_with_the_next_tick() {
 }
 
 #[test]
-fn a_minimum_that_changes_counts_for_the_next_change_of_the_isr() {
+fn changed_min_insync_replicas_applies_to_the_next_isr_change() {
     for (minimum, elr) in [("2", vec![2]), ("1", vec![])] {
         let mut world = World::of(3).with_topic();
         configure(&mut world, "min.insync.replicas", minimum);

@@ -44,7 +44,7 @@ fn outcome(world: &mut World, command: Command) -> Result<i64, ErrorCode> {
 }
 
 #[test]
-fn a_token_is_renewed_by_its_owner_and_renewers_until_it_ends() {
+fn delegation_token_is_renewed_by_owner_and_renewers_until_it_expires() {
     let mut world = World::of(1);
     let id = make(&mut world);
     assert!(!id.starts_with('-') && id.len() == 22, "{id}");
@@ -62,7 +62,7 @@ fn a_token_is_renewed_by_its_owner_and_renewers_until_it_ends() {
 }
 
 #[test]
-fn a_token_that_has_ended_is_gone() {
+fn expired_delegation_token_is_removed() {
     let mut world = World::of(1);
     let (ended, expired) = (make(&mut world), make(&mut world));
     assert!(outcome(&mut world, change(&ended, "User:ada", None)).is_ok());

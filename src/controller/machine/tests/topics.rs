@@ -64,7 +64,7 @@ fn a_broker_that_was_away_leads_its_share_once_it_is_back_and_stable() {
 }
 
 #[test]
-fn what_cannot_be_created_is_refused_in_kafkas_words() {
+fn invalid_create_topics_gets_kafkas_error_and_message() {
     let config = |key: &str, value: &str| NewTopic {
         configs: vec![(key.into(), Some(value.into()))],
         ..topic("c", 1, 1)
@@ -138,7 +138,7 @@ fn what_cannot_be_created_is_refused_in_kafkas_words() {
 }
 
 #[test]
-fn topics_of_one_request_collide_too_and_the_good_ones_are_made() {
+fn create_topics_finds_collisions_within_a_request_and_creates_the_rest() {
     let mut world = World::of(3);
     let results =
         create(&mut world, vec![topic("a.b", 2, 3), topic("a_b", 1, 1), topic("c", -1, -1)]);
@@ -150,7 +150,7 @@ fn topics_of_one_request_collide_too_and_the_good_ones_are_made() {
 }
 
 #[test]
-fn validate_only_changes_nothing() {
+fn create_topics_with_validate_only_changes_nothing() {
     let mut world = World::of(1);
     let records = world.records.len();
     let reply =
@@ -188,7 +188,7 @@ fn a_fenced_broker_gets_replicas_only_where_needed_and_is_not_in_sync() {
 }
 
 #[test]
-fn partitions_are_added_after_the_last() {
+fn create_partitions_adds_partitions_after_the_last() {
     let mut world = World::of(3);
     create(&mut world, vec![topic("t", 2, 2)]);
     let mut grow = |count, assignments: Option<&[&[i32]]>| {

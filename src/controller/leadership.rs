@@ -1,5 +1,5 @@
-//! Knows whether this node is the active controller, and keeps what only the active controller has:
-//! the brokers' sessions. Heartbeats come here and never wait for a commit.
+//! This node's leadership of the quorum: whether it is the active controller, and what only the
+//! active controller has, the brokers' sessions. Heartbeats come here and never wait for a commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::controller::liveness::{BrokerSessions, Heard, LivenessOptions};
 use crate::controller::machine::{Command, FenceCause, Reply};
-use crate::controller::peer::message::{HeartbeatAnswer, HeartbeatRequest};
+use crate::controller::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use crate::controller::raft::lease::Lease;
 use crate::controller::raft::types::{self, Metrics, Raft};
 use crate::metadata::timeline::LastSign;
@@ -20,7 +20,7 @@ use crate::types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId, TimestampMs
 
 /// Time limit for one attempt of a new leader to confirm its leadership. openraft itself would wait
 /// for ever.
-const CERTAINTY_PATIENCE: Duration = Duration::from_secs(1);
+const CONFIRM_PATIENCE: Duration = Duration::from_secs(1);
 
 /// A command that waits for its decision.
 #[derive(Debug)]
@@ -29,13 +29,13 @@ pub struct Pending {
     /// Identifies the command if it comes a second time; none if that does no harm.
     pub id: Option<Uuid>,
     /// The client that requested it, for the timeline; none if the cluster acts by itself.
-    pub asked_by: Option<String>,
-    /// Takes the answer; nobody may be waiting for it any more.
-    pub answer: oneshot::Sender<Result<Reply, ErrorCode>>,
+    pub requested_by: Option<String>,
+    /// Takes the reply; nobody may be waiting for it any more.
+    pub reply_to: oneshot::Sender<Result<Reply, ErrorCode>>,
 }
 
 /// The state of the active controller; empty on every other node.
-pub struct Office {
+pub struct ControllerLeadership {
     clock: Arc<dyn Clock>,
     lease: Arc<Lease>,
     metadata: Arc<dyn MetadataSource>,
@@ -52,11 +52,11 @@ struct State {
     /// The term that this node leads, according to openraft.
     leads: Option<u64>,
     /// The term for which a majority has confirmed its leadership.
-    certain: Option<u64>,
+    confirmed: Option<u64>,
     /// The sessions, and the term in which they began.
     sessions: Option<(u64, BrokerSessions)>,
-    /// Requests to the decision loop that have no answer yet.
-    asked: BTreeSet<(NodeId, Proposal)>,
+    /// Requests to the decision loop that have no reply yet.
+    proposed: BTreeSet<(NodeId, Proposal)>,
 }
 
 /// A request to the decision loop, on a broker's behalf or because time has passed.
@@ -68,16 +68,16 @@ enum Proposal {
     Tick,
 }
 
-impl Office {
+impl ControllerLeadership {
     pub fn new(
         clock: Arc<dyn Clock>,
         lease: Arc<Lease>,
         metadata: Arc<dyn MetadataSource>,
         commands: mpsc::Sender<Pending>,
         options: LivenessOptions,
-    ) -> Office {
+    ) -> ControllerLeadership {
         let (state, broken) = (Mutex::default(), Mutex::default());
-        Office { clock, lease, metadata, commands, options, state, broken }
+        ControllerLeadership { clock, lease, metadata, commands, options, state, broken }
     }
 
     /// Takes in openraft's metrics. Returns true if this node has just become a leader, which a
@@ -90,7 +90,7 @@ impl Office {
         state.leads = leads;
         if leads.is_none() {
             state.sessions = None;
-            state.certain = None;
+            state.confirmed = None;
         }
         new
     }
@@ -99,17 +99,17 @@ impl Office {
     /// heard from a majority for a lease is not: others may have elected another.
     pub fn active_term(&self) -> Option<u64> {
         let state = self.state.lock();
-        state.leads.filter(|term| state.certain == Some(*term) && self.lease.is_held())
+        state.leads.filter(|term| state.confirmed == Some(*term) && self.lease.is_held())
     }
 
     /// Returns the term that this node leads for certain. Asks a majority first if it has to.
-    pub async fn make_certain(&self, raft: &Raft) -> Option<u64> {
+    pub async fn confirm(&self, raft: &Raft) -> Option<u64> {
         let term = self.state.lock().leads?;
         if let Some(active) = self.active_term() {
             return Some(active);
         }
-        let asking = tokio::time::timeout(CERTAINTY_PATIENCE, raft.ensure_linearizable());
-        match asking.await {
+        let confirming = tokio::time::timeout(CONFIRM_PATIENCE, raft.ensure_linearizable());
+        match confirming.await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
                 tracing::debug!("this node does not lead: {error}");
@@ -125,12 +125,13 @@ impl Office {
         if state.leads != Some(term) {
             return None;
         }
-        state.certain = Some(term);
+        state.confirmed = Some(term);
         if state.sessions.as_ref().is_none_or(|(begun_in, _)| *begun_in != term) {
             let image = self.metadata.image();
             let unfenced = image.brokers.values().filter(|broker| !broker.fenced);
             let unfenced = unfenced.map(|broker| (broker.node_id, broker.broker_epoch));
-            state.sessions = Some((term, BrokerSessions::take_office(self.options, now, unfenced)));
+            state.sessions =
+                Some((term, BrokerSessions::for_new_controller(self.options, now, unfenced)));
             tracing::info!(term, "this node is the active controller");
         }
         Some(term)
@@ -144,7 +145,7 @@ impl Office {
     /// Makes this node confirm its leadership again, after an error that only a majority can clear
     /// up.
     pub fn doubt(&self) {
-        self.state.lock().certain = None;
+        self.state.lock().confirmed = None;
     }
 
     /// Returns the brokers whose sessions have not ended.
@@ -201,8 +202,8 @@ impl Office {
     /// Answers a broker's heartbeat.
     pub fn heartbeat(
         self: &Arc<Self>,
-        request: &HeartbeatRequest,
-    ) -> Result<HeartbeatAnswer, ErrorCode> {
+        request: &BrokerHeartbeatRequest,
+    ) -> Result<BrokerHeartbeatResponse, ErrorCode> {
         self.active_term().ok_or(ErrorCode::NotController)?;
         let image = self.metadata.image();
         let broker = image
@@ -218,11 +219,11 @@ impl Office {
             let mut state = self.state.lock();
             let (_, table) = state.sessions.as_mut().ok_or(ErrorCode::NotController)?;
             table.heartbeat(self.clock.monotonic(), request.node_id, heard);
-            state.asked.contains(&(request.node_id, Proposal::Fence))
+            state.proposed.contains(&(request.node_id, Proposal::Fence))
         };
         self.act_on(request, broker);
         let leads = || image.partitions().any(|(.., p)| p.leader == Some(request.node_id));
-        Ok(HeartbeatAnswer {
+        Ok(BrokerHeartbeatResponse {
             offset: image.offset(),
             // If its session has ended others may be about to lead in its place, and it must not go
             // on as if nothing had happened.
@@ -232,15 +233,19 @@ impl Office {
         })
     }
 
-    fn act_on(self: &Arc<Self>, request: &HeartbeatRequest, broker: &BrokerRegistration) {
+    fn act_on(self: &Arc<Self>, request: &BrokerHeartbeatRequest, broker: &BrokerRegistration) {
         let (node_id, broker_epoch) = (request.node_id, request.broker_epoch);
         if request.wants_shutdown {
             if !broker.fenced && !broker.in_controlled_shutdown {
                 let command = Command::BeginControlledShutdown { node_id, broker_epoch };
-                self.ask(node_id, Proposal::Shutdown, command);
+                self.propose(node_id, Proposal::Shutdown, command);
             }
         } else if request.ready && broker.fenced {
-            self.ask(node_id, Proposal::Unfence, Command::UnfenceBroker { node_id, broker_epoch });
+            self.propose(
+                node_id,
+                Proposal::Unfence,
+                Command::UnfenceBroker { node_id, broker_epoch },
+            );
         }
     }
 
@@ -259,14 +264,14 @@ impl Office {
         for (node_id, broker_epoch, cause) in silent {
             if is_unfenced(&image, node_id, broker_epoch) {
                 let command = Command::FenceBroker { node_id, broker_epoch, cause };
-                self.ask(node_id, Proposal::Fence, command);
+                self.propose(node_id, Proposal::Fence, command);
             }
         }
     }
 
     /// Asks the decision loop to do what is due.
-    pub fn look_what_is_due(self: &Arc<Self>) {
-        self.ask(NodeId::NONE, Proposal::Tick, Command::Tick);
+    pub fn propose_tick(self: &Arc<Self>) {
+        self.propose(NodeId::NONE, Proposal::Tick, Command::Tick);
     }
 
     /// Ends the session of a broker whose process is known to be dead, or that no witness hears any
@@ -298,22 +303,26 @@ impl Office {
         self.options.session
     }
 
-    /// Queues a command of the office's own for the decision loop, unless the same one is under
+    /// Queues a command of this controller's own for the decision loop, unless the same one is under
     /// way. If it fails, the next heartbeat or tick asks again.
-    fn ask(self: &Arc<Self>, node_id: NodeId, asked: Proposal, command: Command) {
-        if !self.state.lock().asked.insert((node_id, asked)) {
+    fn propose(self: &Arc<Self>, node_id: NodeId, proposal: Proposal, command: Command) {
+        if !self.state.lock().proposal.insert((node_id, proposal)) {
             return;
         }
-        let (answer, answered) = oneshot::channel();
-        if self.commands.try_send(Pending { command, id: None, asked_by: None, answer }).is_err() {
-            self.state.lock().asked.remove(&(node_id, asked));
+        let (reply_to, reply) = oneshot::channel();
+        if self
+            .commands
+            .try_send(Pending { command, id: None, requested_by: None, reply_to })
+            .is_err()
+        {
+            self.state.lock().proposal.remove(&(node_id, proposal));
             return;
         }
-        let office = Arc::clone(self);
+        let leadership = Arc::clone(self);
         // This task is short-lived and ends by itself: the loop answers or drops every command.
         tokio::spawn(async move {
-            let _ = answered.await;
-            office.state.lock().asked.remove(&(node_id, asked));
+            let _ = reply.await;
+            leadership.state.lock().proposal.remove(&(node_id, proposal));
         });
     }
 }
