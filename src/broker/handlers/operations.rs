@@ -2,7 +2,7 @@
 //! operation numbered n. With no authoriser everything that applies to a resource is allowed.
 
 /// The set was not asked for.
-pub(crate) const NOT_ASKED: i32 = i32::MIN;
+pub(crate) const NOT_REQUESTED: i32 = i32::MIN;
 
 const READ: i32 = 1 << 3;
 const WRITE: i32 = 1 << 4;

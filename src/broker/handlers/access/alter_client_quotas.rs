@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::PATIENCE;
+use super::constants::PATIENCE;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{NO_AUTHORIZER, PATIENCE};
+use super::constants::{NO_AUTHORIZER, PATIENCE};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};

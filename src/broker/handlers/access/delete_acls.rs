@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{NO_AUTHORIZER, PATIENCE, filter};
+use super::constants::{NO_AUTHORIZER, PATIENCE};
+use super::filter;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::{NO_AUTHORIZER, filter};
+use super::constants::NO_AUTHORIZER;
+use super::filter;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::large::Describe;
 use crate::metadata::MetadataSource;

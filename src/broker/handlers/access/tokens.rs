@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::PATIENCE;
+use super::constants::PATIENCE;
 use crate::broker::security::Delegation;
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Reply};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::operations::{CLUSTER_OPERATIONS, NOT_ASKED};
+use crate::broker::handlers::operations::{CLUSTER_OPERATIONS, NOT_REQUESTED};
 use crate::controller::Controller;
 use crate::metadata::MetadataSource;
 use crate::protocol::messages::describe_cluster::{
@@ -97,7 +97,7 @@ impl Handler for DescribeCluster {
             cluster_authorized_operations: match call.request.include_cluster_authorized_operations
             {
                 true => CLUSTER_OPERATIONS,
-                false => NOT_ASKED,
+                false => NOT_REQUESTED,
             },
             ..Default::default()
         })

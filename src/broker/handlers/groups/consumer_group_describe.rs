@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::asking::asker;
 use crate::broker::handlers::groups::consumer_protocol::ConsumerProtocol;
+use crate::broker::handlers::groups::lookup::asker;
 use crate::broker::handlers::large::{Describe, keep_first};
-use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_ASKED};
+use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_REQUESTED};
 use crate::coordinator::groups::Groups;
 use crate::protocol::Estimate;
 use crate::protocol::codec::Str;
@@ -43,7 +43,7 @@ impl Handler for ConsumerGroupDescribe {
             groups.extend(nameless.map(|group| refused(group, ErrorCode::InvalidGroupId)));
             for group in &mut groups {
                 let told = wants_operations && group.error_code == 0;
-                group.authorized_operations = if told { GROUP_OPERATIONS } else { NOT_ASKED };
+                group.authorized_operations = if told { GROUP_OPERATIONS } else { NOT_REQUESTED };
             }
             ConsumerGroupDescribeResponse { groups, ..Default::default() }
         })

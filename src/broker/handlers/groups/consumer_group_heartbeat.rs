@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::asking::asker;
 use crate::broker::handlers::groups::consumer_protocol::ConsumerProtocol;
+use crate::broker::handlers::groups::lookup::asker;
 use crate::coordinator::groups::Groups;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::asking::asker;
+use crate::broker::handlers::groups::lookup::asker;
 use crate::broker::handlers::large::{Describe, keep_first};
-use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_ASKED};
+use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_REQUESTED};
 use crate::coordinator::groups::Groups;
 use crate::protocol::Estimate;
 use crate::protocol::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
@@ -28,7 +28,7 @@ impl Handler for DescribeGroups {
             let mut groups = described.await;
             for group in &mut groups {
                 let told = wants_operations && group.error_code == 0;
-                group.authorized_operations = if told { GROUP_OPERATIONS } else { NOT_ASKED };
+                group.authorized_operations = if told { GROUP_OPERATIONS } else { NOT_REQUESTED };
             }
             DescribeGroupsResponse { groups, ..Default::default() }
         })

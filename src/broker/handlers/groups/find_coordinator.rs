@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::election_wait::once_decided;
 use crate::broker::handlers::leaders::endpoint;
-use crate::broker::handlers::succession::once_decided;
 use crate::coordinator::groups::Groups;
 use crate::coordinator::transactions::Transactions;
 use crate::metadata::{BrokerRegistration, Image, MetadataSource, features, topic_name};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::asking::asker;
+use crate::broker::handlers::groups::lookup::asker;
 use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::ListFilter;
 use crate::coordinator::groups::Groups;

@@ -2,20 +2,90 @@
 //! every group has one broker that answers for it. `coordinator::group` decides about groups;
 //! nothing here does.
 //!
-//! - `asking`: the client and the topics of a request; `consumer_protocol`: whether it is served
+//! - classic groups: `join_group`, `sync_group`, `heartbeat`, `leave_group`, `describe_groups`
+//! - consumer groups (KIP-848): `consumer_group_heartbeat`, `consumer_group_describe`;
+//!   `consumer_protocol`: whether they are served
+//! - both kinds: `list_groups`, `delete_groups`
+//! - offsets: `offset_commit`, `offset_fetch`, `offset_delete`
+//! - `guards`, `offset_fetch_guard`: the rights that each API needs
+//! - `lookup`: the caller and the topics of a request
 
-pub(in crate::broker::handlers) mod asking;
-pub(in crate::broker::handlers) mod consumer_group_describe;
-pub(in crate::broker::handlers) mod consumer_group_heartbeat;
-pub(in crate::broker::handlers) mod consumer_protocol;
-pub(in crate::broker::handlers) mod delete_groups;
-pub(in crate::broker::handlers) mod describe_groups;
-pub(in crate::broker::handlers) mod find_coordinator;
-pub(in crate::broker::handlers) mod heartbeat;
-pub(in crate::broker::handlers) mod join_group;
-pub(in crate::broker::handlers) mod leave_group;
-pub(in crate::broker::handlers) mod list_groups;
-pub(in crate::broker::handlers) mod offset_commit;
-pub(in crate::broker::handlers) mod offset_delete;
-pub(in crate::broker::handlers) mod offset_fetch;
-pub(in crate::broker::handlers) mod sync_group;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
+mod consumer_protocol;
+mod delete_groups;
+mod describe_groups;
+mod find_coordinator;
+mod guards;
+mod heartbeat;
+mod join_group;
+mod leave_group;
+mod list_groups;
+pub(super) mod lookup;
+pub(super) mod offset_commit;
+mod offset_delete;
+mod offset_fetch;
+mod offset_fetch_guard;
+mod sync_group;
+
+use std::sync::Arc;
+
+use crate::broker::auto_create::AutoCreate;
+use crate::broker::handlers::dispatch::DispatchRow;
+use crate::broker::handlers::leadership::while_leading;
+use crate::broker::handlers::parts::{BrokerWork, Parts};
+
+use consumer_group_describe::ConsumerGroupDescribe;
+use consumer_group_heartbeat::ConsumerGroupHeartbeat;
+use consumer_protocol::ConsumerProtocol;
+use delete_groups::DeleteGroups;
+use describe_groups::DescribeGroups;
+use find_coordinator::FindCoordinator;
+use heartbeat::Heartbeat;
+use join_group::JoinGroup;
+use leave_group::LeaveGroup;
+use list_groups::ListGroups;
+use offset_commit::OffsetCommit;
+use offset_delete::OffsetDelete;
+use offset_fetch::OffsetFetch;
+use sync_group::SyncGroup;
+
+/// Returns the rows that only brokers serve.
+pub(super) fn rows(
+    parts: &Parts,
+    work: &BrokerWork<'_>,
+    auto_create: AutoCreate,
+) -> Vec<DispatchRow> {
+    let metadata = || parts.metadata();
+    let groups = || Arc::clone(work.groups);
+    let large = &parts.large;
+    let protocol = ConsumerProtocol {
+        is_configured: parts.config.groups.has_consumer_protocol,
+        metadata: metadata(),
+    };
+    let of_coordinator = vec![
+        DispatchRow::new(JoinGroup { groups: groups() }).compressing(large),
+        DispatchRow::new(SyncGroup { groups: groups() }).compressing(large),
+        DispatchRow::new(Heartbeat { groups: groups() }),
+        DispatchRow::new(LeaveGroup { groups: groups() }),
+        DispatchRow::new(OffsetCommit { groups: groups(), metadata: metadata() }),
+        DispatchRow::describing(OffsetFetch { groups: groups(), metadata: metadata() }, large),
+        DispatchRow::new(OffsetDelete { groups: groups(), metadata: metadata() }),
+        DispatchRow::describing(ListGroups { groups: groups() }, large),
+        DispatchRow::describing(DescribeGroups { groups: groups() }, large),
+        DispatchRow::new(DeleteGroups { groups: groups() }),
+        DispatchRow::new(ConsumerGroupHeartbeat { groups: groups(), protocol: protocol.clone() }),
+        DispatchRow::describing(ConsumerGroupDescribe { groups: groups(), protocol }, large),
+    ];
+    let mut rows = while_leading(work.lifecycle, of_coordinator);
+    // Every broker answers this one.
+    let find_coordinator = FindCoordinator {
+        metadata: metadata(),
+        replicas: Arc::clone(work.replicas),
+        groups: groups(),
+        transactions: Arc::clone(&work.transacting.transactions),
+        auto_create,
+    };
+    rows.push(DispatchRow::new(find_coordinator).compressing(large));
+    rows
+}

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::asking::{asker, topic};
+use crate::broker::handlers::groups::lookup::{asker, topic};
 use crate::coordinator::groups::Groups;
 use crate::metadata::{Image, MetadataSource};
 use crate::protocol::Str;

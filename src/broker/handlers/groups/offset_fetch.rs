@@ -10,7 +10,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::asking::{asker, topic};
+use crate::broker::handlers::groups::lookup::{asker, topic};
 use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::RequireStable;
 use crate::coordinator::groups::{Asker, Groups};

@@ -1,11 +1,70 @@
 //! Requests that write and read records. Read `produce` first, then `fetch`. Only the leader of a
 //! partition answers, but consumers may also read from followers.
+//!
+//! - `list_offsets`, `offset_for_leader_epoch`: offsets by time and by leader epoch
+//! - `delete_records`: moves the log start offset; `search_records`: Ottla's own search
+//! - `transactional`: enters produced batches into their transaction
+//! - `guards`: the rights that each API needs
 
-pub(in crate::broker::handlers) mod delete_records;
-pub(in crate::broker::handlers) mod fetch;
-pub(in crate::broker::handlers) mod init_producer_id;
-pub(in crate::broker::handlers) mod list_offsets;
-pub(in crate::broker::handlers) mod offset_for_leader_epoch;
-pub(in crate::broker::handlers) mod produce;
-pub(in crate::broker::handlers) mod search_records;
+mod delete_records;
+mod fetch;
+mod guards;
+mod list_offsets;
+mod offset_for_leader_epoch;
+mod produce;
+mod search_records;
 mod transactional;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::broker::handlers::dispatch::DispatchRow;
+use crate::broker::handlers::leaders::Leaders;
+use crate::broker::handlers::leadership::while_leading;
+use crate::broker::handlers::parts::{BrokerWork, Parts};
+use crate::broker::schemas::Contracts;
+use crate::broker::search::Searches;
+
+use delete_records::DeleteRecords;
+use fetch::Fetch;
+use fetch::session::Sessions;
+use list_offsets::ListOffsets;
+use offset_for_leader_epoch::OffsetForLeaderEpoch;
+use produce::Produce;
+use search_records::SearchRecords;
+
+/// Returns the rows that only brokers serve.
+pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>, searches: Searches) -> Vec<DispatchRow> {
+    let metadata = || parts.metadata();
+    let replicas = || Arc::clone(work.replicas);
+    let schemas = || Arc::clone(work.schemas);
+    let leaders = Leaders { metadata: metadata() };
+    // A restarted broker must not continue the sessions of its previous run.
+    let first_session = i32::try_from(parts.random.below(1 << 30)).unwrap_or(1);
+    let sessions = Sessions::new(parts.config.fetch_session_slots, first_session);
+    let rows = vec![
+        DispatchRow::new(Produce {
+            replicas: replicas(),
+            leaders: leaders.clone(),
+            metadata: metadata(),
+            enrolment: Arc::clone(&work.transacting.enrolment),
+            contracts: Contracts { schemas: schemas(), metadata: metadata() },
+        })
+        .advertised_from(0),
+        DispatchRow::new(Fetch {
+            replicas: replicas(),
+            metadata: metadata(),
+            leaders,
+            sessions: Arc::new(Mutex::new(sessions)),
+            clock: Arc::clone(&parts.clock),
+            max_bytes: parts.config.fetch_max_bytes,
+            lost_brokers: Arc::clone(&parts.lost_brokers),
+        }),
+        DispatchRow::new(ListOffsets { replicas: replicas() }),
+        DispatchRow::new(OffsetForLeaderEpoch { replicas: replicas() }),
+        DispatchRow::new(DeleteRecords { replicas: replicas() }),
+        DispatchRow::new(SearchRecords { replicas: replicas(), searches, schemas: schemas() }),
+    ];
+    while_leading(work.lifecycle, rows)
+}

@@ -18,10 +18,10 @@ use std::time::Duration;
 use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::background::lost_brokers::LostBrokers;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::election_wait::once_decided_after;
 use crate::broker::handlers::large::{Describe, Turn, keep_first};
 use crate::broker::handlers::leaders::endpoint;
-use crate::broker::handlers::operations::{CLUSTER_OPERATIONS, NOT_ASKED, TOPIC_OPERATIONS};
-use crate::broker::handlers::succession::once_decided_after;
+use crate::broker::handlers::operations::{CLUSTER_OPERATIONS, NOT_REQUESTED, TOPIC_OPERATIONS};
 use crate::controller::Controller;
 use crate::metadata::topic_name::is_unlisted;
 use crate::metadata::{BrokerRegistration, Image, MetadataSource, Partition, Topic};
@@ -197,7 +197,7 @@ fn missing_topics(image: &Image, request: &MetadataRequest, version: i16) -> Vec
 }
 
 fn operations(asked: bool, all: i32) -> i32 {
-    if asked { all } else { NOT_ASKED }
+    if asked { all } else { NOT_REQUESTED }
 }
 
 /// The data for an answer.
@@ -289,7 +289,7 @@ fn missing(name: Option<&Str>, id: TopicId, error: ErrorCode) -> MetadataRespons
         error_code: error.code(),
         name: name.cloned(),
         topic_id: id.0,
-        topic_authorized_operations: NOT_ASKED,
+        topic_authorized_operations: NOT_REQUESTED,
         ..Default::default()
     }
 }

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::transactions::{client, fencing};
+use crate::broker::handlers::transactions::client::client;
+use crate::broker::handlers::transactions::fencing;
 use crate::broker::producer_ids::ProducerIds;
 use crate::coordinator::transaction::command::{Answer, EndTransaction};
 use crate::coordinator::transactions::Transactions;

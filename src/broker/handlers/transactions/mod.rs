@@ -1,21 +1,72 @@
 //! Transactions: what clients, leaders and tools ask their coordinator, and what a coordinator asks
 //! the leaders.
+//!
+//! - from producers, in order: `init_producer_id`, `add_partitions_to_txn`, `add_offsets_to_txn`,
+//!   `txn_offset_commit`, `end_txn`
+//! - from tools: `list_transactions`, `describe_transactions`
+//! - to leaders: `write_txn_markers`, `describe_producers`
+//! - `guards`: the rights that each API needs
+//! - `client`: the client's name; `fencing`: the error for a fenced producer, by version
 
-pub(super) mod add_offsets_to_txn;
-pub(super) mod add_partitions_to_txn;
-pub(super) mod describe_producers;
-pub(super) mod describe_transactions;
-pub(super) mod end_txn;
-pub(super) mod fencing;
-pub(super) mod list_transactions;
-pub(super) mod txn_offset_commit;
-pub(super) mod write_txn_markers;
+mod add_offsets_to_txn;
+mod add_partitions_to_txn;
+mod client;
+mod describe_producers;
+mod describe_transactions;
+mod end_txn;
+mod fencing;
+mod guards;
+mod init_producer_id;
+mod list_transactions;
+mod txn_offset_commit;
+mod write_txn_markers;
 
-use crate::coordinator::transaction::interruption::ClientName;
-use crate::net::server::RequestContext;
-use crate::types::text::client_name;
+use std::sync::Arc;
 
-/// The client's name for people.
-pub(in crate::broker::handlers) fn client(context: &RequestContext) -> ClientName {
-    client_name(context.client_id.as_deref(), context.peer.ip()).into()
+use crate::broker::handlers::dispatch::DispatchRow;
+use crate::broker::handlers::leadership::while_leading;
+use crate::broker::handlers::parts::{BrokerWork, Parts};
+use crate::broker::producer_ids::ProducerIds;
+
+use add_offsets_to_txn::AddOffsetsToTxn;
+use add_partitions_to_txn::AddPartitionsToTxn;
+use describe_producers::DescribeProducers;
+use describe_transactions::DescribeTransactions;
+use end_txn::EndTxn;
+use init_producer_id::InitProducerId;
+use list_transactions::ListTransactions;
+use txn_offset_commit::TxnOffsetCommit;
+use write_txn_markers::WriteTxnMarkers;
+
+/// Returns the rows that only brokers serve.
+pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
+    let metadata = || parts.metadata();
+    let transactions = || Arc::clone(&work.transacting.transactions);
+    let producer_ids = Arc::new(ProducerIds::new(parts.link(), metadata()));
+    let producer_ids = || Arc::clone(&producer_ids);
+    let large = &parts.large;
+    let rows = vec![
+        DispatchRow::new(InitProducerId {
+            producer_ids: producer_ids(),
+            transactions: transactions(),
+        }),
+        DispatchRow::new(AddPartitionsToTxn { transactions: transactions(), metadata: metadata() }),
+        DispatchRow::new(AddOffsetsToTxn {
+            transactions: transactions(),
+            groups: Arc::clone(work.groups),
+            auto_create: parts.auto_create(),
+        }),
+        DispatchRow::new(EndTxn { transactions: transactions(), producer_ids: producer_ids() }),
+        DispatchRow::new(TxnOffsetCommit {
+            groups: Arc::clone(work.groups),
+            replicas: Arc::clone(&work.transacting.markers.replicas),
+            metadata: metadata(),
+            enrolment: Arc::clone(&work.transacting.enrolment),
+        }),
+        DispatchRow::describing(ListTransactions { transactions: transactions() }, large),
+        DispatchRow::describing(DescribeTransactions { transactions: transactions() }, large),
+        DispatchRow::describing(DescribeProducers { replicas: Arc::clone(work.replicas) }, large),
+        DispatchRow::new(WriteTxnMarkers { markers: work.transacting.markers.clone() }),
+    ];
+    while_leading(work.lifecycle, rows)
 }

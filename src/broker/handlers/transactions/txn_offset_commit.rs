@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::asking::asker;
+use crate::broker::handlers::groups::lookup::asker;
 use crate::broker::handlers::groups::offset_commit::{self, Results};
 use crate::broker::transactions::enrolment::{Enrolling, Enrolment};
 use crate::coordinator::groups::{Asker, Groups};

@@ -1,7 +1,7 @@
 //! Quotas on partitions that are created and deleted (KIP-599). Clients that know the error are refused
-//! as soon as they are over their quota; older ones get what they ask for, and have to rest.
+//! as soon as they are over their quota; older ones get what they ask for, and are throttled.
 
-use super::{Verdict, take_out};
+use crate::broker::handlers::guards::{Verdict, take_out};
 use crate::broker::security::limits::Charge;
 use crate::protocol::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopicResult,
@@ -25,17 +25,13 @@ pub(super) fn create_topics(
         let assigned = i32::try_from(topic.assignments.len()).unwrap_or(i32::MAX);
         charge.changes(topic.num_partitions.max(assigned).max(1), version >= 6)
     });
-    if refused.is_empty() {
-        return Verdict::Pass;
-    }
-    Verdict::amend(move |response: &mut CreateTopicsResponse| {
-        response.topics.extend(refused.into_iter().map(|topic| CreatableTopicResult {
-            name: topic.name,
-            error_code: EXCEEDED.code(),
-            error_message: Some(EXCEEDED.message().into()),
-            ..CreatableTopicResult::default()
-        }));
-    })
+    let refusals = refused.map(|topic| CreatableTopicResult {
+        name: topic.name,
+        error_code: EXCEEDED.code(),
+        error_message: Some(EXCEEDED.message().into()),
+        ..Default::default()
+    });
+    Verdict::adding(refusals, |response| &mut response.topics)
 }
 
 pub(super) fn create_partitions(
@@ -47,16 +43,12 @@ pub(super) fn create_partitions(
         let new = topic.count.saturating_sub(charge.partitions_of(&topic.name));
         charge.changes(new.max(0), version >= 3)
     });
-    if refused.is_empty() {
-        return Verdict::Pass;
-    }
-    Verdict::amend(move |response: &mut CreatePartitionsResponse| {
-        response.results.extend(refused.into_iter().map(|topic| CreatePartitionsTopicResult {
-            name: topic.name,
-            error_code: EXCEEDED.code(),
-            error_message: Some(EXCEEDED.message().into()),
-        }));
-    })
+    let refusals = refused.map(|topic| CreatePartitionsTopicResult {
+        name: topic.name,
+        error_code: EXCEEDED.code(),
+        error_message: Some(EXCEEDED.message().into()),
+    });
+    Verdict::adding(refusals, |response| &mut response.results)
 }
 
 pub(super) fn delete_topics(
@@ -70,17 +62,13 @@ pub(super) fn delete_topics(
         Some(name) => may(name),
         None => may(&charge.name_of(topic.topic_id)),
     });
-    if by_name.is_empty() && by_either.is_empty() {
-        return Verdict::Pass;
-    }
-    Verdict::amend(move |response: &mut DeleteTopicsResponse| {
-        let by_name = by_name.into_iter().map(|name| (Some(name), uuid::Uuid::nil()));
-        let refused = by_name.chain(by_either.into_iter().map(|it| (it.name, it.topic_id)));
-        response.responses.extend(refused.map(|(name, topic_id)| DeletableTopicResult {
-            name,
-            topic_id,
-            error_code: EXCEEDED.code(),
-            error_message: Some(EXCEEDED.message().into()),
-        }));
-    })
+    let by_name = by_name.map(|name| (Some(name), uuid::Uuid::nil()));
+    let refused = by_name.chain(by_either.map(|it| (it.name, it.topic_id)));
+    let refusals = refused.map(|(name, topic_id)| DeletableTopicResult {
+        name,
+        topic_id,
+        error_code: EXCEEDED.code(),
+        error_message: Some(EXCEEDED.message().into()),
+    });
+    Verdict::adding(refusals, |response| &mut response.responses)
 }

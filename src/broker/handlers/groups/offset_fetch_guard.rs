@@ -1,26 +1,21 @@
-//! OffsetFetch, whose form has changed most over its versions.
+//! The rights that OffsetFetch needs, whose form has changed most over its versions.
 
-use super::records::may_use;
-use super::{Guarded, Right, Verdict, take_out};
+use crate::broker::handlers::guards::{
+    GROUP_DENIED, Guarded, Needs, TOPIC_DENIED, Verdict, may_use, take_out,
+};
 use crate::broker::security::Rights;
 use crate::protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
     OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
-use crate::security::acl::{Operation, ResourceType};
-use crate::types::ErrorCode;
-
-const TOPIC_DENIED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
-const GROUP_DENIED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
+use crate::security::acl::Operation::Describe;
+use crate::security::acl::ResourceType::{Group, Topic};
 
 impl Guarded for OffsetFetchRequest {
-    const NEEDS: &'static [&'static [Right]] = &[
-        &[(Operation::Describe, ResourceType::Group)],
-        &[(Operation::Describe, ResourceType::Topic)],
-    ];
+    const NEEDS: Needs = &[&[(Describe, Group)], &[(Describe, Topic)]];
 
-    fn guard(&mut self, version: i16, rights: &Rights) -> Verdict<OffsetFetchResponse> {
+    fn guard(&mut self, version: i16, rights: &Rights) -> Verdict<Self::Response> {
         if version < 8 { one(self, version, rights) } else { many(self, rights) }
     }
 }
@@ -31,43 +26,36 @@ fn one(
     version: i16,
     rights: &Rights,
 ) -> Verdict<OffsetFetchResponse> {
-    if !rights.group(Operation::Describe, &request.group_id) {
+    if !rights.group(Describe, &request.group_id) {
         // Version 1 has no place for the group's error but its partitions.
         let named = request.topics.iter_mut().flatten().filter(|_| version < 2);
         return Verdict::Refuse(OffsetFetchResponse {
             error_code: GROUP_DENIED,
             topics: named.map(|topic| refused(topic, GROUP_DENIED)).collect(),
-            ..OffsetFetchResponse::default()
+            ..Default::default()
         });
     }
     let Some(topics) = &mut request.topics else {
         let rights = rights.clone();
         return Verdict::amend(move |response: &mut OffsetFetchResponse| {
-            response
-                .topics
-                .retain(|topic| rights.sees(Operation::Describe, ResourceType::Topic, &topic.name));
+            response.topics.retain(|topic| rights.sees(Describe, Topic, &topic.name));
         });
     };
-    let mut denied = take_out(topics, |topic| rights.topic(Operation::Describe, &topic.name));
-    if denied.is_empty() {
-        return Verdict::Pass;
-    }
-    Verdict::amend(move |response: &mut OffsetFetchResponse| {
-        let denied = denied.iter_mut().map(|topic| refused(topic, TOPIC_DENIED));
-        response.topics.extend(denied);
-    })
+    let denied = take_out(topics, |topic| rights.topic(Describe, &topic.name));
+    let refusals = denied.map(|mut topic| refused(&mut topic, TOPIC_DENIED));
+    Verdict::adding(refusals, |response| &mut response.topics)
 }
 
 /// Judges a request about many groups.
 fn many(request: &mut OffsetFetchRequest, rights: &Rights) -> Verdict<OffsetFetchResponse> {
     let denied_groups =
-        take_out(&mut request.groups, |group| rights.group(Operation::Describe, &group.group_id));
+        take_out(&mut request.groups, |group| rights.group(Describe, &group.group_id));
     let mut denied: Vec<(String, Vec<OffsetFetchRequestTopics>)> = Vec::new();
     for OffsetFetchRequestGroup { group_id, topics, .. } in &mut request.groups {
         let Some(topics) = topics else { continue };
-        let of_group = take_out(topics, |topic| {
-            may_use(rights, Operation::Describe, &topic.name, topic.topic_id)
-        });
+        let of_group =
+            take_out(topics, |topic| may_use(rights, Describe, &topic.name, topic.topic_id));
+        let of_group: Vec<_> = of_group.collect();
         if !of_group.is_empty() {
             denied.push((group_id.to_string(), of_group));
         }
@@ -80,15 +68,15 @@ fn many(request: &mut OffsetFetchRequest, rights: &Rights) -> Verdict<OffsetFetc
                     true => Some(&*topic.name),
                     false => rights.topic_name(topic.topic_id).map(|name| &**name),
                 };
-                name.is_none_or(|name| rights.sees(Operation::Describe, ResourceType::Topic, name))
+                name.is_none_or(|name| rights.sees(Describe, Topic, name))
             });
             let of_group = denied.iter().filter(|(id, _)| **id == *group.group_id);
             group.topics.extend(of_group.flat_map(|(_, topics)| topics).map(refused_of_many));
         }
-        response.groups.extend(denied_groups.into_iter().map(|group| OffsetFetchResponseGroup {
+        response.groups.extend(denied_groups.map(|group| OffsetFetchResponseGroup {
             group_id: group.group_id,
             error_code: GROUP_DENIED,
-            ..OffsetFetchResponseGroup::default()
+            ..Default::default()
         }));
     })
 }

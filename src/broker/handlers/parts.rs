@@ -1,0 +1,70 @@
+//! What the folders make their handlers from: the parts of every node, and those of a broker.
+
+use std::sync::Arc;
+
+use crate::broker::activity::Activity;
+use crate::broker::auto_create::AutoCreate;
+use crate::broker::background::cordons::Cordons;
+use crate::broker::background::lost_brokers::LostBrokers;
+use crate::broker::background::verification::Verifications;
+use crate::broker::config::{BrokerConfig, LiveConfig};
+use crate::broker::handlers::large::LargeResponses;
+use crate::broker::logging::loggers::Loggers;
+use crate::broker::schemas::Schemas;
+use crate::broker::security::{Authority, Delegation, Limits};
+use crate::broker::start::controller_link::ControllerLink;
+use crate::broker::transactions::Transacting;
+use crate::controller::{BrokerLifecycle, Controller};
+use crate::coordinator::groups::Groups;
+use crate::metadata::MetadataSource;
+use crate::replication::Replicas;
+use crate::types::{Clock, Random};
+
+/// The parts that handlers are made from.
+pub(crate) struct Parts {
+    /// The configuration that this node was started with.
+    pub config: Arc<BrokerConfig>,
+    /// The same, as it changes.
+    pub live: LiveConfig,
+    pub controller: Arc<Controller>,
+    pub link: Arc<ControllerLink>,
+    pub metadata: Arc<dyn MetadataSource>,
+    pub clock: Arc<dyn Clock>,
+    pub random: Arc<dyn Random>,
+    pub loggers: Arc<Loggers>,
+    pub lost_brokers: Arc<LostBrokers>,
+    /// None if everybody may do everything.
+    pub authority: Option<Arc<Authority>>,
+    /// None if there are no delegation tokens.
+    pub delegation: Option<Arc<Delegation>>,
+    pub limits: Arc<Limits>,
+    pub large: Arc<LargeResponses>,
+    /// None if this node is no broker.
+    pub cordons: Option<Arc<Cordons>>,
+}
+
+/// What a broker does, as far as its handlers ask for it.
+pub(crate) struct BrokerWork<'a> {
+    pub lifecycle: &'a Arc<BrokerLifecycle>,
+    pub replicas: &'a Arc<Replicas>,
+    pub groups: &'a Arc<Groups>,
+    pub transacting: &'a Transacting,
+    pub verifications: &'a Arc<Verifications>,
+    pub activity: &'a Arc<Activity>,
+    pub schemas: &'a Arc<Schemas>,
+}
+
+impl Parts {
+    /// Returns what creates topics on first use. Only its clones know which topics it is creating.
+    pub fn auto_create(&self) -> AutoCreate {
+        AutoCreate::new(self.link(), &self.config)
+    }
+
+    pub(super) fn link(&self) -> Arc<ControllerLink> {
+        Arc::clone(&self.link)
+    }
+
+    pub(super) fn metadata(&self) -> Arc<dyn MetadataSource> {
+        Arc::clone(&self.metadata)
+    }
+}
