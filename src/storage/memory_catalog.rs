@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::catalog::{Catalog, CatalogBatch, CatalogChange, CatalogError, Entries};
+use super::countdown::falls_due;
 use super::memory_disk::{MemoryDisk, Seeded};
 
 /// A handle on a catalog in memory, shared by its clones. A crash invalidates all earlier handles,
@@ -153,20 +154,5 @@ fn change(map: &mut BTreeMap<Vec<u8>, Vec<u8>>, batch: &CatalogBatch) {
             CatalogChange::Put(key, value) => map.insert(key.clone(), value.clone()),
             CatalogChange::Delete(key) => map.remove(key),
         };
-    }
-}
-
-/// Counts down, and returns true at the end of the count.
-pub(super) fn falls_due(countdown: &mut Option<u64>) -> bool {
-    match countdown {
-        Some(0 | 1) => {
-            *countdown = None;
-            true
-        }
-        Some(left) => {
-            *left -= 1;
-            false
-        }
-        None => false,
     }
 }

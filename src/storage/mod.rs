@@ -13,6 +13,7 @@
 //! - `large_batch`: batches too large for sled to apply between two syncs
 //! - `sled_catalog`: a catalog in sled, with workarounds for its faults
 //! - `memory_catalog`: a catalog in memory that loses unflushed changes in a crash
+//! - `countdown`: counts operations up to an injected failure, for the disk and the catalog in memory
 //! - `offload`: threads for blocking work
 //! - `share`: blocking work on many items, by several threads
 //! - `text_file`: files that users write; `config_providers`: values that stand in others
@@ -22,6 +23,7 @@ mod catalog;
 mod config_providers;
 #[cfg(test)]
 pub(crate) mod contract_tests;
+mod countdown;
 mod disk;
 mod file_disk;
 mod large_batch;

@@ -16,8 +16,8 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
+use super::countdown::falls_due;
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space};
-use super::memory_catalog::falls_due;
 use file_content::FileContent;
 pub(super) use seeded::Seeded;
 use tree::{Node, NodeId, Tree};
