@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn values_come_from_where_they_stand() {
+    fn config_providers_resolve_placeholders() {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("secrets"), "a=1\na = two words\nb=\\u00e4\n").unwrap();
         let at = folder.path().display().to_string();
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_allowed_is_not_read() {
+    fn allowlist_pattern_and_allowed_paths_are_enforced() {
         let limited = providers(&[
             ("config.providers.env.param.allowlist.pattern", "PASS"),
             ("config.providers.file.param.allowed.paths", "/etc/ottla, /run"),
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn providers_that_there_are_not_are_refused() {
+    fn unknown_provider_class_or_invalid_param_is_refused() {
         for (key, value, part) in [
             ("config.providers.env.class", "com.example.Vault", "'com.example.Vault' is none of"),
             ("config.providers", "vault", "config.providers.vault.class: '' is none of"),

@@ -140,7 +140,7 @@ fn origin_contract(disk: &dyn Disk, root: &Path) {
 }
 
 #[test]
-fn the_file_system_keeps_the_contract() {
+fn file_disk_keeps_the_disk_contract() {
     let root = tempfile::tempdir().unwrap();
     origin_contract(&FileDisk, root.path());
     disk_contract(&FileDisk, root.path());
@@ -148,7 +148,7 @@ fn the_file_system_keeps_the_contract() {
 }
 
 #[test]
-fn a_disk_with_few_open_files_keeps_the_contract() {
+fn bounded_disk_keeps_the_disk_contract() {
     let root = tempfile::tempdir().unwrap();
     for most_open in [1, 2, 3, 100] {
         for disk in [Arc::new(FileDisk) as Arc<dyn Disk>, Arc::new(MemoryDisk::new())] {
@@ -163,7 +163,7 @@ fn a_disk_with_few_open_files_keeps_the_contract() {
 }
 
 #[test]
-fn the_memory_disk_keeps_the_contract() {
+fn memory_disk_keeps_the_disk_contract() {
     origin_contract(&MemoryDisk::new(), Path::new("/"));
     disk_contract(&MemoryDisk::new(), Path::new("/"));
     names_contract(&MemoryDisk::new(), Path::new("/"));
@@ -206,7 +206,7 @@ pub(crate) fn open_again(directory: &Path) -> Result<SledCatalog, CatalogError> 
 }
 
 #[test]
-fn sled_keeps_the_contract_and_makes_no_blobs() {
+fn sled_keeps_the_catalog_contract_and_makes_no_blobs() {
     let root = tempfile::tempdir().unwrap();
     let catalog = SledCatalog::open(root.path()).unwrap();
     catalog_contract(&catalog);
@@ -224,7 +224,7 @@ fn sled_keeps_the_contract_and_makes_no_blobs() {
 }
 
 #[test]
-fn the_memory_catalog_keeps_the_contract_and_loses_only_what_was_not_flushed() {
+fn memory_catalog_keeps_the_contract_and_loses_only_unflushed_changes() {
     for seed in 0..50 {
         let catalog = MemoryCatalog::new();
         catalog_contract(&catalog);
@@ -240,7 +240,7 @@ fn the_memory_catalog_keeps_the_contract_and_loses_only_what_was_not_flushed() {
 }
 
 #[test]
-fn a_crash_keeps_what_was_synced_and_may_lose_the_rest() {
+fn memory_disk_crash_keeps_synced_data_and_may_lose_unsynced() {
     let (mut lost_name, mut lost_bytes, mut kept_bytes) = (0, 0, 0);
     for seed in 0..100 {
         let disk = MemoryDisk::new();
@@ -276,7 +276,7 @@ fn an_atomic_write_is_old_or_new_wherever_it_fails() {
 }
 
 #[test]
-fn a_full_disk_refuses_and_takes_again() {
+fn full_disk_fails_writes_until_there_is_space() {
     let disk = MemoryDisk::new();
     let file = disk.open(Path::new("/f"), OpenMode::Create).unwrap();
     disk.set_capacity(Some(4));
@@ -287,7 +287,7 @@ fn a_full_disk_refuses_and_takes_again() {
 }
 
 #[tokio::test]
-async fn a_job_gives_its_result_its_panic_or_its_end() {
+async fn offload_returns_the_result_or_the_panic_of_a_job() {
     let pool = ThreadOffload::start("test", 2).unwrap();
     assert_eq!(offload(&pool, || 7).await, Ok(7));
     let panicked: Result<(), _> = offload(&pool, || -> () { panic!("oh") }).await;
@@ -339,7 +339,7 @@ fn a_rename_may_be_lost_until_its_directory_is_synced() {
 }
 
 #[test]
-fn the_memory_catalog_fails_when_it_is_told_to() {
+fn memory_catalog_injects_apply_and_flush_failures() {
     let catalog = MemoryCatalog::new();
     let put = |key: &str| {
         let mut batch = CatalogBatch::new();
@@ -370,7 +370,7 @@ fn the_memory_catalog_fails_when_it_is_told_to() {
 
 /// sled panics on many kinds of damage. We always get an error or a catalog.
 #[test]
-fn a_damaged_sled_is_an_error_and_not_the_end_of_the_process() {
+fn corrupt_sled_is_an_error_and_does_not_abort_the_process() {
     let mut refused = 0;
     for damage in 0..8_usize {
         let root = tempfile::tempdir().unwrap();
@@ -394,7 +394,7 @@ fn a_damaged_sled_is_an_error_and_not_the_end_of_the_process() {
 }
 
 #[test]
-fn dropping_the_threads_runs_what_was_handed_over() {
+fn dropping_thread_offload_runs_its_queued_jobs() {
     let done = Arc::new(AtomicUsize::new(0));
     let pool = ThreadOffload::start("test", 1).unwrap();
     for _ in 0..100 {
@@ -408,7 +408,7 @@ fn dropping_the_threads_runs_what_was_handed_over() {
 }
 
 #[tokio::test]
-async fn a_job_that_is_dropped_unrun_says_so() {
+async fn offload_job_dropped_unrun_returns_stopped() {
     #[derive(Debug)]
     struct Refusing;
     impl Offload for Refusing {

@@ -93,7 +93,7 @@ mod tests {
     use crate::storage::{InlineOffload, ThreadOffload};
 
     #[test]
-    fn results_come_in_the_order_of_the_items_however_many_share_the_work() {
+    fn share_out_keeps_item_order_with_any_number_of_threads() {
         let offload = ThreadOffload::start("share", 3).unwrap();
         for threads in [0, 1, 2, 4, 100] {
             let items: Vec<u32> = (0..50).collect();
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn items_are_worked_on_at_the_same_time() {
+    fn share_out_runs_items_concurrently() {
         let offload = ThreadOffload::start("share", 1).unwrap();
         // Each of the two continues only once the other has started.
         let both = Barrier::new(2);
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_may_share_out_what_it_does_with_its_own_pool() {
+    fn share_out_from_a_thread_of_the_same_pool_does_not_deadlock() {
         let offload = Arc::new(ThreadOffload::start("share", 1).unwrap());
         let pool = Arc::clone(&offload);
         let (done, wait) = std::sync::mpsc::channel();
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_is_an_error_and_leaves_nobody_waiting() {
+    fn share_out_returns_a_panic_as_an_error() {
         let offload = ThreadOffload::start("share", 2).unwrap();
         let shared = share_out(&offload, 3, (0..20).collect(), |item: u32| {
             assert_ne!(item, 7, "on demand");

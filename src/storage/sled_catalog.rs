@@ -91,7 +91,7 @@ impl SledCatalog {
                 CatalogChange::Delete(key) => batch.remove(key.as_slice()),
             }
         }
-        self.ask(|database| database.apply_batch(batch))
+        self.call(|database| database.apply_batch(batch))
     }
 
     /// Applies a large batch that has been written to its own file, part by part, then removes the
@@ -119,7 +119,7 @@ impl SledCatalog {
 
     /// Syncs the device, and notes that the first `changed_bytes` of changes are durable.
     fn sync(&self, changed_bytes: usize) -> Result<(), CatalogError> {
-        self.ask(|database| database.flush().map(|_| ()))?;
+        self.call(|database| database.flush().map(|_| ()))?;
         // sled's own flush ends in the page cache.
         self.file.sync_data().map_err(|error| CatalogError::Failed(error.to_string()))?;
         self.synced_bytes.fetch_max(changed_bytes, Ordering::AcqRel);
@@ -142,13 +142,13 @@ impl SledCatalog {
     }
 
     /// Calls sled, unless it has panicked before.
-    fn ask<T>(&self, ask: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T, CatalogError> {
+    fn call<T>(&self, call: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T, CatalogError> {
         let database = match &*self.database.lock() {
             State::Open(database) => database.clone(),
             State::Broken(error) => return Err(error.clone()),
         };
-        let answer = guarded(|| ask(&database).map_err(failed));
-        if let Err(error @ CatalogError::Panicked(_)) = &answer {
+        let result = guarded(|| call(&database).map_err(failed));
+        if let Err(error @ CatalogError::Panicked(_)) = &result {
             let open = self.give_up(error);
             // Dropping the database flushes it, which may panic again.
             let _ = guarded(|| {
@@ -156,17 +156,17 @@ impl SledCatalog {
                 Ok(())
             });
         }
-        answer
+        result
     }
 }
 
 impl Catalog for SledCatalog {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, CatalogError> {
-        self.ask(|database| Ok(database.get(key)?.map(|value| value.to_vec())))
+        self.call(|database| Ok(database.get(key)?.map(|value| value.to_vec())))
     }
 
     fn scan_prefix(&self, prefix: &[u8]) -> Result<Entries, CatalogError> {
-        self.ask(|database| {
+        self.call(|database| {
             database
                 .scan_prefix(prefix)
                 .map(|entry| entry.map(|(key, value)| (key.to_vec(), value.to_vec())))
@@ -175,7 +175,7 @@ impl Catalog for SledCatalog {
     }
 
     fn scan_range(&self, keys: Range<&[u8]>, most: usize) -> Result<Entries, CatalogError> {
-        self.ask(|database| {
+        self.call(|database| {
             let entries = database.range(keys).take(most);
             entries.map(|entry| entry.map(|(key, value)| (key.to_vec(), value.to_vec()))).collect()
         })
@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_disk_refuses_is_not_the_catalogs_damage() {
+    fn disk_errors_are_unavailable_rather_than_catalog_corruption() {
         for (number, refused) in [(5, true), (28, true), (30, true), (2, false), (280, false)] {
             let error = failed(sled::Error::Io(io::Error::from_raw_os_error(number)));
             assert_eq!(matches!(error, CatalogError::Unavailable(_)), refused, "{number}: {error}");

@@ -57,7 +57,7 @@ fn leave(from: &Path, to: &Path, (before, after): (&[u8], &[u8]), random: &mut u
 /// and say so; then the catalog is rebuilt. If sled opens the file, it has everything that was
 /// flushed, or newer values.
 #[test]
-fn what_was_flushed_survives_the_loss_of_any_later_write() {
+fn flushed_changes_survive_the_loss_of_any_later_write() {
     let mut opened = 0;
     for seed in 0..6_u64 {
         let root = tempfile::tempdir().unwrap();

@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_says_what_it_is_instead_of_text() {
+    fn read_text_accepts_latin1_and_refuses_binary_files() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("offsets.csv");
         std::fs::write(&path, b"orders,0,\xe4\n").unwrap();
@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_without_an_end_is_refused_in_bounded_memory() {
+    fn endless_file_is_refused_in_bounded_memory() {
         let error = read_text(Path::new("/dev/zero")).unwrap_err();
         assert_eq!(error.to_string(), "it is longer than 64 MiB");
     }

@@ -43,19 +43,19 @@ pub(super) struct BoundedFile {
     /// The error of a failed [`Self::sync_for_others`], which all later writes and syncs return.
     failure: OnceLock<io::Error>,
     /// Locked shared while the file is used, exclusively while it is opened, closed or renamed.
-    place: RwLock<Place>,
+    slot: RwLock<FileSlot>,
 }
 
 /// A file's path, and the file itself while it is open.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct FileSlot {
     path: Arc<Path>,
     /// None if the file is closed, or gone if it has no name.
     file: Option<Arc<dyn DiskFile>>,
     has_name: bool,
 }
 
-impl Place {
+impl FileSlot {
     pub(super) fn path(&self) -> &Arc<Path> {
         &self.path
     }
@@ -88,12 +88,12 @@ impl BoundedFile {
             changes: AtomicU64::new(UNCHANGED),
             synced: AtomicU64::new(0),
             failure: OnceLock::new(),
-            place: RwLock::new(Place { path: Arc::clone(&path), file: None, has_name: true }),
+            slot: RwLock::new(FileSlot { path: Arc::clone(&path), file: None, has_name: true }),
         });
         {
-            let mut place = file.place.write();
+            let mut slot = file.slot.write();
             files.names.enter(&path, number, Arc::downgrade(&file));
-            place.file = Some(files.open(&path, mode)?);
+            slot.file = Some(files.open(&path, mode)?);
         }
         files.open_files.add(&file);
         Ok(file)
@@ -108,38 +108,38 @@ impl BoundedFile {
         self.is_in_row.swap(is_in_row, Ordering::Relaxed)
     }
 
-    /// Locks the place exclusively, once nobody uses the file.
-    pub(super) fn place(&self) -> RwLockWriteGuard<'_, Place> {
-        self.place.write()
+    /// Locks the slot exclusively, once nobody uses the file.
+    pub(super) fn slot(&self) -> RwLockWriteGuard<'_, FileSlot> {
+        self.slot.write()
     }
 
-    /// Like [`Self::place`], and opens the file if it is closed.
-    pub(super) fn open_place(&self) -> io::Result<RwLockWriteGuard<'_, Place>> {
-        let mut place = self.place.write();
-        if place.file.is_none() && place.has_name {
-            place.file = Some(self.files.open(&place.path, self.mode)?);
+    /// Like [`Self::slot`], and opens the file if it is closed.
+    pub(super) fn open_slot(&self) -> io::Result<RwLockWriteGuard<'_, FileSlot>> {
+        let mut slot = self.slot.write();
+        if slot.file.is_none() && slot.has_name {
+            slot.file = Some(self.files.open(&slot.path, self.mode)?);
             if let Some(me) = self.me.upgrade() {
                 self.files.open_files.add(&me);
             }
         }
-        Ok(place)
+        Ok(slot)
     }
 
-    /// Locks the place for a use of the file, which it opens if necessary.
-    fn in_use(&self) -> io::Result<RwLockReadGuard<'_, Place>> {
+    /// Locks the slot for a use of the file, which it opens if necessary.
+    fn in_use(&self) -> io::Result<RwLockReadGuard<'_, FileSlot>> {
         self.note_use();
-        let place = self.place.read();
-        if place.file.is_some() {
-            return Ok(place);
+        let slot = self.slot.read();
+        if slot.file.is_some() {
+            return Ok(slot);
         }
-        drop(place);
-        Ok(RwLockWriteGuard::downgrade(self.open_place()?))
+        drop(slot);
+        Ok(RwLockWriteGuard::downgrade(self.open_slot()?))
     }
 
     /// Does the same without opening the file or waiting for the lock.
-    fn in_use_if_open(&self) -> Option<RwLockReadGuard<'_, Place>> {
+    fn in_use_if_open(&self) -> Option<RwLockReadGuard<'_, FileSlot>> {
         self.note_use();
-        self.place.try_read().filter(|place| place.file.is_some())
+        self.slot.try_read().filter(|slot| slot.file.is_some())
     }
 
     fn note_use(&self) {
@@ -154,9 +154,9 @@ impl BoundedFile {
     }
 
     fn change(&self, change: impl FnOnce(&dyn DiskFile) -> io::Result<()>) -> io::Result<()> {
-        let place = self.in_use()?;
+        let slot = self.in_use()?;
         self.check()?;
-        let changed = change(&**place.file()?);
+        let changed = change(&**slot.file()?);
         self.changes.fetch_add(1, Ordering::Release);
         changed
     }
@@ -167,11 +167,11 @@ impl BoundedFile {
 
     /// Closes the file, unless it is in use or something could be lost.
     pub(super) fn try_close(&self) -> Result<(), Kept> {
-        let Some(mut place) = self.place.try_write() else { return Err(Kept::InUse) };
-        if place.file.is_none() {
+        let Some(mut slot) = self.slot.try_write() else { return Err(Kept::InUse) };
+        if slot.file.is_none() {
             return Err(Kept::NotOpen);
         }
-        if !place.has_name {
+        if !slot.has_name {
             return Err(Kept::Nameless);
         }
         if self.was_used.swap(false, Ordering::Relaxed) {
@@ -180,8 +180,8 @@ impl BoundedFile {
         if !self.is_synced() && self.changes.load(Ordering::Acquire) != UNCHANGED {
             return Err(Kept::Unsynced);
         }
-        let file = place.file.take();
-        drop(place);
+        let file = slot.file.take();
+        drop(slot);
         drop(file);
         self.files.open_files.remove();
         Ok(())
@@ -198,7 +198,7 @@ impl BoundedFile {
     /// users of the file. The system reports a failure only once, so it is kept for the file's next
     /// write or sync.
     pub(super) fn sync_for_others(&self) -> bool {
-        let file = self.place.try_read().and_then(|place| place.file.clone());
+        let file = self.slot.try_read().and_then(|slot| slot.file.clone());
         let Some(file) = file.filter(|_| self.failure.get().is_none()) else { return false };
         let synced = self.sync(&*file);
         synced.map_err(|error| self.failure.set(error)).is_ok()
@@ -207,11 +207,11 @@ impl BoundedFile {
 
 impl Drop for BoundedFile {
     fn drop(&mut self) {
-        let place = self.place.get_mut();
-        if place.has_name {
-            self.files.names.leave(&place.path, self.number);
+        let slot = self.slot.get_mut();
+        if slot.has_name {
+            self.files.names.leave(&slot.path, self.number);
         }
-        if place.file.take().is_some() {
+        if slot.file.take().is_some() {
             self.files.open_files.remove();
         }
     }
@@ -231,8 +231,8 @@ impl DiskFile for BoundedFile {
     }
 
     fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
-        let place = self.in_use_if_open().ok_or(io::ErrorKind::WouldBlock)?;
-        place.file()?.read_cached_at(length, position)
+        let slot = self.in_use_if_open().ok_or(io::ErrorKind::WouldBlock)?;
+        slot.file()?.read_cached_at(length, position)
     }
 
     fn is_open(&self) -> bool {
@@ -256,11 +256,11 @@ impl DiskFile for BoundedFile {
         self.in_use()?.file()?.allocate(size_bytes)
     }
 
-    /// Does not hold the place during the sync, so that the file can be renamed or removed
+    /// Does not hold the slot during the sync, so that the file can be renamed or removed
     /// meanwhile. A closed file needs no sync, unless it has never had one.
     fn sync_data(&self) -> io::Result<()> {
         self.check()?;
-        if self.place.read().file.is_none() && self.is_synced() {
+        if self.slot.read().file.is_none() && self.is_synced() {
             return Ok(());
         }
         let file = Arc::clone(self.in_use()?.file()?);
@@ -268,8 +268,8 @@ impl DiskFile for BoundedFile {
     }
 
     fn forget_cached(&self) {
-        if let Ok(place) = self.in_use()
-            && let Ok(file) = place.file()
+        if let Ok(slot) = self.in_use()
+            && let Ok(file) = slot.file()
         {
             file.forget_cached();
         }

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use parking_lot::RwLockWriteGuard;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, is_short_of_files};
-use file::{BoundedFile, Place};
+use file::{BoundedFile, FileSlot};
 use names::Names;
 use open_files::OpenFiles;
 
@@ -86,8 +86,8 @@ impl Files {
     fn hold<'a>(
         &self,
         files: &'a [Arc<BoundedFile>],
-    ) -> io::Result<Vec<RwLockWriteGuard<'a, Place>>> {
-        files.iter().map(|file| file.open_place()).collect()
+    ) -> io::Result<Vec<RwLockWriteGuard<'a, FileSlot>>> {
+        files.iter().map(|file| file.open_slot()).collect()
     }
 }
 
@@ -115,19 +115,19 @@ impl Disk for BoundedDisk {
         }
         let change = self.files.names.change(&[from, to]);
         let (moved, replaced) = (change.files_under(from), change.files_under(to));
-        let mut replaced_places = self.files.hold(&replaced)?;
-        let mut places: Vec<_> = moved.iter().map(|file| file.place()).collect();
+        let mut replaced_slots = self.files.hold(&replaced)?;
+        let mut slots: Vec<_> = moved.iter().map(|file| file.slot()).collect();
         self.files.disk.rename(from, to)?;
-        for (file, place) in replaced.iter().zip(&mut replaced_places) {
-            change.forget(file, place);
+        for (file, slot) in replaced.iter().zip(&mut replaced_slots) {
+            change.forget(file, slot);
         }
-        for (file, place) in moved.iter().zip(&mut places) {
-            let path = match place.path().strip_prefix(from) {
+        for (file, slot) in moved.iter().zip(&mut slots) {
+            let path = match slot.path().strip_prefix(from) {
                 Ok(below) if below.as_os_str().is_empty() => Arc::from(to),
                 Ok(below) => Arc::from(to.join(below)),
                 Err(_) => continue,
             };
-            change.rename(file, place, path);
+            change.rename(file, slot, path);
         }
         Ok(())
     }
@@ -135,10 +135,10 @@ impl Disk for BoundedDisk {
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         let change = self.files.names.change(&[path]);
         let removed = change.files_under(path);
-        let mut places = self.files.hold(&removed)?;
+        let mut slots = self.files.hold(&removed)?;
         self.files.disk.remove_file(path)?;
-        for (file, place) in removed.iter().zip(&mut places) {
-            change.forget(file, place);
+        for (file, slot) in removed.iter().zip(&mut slots) {
+            change.forget(file, slot);
         }
         Ok(())
     }
@@ -146,7 +146,7 @@ impl Disk for BoundedDisk {
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
         let change = self.files.names.change(&[path]);
         for file in change.files_under(path) {
-            change.forget(&file, &mut file.place());
+            change.forget(&file, &mut file.slot());
         }
         self.files.with_room(|| self.files.disk.remove_dir_all(path))
     }

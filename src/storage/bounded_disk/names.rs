@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::{Condvar, Mutex};
 
-use super::file::{BoundedFile, Place};
+use super::file::{BoundedFile, FileSlot};
 
 /// The names of all files with handles. The mutex is never held during a call to the disk.
 #[derive(Debug, Default)]
@@ -82,19 +82,19 @@ impl Change<'_> {
     }
 
     /// Notes a file's new name.
-    pub(super) fn rename(&self, file: &BoundedFile, place: &mut Place, path: Arc<Path>) {
+    pub(super) fn rename(&self, file: &BoundedFile, slot: &mut FileSlot, path: Arc<Path>) {
         let mut state = self.names.state.lock();
-        let weak = state.files.remove(&(Arc::clone(place.path()), file.number()));
+        let weak = state.files.remove(&(Arc::clone(slot.path()), file.number()));
         if let Some(weak) = weak {
             state.files.insert((Arc::clone(&path), file.number()), weak);
         }
-        place.set_path(path);
+        slot.set_path(path);
     }
 
     /// Notes that a file has lost its name. It can be read for as long as it is open.
-    pub(super) fn forget(&self, file: &BoundedFile, place: &mut Place) {
-        self.names.leave(place.path(), file.number());
-        place.lose_name();
+    pub(super) fn forget(&self, file: &BoundedFile, slot: &mut FileSlot) {
+        self.names.leave(slot.path(), file.number());
+        slot.lose_name();
     }
 }
 

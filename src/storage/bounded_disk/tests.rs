@@ -22,7 +22,7 @@ fn append(file: &dyn DiskFile, bytes: &[u8]) -> io::Result<()> {
 }
 
 #[test]
-fn any_number_of_files_is_used_with_few_open() {
+fn many_files_are_usable_within_the_open_file_limit() {
     let memory = MemoryDisk::new();
     memory.set_most_open_files(Some(12));
     // The second limit is higher than the system's.
@@ -46,7 +46,7 @@ fn any_number_of_files_is_used_with_few_open() {
 }
 
 #[test]
-fn the_one_in_use_stays_open_and_a_lower_bound_closes_others() {
+fn busy_file_stays_open_and_a_lower_limit_closes_others() {
     let memory = MemoryDisk::new();
     let disk = bounded(&memory, 4);
     let used = disk.open(&path(0), OpenMode::Create).unwrap();
@@ -65,7 +65,7 @@ fn the_one_in_use_stays_open_and_a_lower_bound_closes_others() {
 
 /// A closed file is on the device: a power failure loses nothing of it.
 #[test]
-fn only_what_is_synced_is_closed() {
+fn files_are_synced_before_they_are_closed() {
     for seed in 0..50 {
         let memory = MemoryDisk::new();
         let disk = bounded(&memory, 3);
@@ -84,7 +84,7 @@ fn only_what_is_synced_is_closed() {
 }
 
 #[test]
-fn a_sync_that_nobody_asked_for_does_not_fail_unnoticed() {
+fn failed_sync_on_eviction_fails_later_writes_and_syncs() {
     let memory = MemoryDisk::new();
     let disk = bounded(&memory, 1);
     let first = disk.open(&path(0), OpenMode::Create).unwrap();
@@ -103,7 +103,7 @@ fn a_sync_that_nobody_asked_for_does_not_fail_unnoticed() {
 }
 
 #[test]
-fn no_descriptor_at_all_is_told_as_such() {
+fn running_out_of_file_descriptors_is_a_recognisable_error() {
     let memory = MemoryDisk::new();
     let disk = bounded(&memory, 10);
     let file = disk.open(&path(0), OpenMode::Create).unwrap();
@@ -118,7 +118,7 @@ fn no_descriptor_at_all_is_told_as_such() {
 
 /// Several threads write, read and rename the same files, few of which are open.
 #[test]
-fn every_reader_has_his_own_file() {
+fn concurrent_handles_stay_on_their_files_across_renames() {
     const FILES: usize = 24;
     let root = tempfile::tempdir().unwrap();
     let disk = BoundedDisk::new(Arc::new(crate::storage::FileDisk), 5);
@@ -157,7 +157,7 @@ fn every_reader_has_his_own_file() {
 
 /// Async workers call `is_open` and `read_cached_at`, and have `reopen` called elsewhere.
 #[test]
-fn a_closed_file_is_told_without_a_sync_and_reopening_leaves_room_for_others() {
+fn is_open_does_not_sync_and_reopen_leaves_spare_descriptors() {
     let memory = MemoryDisk::new();
     let disk = bounded(&memory, 8);
     let files: Vec<_> =
