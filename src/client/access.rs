@@ -50,7 +50,7 @@ impl Cluster {
             permission_type: acl.permission.code(),
         });
         let request = CreateAclsRequest { creations: creations.collect() };
-        self.ask(&request, "the access rules", |response| {
+        self.call_any(&request, "the access rules", |response| {
             let mut results = response.results.iter();
             results
                 .try_for_each(|it| ClientFailure::check(it.error_code, it.error_message.as_deref()))
@@ -71,7 +71,7 @@ impl Cluster {
             operation,
             permission_type: permission,
         };
-        self.ask(&request, "the access rules", |response| {
+        self.call_any(&request, "the access rules", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             let mut acls: Vec<Acl> = Vec::new();
             for resource in &response.resources {
@@ -109,7 +109,7 @@ impl Cluster {
             }
         });
         let request = DeleteAclsRequest { filters: filters.collect() };
-        self.ask(&request, "the access rules", |response| {
+        self.call_any(&request, "the access rules", |response| {
             let mut results = response.filter_results.iter();
             results
                 .try_for_each(|it| ClientFailure::check(it.error_code, it.error_message.as_deref()))
@@ -125,7 +125,7 @@ impl Cluster {
     ) -> Result<BTreeMap<String, BTreeMap<Mechanism, i32>>, ClientFailure> {
         let users = user.map(|name| vec![UserName { name: name.into() }]);
         let request = DescribeUserScramCredentialsRequest { users };
-        self.ask(&request, "the users", |response| {
+        self.call_any(&request, "the users", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             let mut users = BTreeMap::new();
             for result in &response.results {
@@ -174,7 +174,7 @@ impl Cluster {
                 })
                 .collect(),
         };
-        self.ask(&request, "the users", |response| {
+        self.call_any(&request, "the users", |response| {
             let mut results = response.results.iter();
             results
                 .try_for_each(|it| ClientFailure::check(it.error_code, it.error_message.as_deref()))
@@ -201,7 +201,7 @@ impl Cluster {
             }
         });
         let request = DescribeClientQuotasRequest { components: components.collect(), strict };
-        self.ask(&request, "the quotas", |response| {
+        self.call_any(&request, "the quotas", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             let entries = response.entries.into_iter().flatten().map(|entry| {
                 let mut entity = Entity::default();
@@ -243,7 +243,7 @@ impl Cluster {
         });
         let entry = AlterClientQuotasEntry { entity: entity.collect(), ops: ops.collect() };
         let request = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
-        self.ask(&request, "the quotas", |response| {
+        self.call_any(&request, "the quotas", |response| {
             let mut results = response.entries.iter();
             results
                 .try_for_each(|it| ClientFailure::check(it.error_code, it.error_message.as_deref()))

@@ -60,8 +60,8 @@ impl Cluster {
             with_partitions: wanted.with_partitions,
         };
         let brokers = self.live_brokers().await?;
-        let asked = brokers.keys().map(|broker| self.activity_of(*broker, &request));
-        Ok(add_up(brokers.keys().copied().zip(join_all(asked).await)))
+        let requests = brokers.keys().map(|broker| self.activity_of(*broker, &request));
+        Ok(add_up(brokers.keys().copied().zip(join_all(requests).await)))
     }
 
     /// The average bandwidth of each partition that has any, as far as brokers tell.
@@ -81,32 +81,32 @@ impl Cluster {
         request: &DescribeActivityRequest,
     ) -> Option<DescribeActivityResponse> {
         let connection = self.broker(broker).await.ok()?;
-        let told = connection.call_at(VERSION, request).await.ok()?;
-        (told.error_code == 0).then_some(told)
+        let response = connection.call_at(VERSION, request).await.ok()?;
+        (response.error_code == 0).then_some(response)
     }
 }
 
 fn add_up(
-    answers: impl IntoIterator<Item = (NodeId, Option<DescribeActivityResponse>)>,
+    outcomes: impl IntoIterator<Item = (NodeId, Option<DescribeActivityResponse>)>,
 ) -> ClusterActivity {
     let mut activity = ClusterActivity::default();
     let mut samples: BTreeMap<i64, ActivitySample> = BTreeMap::new();
     let mut ends = Vec::new();
-    for (broker, answer) in answers {
-        let Some(told) = answer else {
+    for (broker, outcome) in outcomes {
+        let Some(response) = outcome else {
             activity.silent.insert(broker);
             continue;
         };
-        activity.interval_ms = told.interval_ms.into();
-        ends.extend(told.samples.last().map(|sample| sample.at_ms));
-        for sample in told.samples {
+        activity.interval_ms = response.interval_ms.into();
+        ends.extend(response.samples.last().map(|sample| sample.at_ms));
+        for sample in response.samples {
             let sum = samples.entry(sample.at_ms).or_default();
             sum.at_ms = sample.at_ms;
             sum.bytes_in += sample.bytes_in;
             sum.bytes_out += sample.bytes_out;
             sum.records_in += sample.records_in;
         }
-        for topic in told.topics {
+        for topic in response.topics {
             let sum = activity.topics.entry(TopicName::new(&topic.name)).or_default();
             sum.name = topic.name;
             sum.bytes_in += topic.bytes_in;
@@ -114,7 +114,7 @@ fn add_up(
             sum.records_in += topic.records_in;
             sum.size_bytes += topic.size_bytes;
         }
-        for partition in told.partitions {
+        for partition in response.partitions {
             let name = TopicPartition {
                 topic: TopicName::new(&partition.topic),
                 partition: PartitionId(partition.partition),
@@ -123,7 +123,7 @@ fn add_up(
             sum.written += u64::try_from(partition.bytes_in).unwrap_or_default();
             sum.read += u64::try_from(partition.bytes_out).unwrap_or_default();
         }
-        for group in told.groups {
+        for group in response.groups {
             activity.lags.insert(group.group_id.to_string(), group.lags);
         }
     }
@@ -139,7 +139,10 @@ fn add_up(
 mod tests {
     use super::*;
 
-    fn told(samples: &[(i64, i64)], topics: &[(&str, i64)]) -> Option<DescribeActivityResponse> {
+    fn response(
+        samples: &[(i64, i64)],
+        topics: &[(&str, i64)],
+    ) -> Option<DescribeActivityResponse> {
         let sample = |&(at_ms, bytes_in): &(i64, i64)| ActivitySample {
             at_ms,
             bytes_in,
@@ -159,11 +162,11 @@ mod tests {
     }
 
     #[test]
-    fn what_brokers_tell_is_added_up() {
+    fn describe_activity_responses_are_summed_over_brokers() {
         let sum = add_up([
-            (NodeId(1), told(&[(5, 1), (10, 2), (15, 3)], &[("a", 7), ("b", 1)])),
+            (NodeId(1), response(&[(5, 1), (10, 2), (15, 3)], &[("a", 7), ("b", 1)])),
             (NodeId(2), None),
-            (NodeId(3), told(&[(10, 20)], &[("a", 70)])),
+            (NodeId(3), response(&[(10, 20)], &[("a", 70)])),
         ]);
         let samples: Vec<_> = sum.samples.iter().map(|it| (it.at_ms, it.bytes_in)).collect();
         assert_eq!(samples, [(5, 1), (10, 22)], "of the newest only one has told");

@@ -100,7 +100,7 @@ impl Cluster {
             timeout_ms: self.request_timeout_ms(),
             validate_only: false,
         };
-        self.ask(&request, "the topic's creation", |response| {
+        self.call_any(&request, "the topic's creation", |response| {
             response.topics.iter().try_for_each(|topic| {
                 ClientFailure::check(topic.error_code, topic.error_message.as_deref())
             })
@@ -120,7 +120,7 @@ impl Cluster {
             timeout_ms: self.request_timeout_ms(),
             ..Default::default()
         };
-        self.ask(&request, "the topic's deletion", |response| {
+        self.call_any(&request, "the topic's deletion", |response| {
             response.responses.iter().try_for_each(|topic| {
                 ClientFailure::check(topic.error_code, topic.error_message.as_deref())
             })
@@ -149,7 +149,7 @@ impl Cluster {
             timeout_ms: self.request_timeout_ms(),
             validate_only: false,
         };
-        self.ask(&request, "the new partitions", |response| {
+        self.call_any(&request, "the new partitions", |response| {
             response.results.iter().try_for_each(|topic| {
                 ClientFailure::check(topic.error_code, topic.error_message.as_deref())
             })
@@ -178,7 +178,7 @@ impl Cluster {
             topic_partitions: topics,
             timeout_ms: self.request_timeout_ms(),
         };
-        self.ask(&request, "the election", |response| {
+        self.call_any(&request, "the election", |response| {
             ClientFailure::check(response.error_code, None)?;
             let results = response.replica_election_results.iter().flat_map(|topic| {
                 topic.partition_result.iter().map(|partition| {
@@ -223,7 +223,7 @@ impl Cluster {
                 cursor: cursor.clone(),
             };
             let page: DescribeTopicPartitionsResponse =
-                self.ask(&request, "the topics' description", Ok).await?;
+                self.call_any(&request, "the topics' description", Ok).await?;
             add_page(&mut found, &page)?;
             let Some(next) = page.next_cursor else { break };
             let next =
@@ -285,7 +285,7 @@ impl Cluster {
                 .collect(),
             ..Default::default()
         };
-        self.ask(&request, "the topics' configurations", |response| {
+        self.call_any(&request, "the topics' configurations", |response| {
             let mut found = BTreeMap::new();
             for result in &response.results {
                 ClientFailure::check(result.error_code, result.error_message.as_deref())?;
@@ -315,7 +315,7 @@ impl Cluster {
         let endpoint_type = of.code();
         let request =
             DescribeClusterRequest { endpoint_type, include_fenced_brokers, ..Default::default() };
-        self.ask(&request, "the cluster's description", |response| {
+        self.call_any(&request, "the cluster's description", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             Ok(response)
         })
@@ -325,7 +325,7 @@ impl Cluster {
     /// Removes a broker for good that does not run any more.
     pub async fn unregister_broker(&self, broker: NodeId) -> Result<(), ClientFailure> {
         let request = UnregisterBrokerRequest { broker_id: broker.0 };
-        self.ask(&request, "the removal of the broker", |response| {
+        self.call_any(&request, "the removal of the broker", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())
         })
         .await
@@ -343,7 +343,7 @@ impl Cluster {
             voter_directory_id: directory.0,
             ..Default::default()
         };
-        self.ask(&request, "the controller's vote", |response| {
+        self.call_any(&request, "the controller's vote", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())
         })
         .await
@@ -360,7 +360,7 @@ impl Cluster {
             voter_id: controller.0,
             voter_directory_id: directory.0,
         };
-        self.ask(&request, "the removal of the controller", |response| {
+        self.call_any(&request, "the removal of the controller", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())
         })
         .await
@@ -369,7 +369,7 @@ impl Cluster {
     /// Has the cluster forget a controller that does not run any more.
     pub async fn unregister_controller(&self, controller: NodeId) -> Result<(), ClientFailure> {
         let request = UnregisterControllerRequest { controller_id: controller.0 };
-        self.ask(&request, "the removal of the controller", |response| {
+        self.call_any(&request, "the removal of the controller", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())
         })
         .await
@@ -397,7 +397,7 @@ impl Cluster {
                 partitions: vec![PartitionRequest { partition_index: 0 }],
             }],
         };
-        self.ask(&request, "the quorum's description", |response| {
+        self.call_any(&request, "the quorum's description", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
                 ClientFailure::check(partition.error_code, partition.error_message.as_deref())?;

@@ -58,7 +58,7 @@ mod tests {
     use crate::record::Header;
 
     #[test]
-    fn records_come_back_as_they_went_in() {
+    fn records_round_trip_with_every_compression() {
         let record = ProducerRecord {
             timestamp: Some(TimestampMs(1_700_000_000_000)),
             key: Some(Bytes::from_static(b"key")),
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_is_cut_off_does_not_count() {
+    fn truncated_batch_does_not_count_for_the_end_offset() {
         let record = ProducerRecord::default();
         let whole = encode(&[record], ProducerId::NONE, ProducerEpoch::NONE, -1, Compression::None)
             .unwrap();

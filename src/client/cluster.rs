@@ -150,7 +150,7 @@ impl Cluster {
 
     /// Sends a request to any broker, and retries while the error may be temporary. `check` turns
     /// the response into a result.
-    pub async fn ask<R: Request, T>(
+    pub async fn call_any<R: Request, T>(
         &self,
         request: &R,
         what: &str,
@@ -279,8 +279,8 @@ impl Cluster {
     pub async fn old_metadata(&self) -> Result<Option<(HostPort, Duration)>, ClientFailure> {
         let broker = self.any().await?;
         // Others do not say so, and old ones do not take the question.
-        let Ok(told) = broker.call(&introduction()).await else { return Ok(None) };
-        let age = u64::try_from(told.metadata_age_ms).ok().map(Duration::from_millis);
+        let Ok(response) = broker.call(&introduction()).await else { return Ok(None) };
+        let age = u64::try_from(response.metadata_age_ms).ok().map(Duration::from_millis);
         Ok(age.map(|age| (broker.address().clone(), age)))
     }
 

@@ -118,7 +118,7 @@ impl Cluster {
             include_synonyms: true,
             include_documentation: true,
         };
-        self.ask_owner(resource, &request, "the configuration", |response| {
+        self.call_owner(resource, &request, "the configuration", |response| {
             let mut found = BTreeMap::new();
             for result in response.results {
                 ClientFailure::check(result.error_code, result.error_message.as_deref())?;
@@ -171,7 +171,7 @@ impl Cluster {
             }],
             validate_only: false,
         };
-        self.ask_owner(resource, &request, "the change of the configuration", |response| {
+        self.call_owner(resource, &request, "the change of the configuration", |response| {
             response.responses.iter().try_for_each(|result| {
                 ClientFailure::check(result.error_code, result.error_message.as_deref())
             })
@@ -186,7 +186,7 @@ impl Cluster {
     ) -> Result<Vec<String>, ClientFailure> {
         let number = resource_type.number();
         let request = ListConfigResourcesRequest { resource_types: vec![number] };
-        self.ask(&request, "the list of resources", |response| {
+        self.call_any(&request, "the list of resources", |response| {
             ClientFailure::check(response.error_code, None)?;
             let resources = response.config_resources.into_iter();
             let of_type = resources.filter(|resource| resource.resource_type == number);
@@ -196,7 +196,7 @@ impl Cluster {
     }
 
     /// Sends a request about a broker or controller to that node itself, and others to any node.
-    async fn ask_owner<R: Request, T>(
+    async fn call_owner<R: Request, T>(
         &self,
         resource: &Resource,
         request: &R,

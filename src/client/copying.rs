@@ -106,8 +106,8 @@ impl Copying {
         let sink = Box::new(move |delivery| delivered.take(delivery));
         let mut producer = Producer::new(Arc::clone(cluster), writing, sink);
         let parts = self.copied.spans.iter().map(|(&partition, span)| {
-            let place = TopicPartition { topic: self.copied.from.clone(), partition };
-            pages(cluster, reading, place, span.clone()).boxed()
+            let topic_partition = TopicPartition { topic: self.copied.from.clone(), partition };
+            pages(cluster, reading, topic_partition, span.clone()).boxed()
         });
         let parts: Vec<_> = parts.collect();
         let mut pages = iter(parts).flatten_unordered(PARTITIONS_AT_ONCE).boxed();
@@ -139,15 +139,15 @@ fn written(record: ConsumedRecord) -> ProducerRecord {
 fn pages(
     cluster: &Cluster,
     options: &ConsumerOptions,
-    place: TopicPartition,
+    topic_partition: TopicPartition,
     span: Range<Offset>,
 ) -> impl Stream<Item = Result<Vec<ConsumedRecord>, ClientFailure>> + Send {
-    try_unfold((place, span), move |(place, span)| async move {
+    try_unfold((topic_partition, span), move |(topic_partition, span)| async move {
         if span.start >= span.end {
             return Ok(None);
         }
-        let (records, next) = page(cluster, options, &place, &span).await?;
-        Ok(Some((records, (place, next..span.end))))
+        let (records, next) = page(cluster, options, &topic_partition, &span).await?;
+        Ok(Some((records, (topic_partition, next..span.end))))
     })
 }
 
@@ -156,19 +156,19 @@ fn pages(
 async fn page(
     cluster: &Cluster,
     options: &ConsumerOptions,
-    place: &TopicPartition,
+    topic_partition: &TopicPartition,
     span: &Range<Offset>,
 ) -> Result<(Vec<ConsumedRecord>, Offset), ClientFailure> {
     let begun = cluster.clock().monotonic();
     loop {
-        match cluster.read_records(place, span.clone(), PAGE, options).await {
+        match cluster.read_records(topic_partition, span.clone(), PAGE, options).await {
             Ok(read) if read.next_offset > span.start => {
                 return Ok((read.records, read.next_offset));
             }
             Err(failure) if failure.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                let asked = [place.clone()].into();
-                let starts = cluster.log_offsets(&asked, LogPoint::Start, false).await?;
-                match starts.get(place) {
+                let partitions = [topic_partition.clone()].into();
+                let starts = cluster.log_offsets(&partitions, LogPoint::Start, false).await?;
+                match starts.get(topic_partition) {
                     Some(&start) if start > span.start => {
                         return Ok((Vec::new(), start.min(span.end)));
                     }
@@ -180,7 +180,7 @@ async fn page(
         }
         let after = cluster.options().api_timeout;
         if cluster.clock().monotonic().since(begun) >= after {
-            let what = format!("the records of {place} from offset {} on", span.start);
+            let what = format!("the records of {topic_partition} from offset {} on", span.start);
             return Err(ClientFailure::TimedOut { what, after, reason: None });
         }
         tokio::time::sleep(cluster.options().retry_backoff).await;
@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_counts_what_is_acknowledged_and_the_first_failure_stays() {
+    fn copy_progress_counts_acknowledged_records_and_keeps_first_failure() {
         let delivered = Delivered::default();
         let batch = |partition, tokens: &[u64], outcome| Delivery {
             topic_partition: TopicPartition::new("t", partition),

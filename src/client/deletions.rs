@@ -36,11 +36,12 @@ impl Cluster {
                 let failure = ClientFailure::Refused { code, message: None };
                 outcomes.insert(partition.clone(), Err(failure));
             }
-            for (leader, asked) in by_leader {
-                let asked: Vec<TopicPartition> = asked.into_iter().map(|(name, _)| name).collect();
-                let request = request(&asked, offsets, self.request_timeout_ms());
-                let answer = async { Ok(self.broker(leader).await?.call(&request).await?) };
-                outcomes.extend(told(asked, answer.await));
+            for (leader, requested) in by_leader {
+                let requested: Vec<TopicPartition> =
+                    requested.into_iter().map(|(name, _)| name).collect();
+                let request = request(&requested, offsets, self.request_timeout_ms());
+                let response = async { Ok(self.broker(leader).await?.call(&request).await?) };
+                outcomes.extend(outcomes_of(requested, response.await));
             }
             let waited = self.clock().monotonic().since(start);
             pending.retain(|partition| match outcomes.get(partition) {
@@ -63,12 +64,12 @@ impl Cluster {
 }
 
 fn request(
-    asked: &[TopicPartition],
+    requested: &[TopicPartition],
     offsets: &BTreeMap<TopicPartition, Offset>,
     timeout_ms: i32,
 ) -> DeleteRecordsRequest {
     let mut topics: BTreeMap<&TopicName, Vec<DeleteRecordsPartition>> = BTreeMap::new();
-    for name in asked {
+    for name in requested {
         topics.entry(&name.topic).or_default().push(DeleteRecordsPartition {
             partition_index: name.partition.0,
             offset: offsets.get(name).copied().unwrap_or(Offset::ZERO).0,
@@ -82,11 +83,11 @@ fn request(
 }
 
 /// The outcome of a request for each requested partition, even without an answer.
-fn told(
-    asked: Vec<TopicPartition>,
-    answer: Result<DeleteRecordsResponse, ClientFailure>,
+fn outcomes_of(
+    requested: Vec<TopicPartition>,
+    result: Result<DeleteRecordsResponse, ClientFailure>,
 ) -> Deleted {
-    let response = match answer {
+    let response = match result {
         Ok(response) => response,
         Err(failure) => {
             let reason = failure.to_string();
@@ -100,7 +101,7 @@ fn told(
                 let message = Some(reason.clone());
                 (name, Err(ClientFailure::Refused { code, message }))
             };
-            return asked.into_iter().map(failed).collect();
+            return requested.into_iter().map(failed).collect();
         }
     };
     let mut outcomes = Deleted::new();
@@ -112,7 +113,7 @@ fn told(
             outcomes.insert(name, outcome);
         }
     }
-    for name in asked {
+    for name in requested {
         let missing = || Err(ClientFailure::Unsupported("an answer for every partition"));
         outcomes.entry(name).or_insert_with(missing);
     }
@@ -128,10 +129,10 @@ mod tests {
     };
 
     #[test]
-    fn every_partition_that_was_asked_for_has_an_outcome() {
-        let asked: Vec<TopicPartition> = (0..3).map(|i| TopicPartition::new("t", i)).collect();
-        let offsets = asked.iter().cloned().map(|name| (name, Offset(5))).collect();
-        let request = request(&asked, &offsets, 100);
+    fn delete_records_has_an_outcome_for_every_requested_partition() {
+        let requested: Vec<TopicPartition> = (0..3).map(|i| TopicPartition::new("t", i)).collect();
+        let offsets = requested.iter().cloned().map(|name| (name, Offset(5))).collect();
+        let request = request(&requested, &offsets, 100);
         assert_eq!((request.topics.len(), request.topics[0].partitions.len()), (1, 3));
         assert_eq!(request.topics[0].partitions[2].offset, 5);
 
@@ -143,13 +144,14 @@ mod tests {
         let partitions = vec![result(0, ErrorCode::None), result(1, ErrorCode::OffsetOutOfRange)];
         let topic = DeleteRecordsTopicResult { name: "t".into(), partitions };
         let response = DeleteRecordsResponse { topics: vec![topic], ..Default::default() };
-        let outcomes = told(asked.clone(), Ok(response));
-        assert!(matches!(outcomes[&asked[0]], Ok(Offset(5))));
-        let code = outcomes[&asked[1]].as_ref().unwrap_err().code();
+        let outcomes = outcomes_of(requested.clone(), Ok(response));
+        assert!(matches!(outcomes[&requested[0]], Ok(Offset(5))));
+        let code = outcomes[&requested[1]].as_ref().unwrap_err().code();
         assert_eq!(code, Some(ErrorCode::OffsetOutOfRange));
-        assert!(outcomes[&asked[2]].is_err(), "nothing was told of it");
+        assert!(outcomes[&requested[2]].is_err(), "nothing was told of it");
 
-        let broken = told(asked, Err(ClientFailure::Unreachable { reasons: "gone".to_owned() }));
+        let broken =
+            outcomes_of(requested, Err(ClientFailure::Unreachable { reasons: "gone".to_owned() }));
         assert_eq!(broken.len(), 3);
         assert!(broken.values().all(|outcome| outcome.as_ref().unwrap_err().is_retriable()));
     }

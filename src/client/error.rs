@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_shows_the_brokers_words_and_the_codes_name() {
+    fn refusal_shows_the_error_message_and_the_error_code_name() {
         let failure = |message: Option<&str>| ClientFailure::Refused {
             code: ErrorCode::TopicAlreadyExists,
             message: message.map(str::to_owned),

@@ -85,7 +85,7 @@ impl Cluster {
             feature_updates: updates.collect(),
             validate_only,
         };
-        self.ask(&request, "the features' new levels", |response| {
+        self.call_any(&request, "the features' new levels", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             response.results.iter().try_for_each(|feature| {
                 ClientFailure::check(feature.error_code, feature.error_message.as_deref())

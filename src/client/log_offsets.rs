@@ -57,8 +57,8 @@ impl Cluster {
             let mut failure = None;
             let (by_leader, missing) = self.by_leader(&pending).await?;
             pending.retain(|partition| !missing.contains(partition));
-            for (leader, asked) in by_leader {
-                let request = request(&asked, point, is_read_committed);
+            for (leader, requested) in by_leader {
+                let request = request(&requested, point, is_read_committed);
                 let answer = async { Ok(self.broker(leader).await?.call(&request).await?) };
                 match answer.await {
                     Ok(response) => {
@@ -94,8 +94,8 @@ impl Cluster {
     ) -> BTreeMap<TopicPartition, Offset> {
         let by_leader = tokio::time::timeout(patience, self.by_leader(partitions)).await;
         let Ok(Ok((by_leader, _))) = by_leader else { return BTreeMap::new() };
-        let asking = by_leader.into_iter().map(|(leader, asked)| async move {
-            let request = request(&asked, point, false);
+        let requests = by_leader.into_iter().map(|(leader, requested)| async move {
+            let request = request(&requested, point, false);
             let answer = async {
                 let response = self.broker(leader).await?.call(&request).await?;
                 let mut found = BTreeMap::new();
@@ -104,8 +104,8 @@ impl Cluster {
             };
             tokio::time::timeout(patience, answer).await
         });
-        let answers = futures::future::join_all(asking).await;
-        answers.into_iter().flatten().flatten().flatten().collect()
+        let responses = futures::future::join_all(requests).await;
+        responses.into_iter().flatten().flatten().flatten().collect()
     }
 
     /// Sorts `partitions` by their current leader, and returns those without one.
@@ -197,7 +197,7 @@ mod tests {
     };
 
     #[test]
-    fn an_answer_settles_what_it_can() {
+    fn list_offsets_response_settles_retries_or_fails_partitions() {
         let answer = |code: ErrorCode, offset: i64| ListOffsetsResponse {
             topics: vec![ListOffsetsTopicResponse {
                 name: "t".into(),

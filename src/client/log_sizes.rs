@@ -39,26 +39,26 @@ impl LogSizes {
         brokers: impl IntoIterator<Item = NodeId>,
         patience: Duration,
     ) -> LogSizes {
-        let asking = brokers.into_iter().map(|broker| async move {
-            let told = tokio::time::timeout(patience, async {
+        let requests = brokers.into_iter().map(|broker| async move {
+            let log_dirs = tokio::time::timeout(patience, async {
                 if !cluster.metadata().brokers.contains_key(&broker) {
                     cluster.live_brokers().await?;
                 }
                 cluster.log_dirs(broker).await
             });
-            Some((broker, told.await.ok()?.ok()?))
+            Some((broker, log_dirs.await.ok()?.ok()?))
         });
         let mut sizes = LogSizes::default();
-        for (broker, told) in join_all(asking).await.into_iter().flatten() {
-            sizes.add(broker, &told);
+        for (broker, log_dirs) in join_all(requests).await.into_iter().flatten() {
+            sizes.add(broker, &log_dirs);
         }
         sizes
     }
 
-    /// Takes over what a broker has told about its directories.
-    pub fn add(&mut self, broker: NodeId, told: &[DescribeLogDirsResult]) {
-        let disks = told.iter().filter_map(disk).collect();
-        self.0.insert(broker, OfBroker { logs: sizes(told), disks });
+    /// Adds the directories of a broker's DescribeLogDirs response.
+    pub fn add(&mut self, broker: NodeId, log_dirs: &[DescribeLogDirsResult]) {
+        let disks = log_dirs.iter().filter_map(disk).collect();
+        self.0.insert(broker, OfBroker { logs: sizes(log_dirs), disks });
     }
 
     /// The known disks, with their brokers.

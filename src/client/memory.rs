@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_newest_and_the_oldest_get_their_turn_alternately() {
+    async fn pool_serves_newest_and_oldest_waiter_alternately() {
         let pool = Pool::of_turns(1);
         let mut turn = pool.reserve(1).await;
         let mut waiting: Vec<_> = (0..5).map(|_| Some(Box::pin(pool.reserve(1)))).collect();
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn there_is_pressure_until_the_last_slice_is_dropped() {
+    async fn memory_pressure_lasts_until_the_last_slice_is_dropped() {
         let pressure = Arc::default();
         let pool = Pool::of_bytes(10, &pressure);
         let slice = guarded(Bytes::from(vec![0; 99]), pool.reserve(99).await).slice(..1);

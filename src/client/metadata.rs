@@ -127,7 +127,7 @@ mod tests {
     use super::*;
     use crate::protocol::messages::metadata::MetadataResponsePartition;
 
-    fn answer(leader: i32, epoch: i32, id: u128) -> MetadataResponse {
+    fn metadata_response(leader: i32, epoch: i32, id: u128) -> MetadataResponse {
         MetadataResponse {
             topics: vec![MetadataResponseTopic {
                 name: Some("orders".into()),
@@ -144,17 +144,17 @@ mod tests {
     }
 
     #[test]
-    fn an_old_answer_does_not_bring_an_old_leader_back() {
+    fn metadata_with_a_stale_leader_epoch_does_not_replace_the_leader() {
         let mut metadata = Metadata::default();
         let leader = |metadata: &Metadata| {
             metadata.topics[&TopicName::from("orders")].partitions[&PartitionId(0)].leader
         };
         for (response, expected) in [
-            (answer(1, 5, 1), Some(NodeId(1))),
-            (answer(2, 4, 1), Some(NodeId(1))),
-            (answer(-1, 6, 1), None),
-            (answer(3, 6, 1), Some(NodeId(3))),
-            (answer(2, 0, 2), Some(NodeId(2))),
+            (metadata_response(1, 5, 1), Some(NodeId(1))),
+            (metadata_response(2, 4, 1), Some(NodeId(1))),
+            (metadata_response(-1, 6, 1), None),
+            (metadata_response(3, 6, 1), Some(NodeId(3))),
+            (metadata_response(2, 0, 2), Some(NodeId(2))),
         ] {
             metadata.merge(&response);
             assert_eq!(leader(&metadata), expected, "{response:?}");

@@ -1,9 +1,10 @@
 //! A small Kafka client with the features that the tools and the console need.
 //!
-//! - [`Cluster`]: connections to brokers, metadata and its refresh, retries
-//! - [`access`]: who may connect and do what
+//! - `cluster`: [`Cluster`], with connections to brokers, retries, and the refresh of metadata
+//! - `metadata`: [`Metadata`], as the client knows it; `error`: [`ClientFailure`]
+//! - [`access`]: ACLs, SCRAM credentials and quotas; [`tokens`]: delegation tokens
 //! - [`activity`]: the brokers' recent traffic
-//! - [`admin`]: requests about topics and the quorum
+//! - [`admin`]: requests about topics and the quorum; [`configs`]: about configurations
 //! - [`features`]: the cluster's feature levels
 //! - [`deletions`]: deletes the oldest records
 //! - [`groups`]: requests to the coordinators of groups
@@ -14,7 +15,7 @@
 //! - [`log_offsets`]: the start and end offsets of logs, and offsets by time; [`log_dirs`]: their
 //!   directories; [`log_sizes`]: their sizes
 //! - [`reassignments`]: gives partitions other replicas; [`throttles`]: limits the copying for that
-//! - [`reading`]: reads some records at a place in a log; [`copying`]: copies a topic to another
+//! - [`reading`]: reads some records from an offset of a log; [`copying`]: copies a topic to another
 //! - [`producer`]: batches, partitions, acknowledgements, idempotence
 //! - [`consumer`]: fetches from assigned partitions; [`consumed`]: the records that it returns
 //! - [`memory`]: limits the memory of many consumers together

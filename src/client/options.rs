@@ -63,7 +63,7 @@ impl ClusterOptions {
     ) -> Result<Self, SettingError> {
         let misspelt = match properties.get("bootstrap.servers") == Some(servers) {
             true => properties
-                .in_place("bootstrap.servers", "bootstrap.servers takes HOST:PORT,HOST:PORT"),
+                .with_location("bootstrap.servers", "bootstrap.servers takes HOST:PORT,HOST:PORT"),
             false => "--bootstrap-server takes HOST:PORT,HOST:PORT".to_owned(),
         };
         let bootstrap = servers
@@ -353,7 +353,7 @@ pub fn unknown_keys(properties: &Properties) -> Vec<String> {
         .filter(|key| !OF_SECURITY.iter().any(|start| key.starts_with(start)))
         .map(|key| {
             let line = format!("The configuration '{key}' was supplied but isn't a known config.");
-            properties.in_place(key, line)
+            properties.with_location(key, line)
         })
         .collect()
 }
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn idempotence_is_on_unless_something_speaks_against_it() {
+    fn idempotence_is_on_unless_another_config_conflicts() {
         for (pairs, expected) in [
             (&[][..], Some(true)),
             (&["acks=all"], Some(true)),
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_values_are_refused() {
+    fn invalid_client_config_values_are_refused() {
         for pair in [
             "acks=2",
             "compression.type=zip",
@@ -423,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_keys_are_told() {
+    fn unknown_config_keys_are_reported() {
         let lines = unknown_keys(&properties(&["acks=all", "lingr.ms=1"]));
         assert_eq!(lines, ["The configuration 'lingr.ms' was supplied but isn't a known config."]);
     }

@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_is_that_of_the_java_client() {
+    fn murmur2_matches_the_java_client() {
         for (key, hash) in [
             ("21", -973_932_308),
             ("foobar", -790_332_482),
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_goes_to_its_hash_without_its_sign() {
+    fn key_partition_is_the_positive_hash_modulo_partition_count() {
         assert_eq!(partition_of_key(b"21", 10), (-973_932_308 & i32::MAX) % 10);
         for count in 1..20 {
             let partition = partition_of_key(b"foobar", count);

@@ -39,7 +39,7 @@ pub struct Properties(BTreeMap<String, Setting>);
 struct Setting {
     value: String,
     /// The file and line of the setting, if it comes from a file.
-    place: Option<String>,
+    location: Option<String>,
 }
 
 impl Properties {
@@ -69,11 +69,11 @@ impl Properties {
         })?;
         let mut settings = BTreeMap::new();
         for property in properties::read(&text) {
-            let place = format!("{}:{}", path.display(), property.line);
+            let location = format!("{}:{}", path.display(), property.line);
             let value = property
                 .value
-                .map_err(|why| SettingError::new(format!("{place}: {}: {why}", property.key)))?;
-            settings.insert(property.key, Setting { value, place: Some(place) });
+                .map_err(|why| SettingError::new(format!("{location}: {}: {why}", property.key)))?;
+            settings.insert(property.key, Setting { value, location: Some(location) });
         }
         let mut properties = Self(settings);
         properties.resolve()?;
@@ -91,8 +91,8 @@ impl Properties {
         for (key, setting) in &mut self.0 {
             let resolved = providers.resolve(&setting.value, &|name| std::env::var_os(name));
             setting.value = resolved.map_err(|why| {
-                let place = setting.place.as_deref().unwrap_or_default();
-                SettingError::new(format!("{place}: {key}={why}"))
+                let location = setting.location.as_deref().unwrap_or_default();
+                SettingError::new(format!("{location}: {key}={why}"))
             })?;
         }
         Ok(())
@@ -109,7 +109,7 @@ impl Properties {
     }
 
     pub fn set(&mut self, key: &str, value: &str) {
-        self.0.insert(key.to_owned(), Setting { value: value.to_owned(), place: None });
+        self.0.insert(key.to_owned(), Setting { value: value.to_owned(), location: None });
     }
 
     /// Sets a value unless the key has one.
@@ -129,16 +129,16 @@ impl Properties {
     }
 
     /// Puts the file and line of `key` in front of `message`, if it comes from a file.
-    pub fn in_place(&self, key: &str, message: impl Into<String>) -> String {
+    pub fn with_location(&self, key: &str, message: impl Into<String>) -> String {
         let message = message.into();
-        match self.0.get(key).and_then(|setting| setting.place.as_ref()) {
-            Some(place) => format!("{place}: {message}"),
+        match self.0.get(key).and_then(|setting| setting.location.as_ref()) {
+            Some(location) => format!("{location}: {message}"),
             None => message,
         }
     }
 
     pub fn wrong(&self, key: &str, message: impl Into<String>) -> SettingError {
-        SettingError::new(self.in_place(key, message))
+        SettingError::new(self.with_location(key, message))
     }
 
     /// True if `key` is set to `true`, in any case; `default` if it is not set.
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_equals_sign_separates() {
+    fn property_is_split_at_the_first_equals_sign() {
         for (given, key, value) in [
             ("parse.key=true", "parse.key", Some("true")),
             ("key.separator==", "key.separator", Some("=")),
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_replace_what_the_file_says() {
+    fn property_flags_override_the_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("client.properties");
         std::fs::write(&path, "# a comment\nacks=1\nlinger.ms = 5\n").unwrap();
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_says_the_same_however_it_is_saved() {
+    fn properties_file_parses_alike_in_any_encoding_and_line_ending() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("client.properties");
         let text = "client.id=Jürgen\nlinger.ms=soon\n";
@@ -212,8 +212,8 @@ mod tests {
             let properties = Properties::from_file(&path).unwrap();
             assert_eq!(properties.get("client.id"), Some("Jürgen"), "{bytes:?}");
             let error = properties.parse("linger.ms", 0_u64).unwrap_err().to_string();
-            let place = format!("{}:2: Invalid value 'soon'", path.display());
-            assert!(error.starts_with(&place), "{error}");
+            let location = format!("{}:2: Invalid value 'soon'", path.display());
+            assert!(error.starts_with(&location), "{error}");
         }
         std::fs::write(&path, "a=1\nssl.keystore.location=C:\\users\\me\n").unwrap();
         let error = Properties::from_file(&path).unwrap_err().to_string();
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_of_the_wrong_type_is_named() {
+    fn wrong_type_error_names_value_and_key() {
         let error = pairs(&["linger.ms=soon"]).unwrap().parse("linger.ms", 0_u64).unwrap_err();
         assert_eq!(error.to_string(), "Invalid value 'soon' for configuration linger.ms");
     }

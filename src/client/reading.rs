@@ -82,19 +82,19 @@ impl Cluster {
     /// Fetches once from the partition's leader, without waiting for more records.
     async fn fetch(
         &self,
-        place: &TopicPartition,
+        topic_partition: &TopicPartition,
         from: Offset,
         options: &ConsumerOptions,
     ) -> Result<Fetched, ClientFailure> {
-        let topic_id = self.topic(&place.topic, false).await?.id;
+        let topic_id = self.topic(&topic_partition.topic, false).await?.id;
         let request = |leader_epoch: LeaderEpoch| FetchRequest {
             max_bytes: options.max_partition_fetch_bytes,
             isolation_level: i8::from(options.is_read_committed),
             topics: vec![FetchTopic {
-                topic: place.topic.as_str().into(),
+                topic: topic_partition.topic.as_str().into(),
                 topic_id: topic_id.0,
                 partitions: vec![FetchPartition {
-                    partition: place.partition.0,
+                    partition: topic_partition.partition.0,
                     current_leader_epoch: leader_epoch.0,
                     fetch_offset: from.0,
                     partition_max_bytes: options.max_partition_fetch_bytes,
@@ -103,7 +103,7 @@ impl Cluster {
             }],
             ..Default::default()
         };
-        self.ask_leader(place, |connection, leader_epoch| async move {
+        self.call_leader(topic_partition, |connection, leader_epoch| async move {
             let response = connection.call(&request(leader_epoch)).await?;
             ClientFailure::check(response.error_code, None)?;
             let topics = response.responses.into_iter();
@@ -114,7 +114,7 @@ impl Cluster {
             let aborted =
                 aborted.iter().map(|it| (ProducerId(it.producer_id), Offset(it.first_offset)));
             Ok(Fetched {
-                topic_partition: place.clone(),
+                topic_partition: topic_partition.clone(),
                 from,
                 records: data.records.unwrap_or_default().held,
                 aborted: aborted.collect(),
@@ -128,9 +128,9 @@ impl Cluster {
         &self,
         request: &SearchRecordsRequest,
     ) -> Result<SearchRecordsResponse, ClientFailure> {
-        let place = TopicPartition::new(&*request.topic, request.partition);
-        self.topic(&place.topic, false).await?;
-        self.ask_leader(&place, |connection, _| async move {
+        let topic_partition = TopicPartition::new(&*request.topic, request.partition);
+        self.topic(&topic_partition.topic, false).await?;
+        self.call_leader(&topic_partition, |connection, _| async move {
             let response = connection.call_at(0, request).await?;
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             Ok(response)
@@ -139,25 +139,25 @@ impl Cluster {
     }
 
     /// Sends a request to a partition's leader. Retries while there is none or it has moved.
-    async fn ask_leader<T, F: Future<Output = Result<T, ClientFailure>>>(
+    async fn call_leader<T, F: Future<Output = Result<T, ClientFailure>>>(
         &self,
-        place: &TopicPartition,
-        ask: impl Fn(Arc<BrokerClient>, LeaderEpoch) -> F,
+        topic_partition: &TopicPartition,
+        call: impl Fn(Arc<BrokerClient>, LeaderEpoch) -> F,
     ) -> Result<T, ClientFailure> {
         let attempt = || async {
-            let asked = async {
-                let known = self.partition(&place.topic, place.partition);
-                let known = known.ok_or_else(|| unknown(place))?;
-                let leader = known.leader.ok_or_else(|| leaderless(place))?;
-                ask(self.broker(leader).await?, known.leader_epoch).await
+            let call_once = async {
+                let known = self.partition(&topic_partition.topic, topic_partition.partition);
+                let known = known.ok_or_else(|| unknown(topic_partition))?;
+                let leader = known.leader.ok_or_else(|| leaderless(topic_partition))?;
+                call(self.broker(leader).await?, known.leader_epoch).await
             };
-            let outcome = asked.await;
+            let outcome = call_once.await;
             if outcome.as_ref().is_err_and(ClientFailure::is_retriable) {
-                self.refresh(Some(std::slice::from_ref(&place.topic)), false).await?;
+                self.refresh(Some(std::slice::from_ref(&topic_partition.topic)), false).await?;
             }
             outcome
         };
-        self.retry(&format!("the records of {place}"), attempt).await
+        self.retry(&format!("the records of {topic_partition}"), attempt).await
     }
 }
 
@@ -182,17 +182,17 @@ fn visit_until(
     Ok(ControlFlow::Continue(()))
 }
 
-fn unknown(place: &TopicPartition) -> ClientFailure {
+fn unknown(topic_partition: &TopicPartition) -> ClientFailure {
     ClientFailure::Refused {
         code: ErrorCode::UnknownTopicOrPartition,
-        message: Some(format!("there is no partition {place}")),
+        message: Some(format!("there is no partition {topic_partition}")),
     }
 }
 
-fn leaderless(place: &TopicPartition) -> ClientFailure {
+fn leaderless(topic_partition: &TopicPartition) -> ClientFailure {
     ClientFailure::Refused {
         code: ErrorCode::LeaderNotAvailable,
-        message: Some(format!("{place} has no leader")),
+        message: Some(format!("{topic_partition} has no leader")),
     }
 }
 

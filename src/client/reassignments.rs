@@ -41,7 +41,7 @@ impl Cluster {
             topics: partitions
                 .map(|named_ones| by_topic(named_ones).into_iter().map(named).collect()),
         };
-        self.ask(&request, "the reassignments", |response| {
+        self.call_any(&request, "the reassignments", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             let found = response.topics.iter().flat_map(|topic| {
                 topic.partitions.iter().map(|partition| {
@@ -66,8 +66,10 @@ impl Cluster {
     ) -> Result<BTreeMap<TopicPartition, Vec<NodeId>>, ClientFailure> {
         let metadata = self.retry("the partitions", || self.refresh(None, false)).await?;
         let mut all: BTreeMap<_, _> = metadata.partitions().collect();
-        let known = partitions.filter_map(|place| all.remove_entry(place));
-        Ok(known.map(|(place, partition)| (place, partition.replicas.clone())).collect())
+        let known = partitions.filter_map(|topic_partition| all.remove_entry(topic_partition));
+        Ok(known
+            .map(|(topic_partition, partition)| (topic_partition, partition.replicas.clone()))
+            .collect())
     }
 
     /// Begins or cancels reassignments. Returns the partitions that were refused, with the reason.
@@ -93,7 +95,7 @@ impl Cluster {
             allow_replication_factor_change: may_change_factor,
             topics,
         };
-        self.ask(&request, "the reassignment", |response| {
+        self.call_any(&request, "the reassignment", |response| {
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
             let results = response.responses.iter().flat_map(|topic| {
                 topic.partitions.iter().filter_map(|partition| {

@@ -29,14 +29,15 @@ impl Cluster {
     /// Reads the registry from its topic. It is empty if there is no such topic.
     pub async fn schemas(&self, options: &ConsumerOptions) -> Result<Registry, ClientFailure> {
         let mut registry = Registry::default();
-        let place = TopicPartition::new(SCHEMAS, 0);
-        let metadata = self.refresh(Some(std::slice::from_ref(&place.topic)), false).await?;
-        if metadata.topics.get(&place.topic).is_none_or(|topic| topic.error.is_some()) {
+        let topic_partition = TopicPartition::new(SCHEMAS, 0);
+        let metadata =
+            self.refresh(Some(std::slice::from_ref(&topic_partition.topic)), false).await?;
+        if metadata.topics.get(&topic_partition.topic).is_none_or(|topic| topic.error.is_some()) {
             return Ok(registry);
         }
         let Range { start: mut next, end } = self.span_of_schemas().await?;
         while next < end {
-            let read = self.read_records(&place, next..end, PAGE, options).await?;
+            let read = self.read_records(&topic_partition, next..end, PAGE, options).await?;
             if read.next_offset == next {
                 break;
             }
@@ -52,11 +53,11 @@ impl Cluster {
 
     /// Returns the start and the end of the topic `_schemas`, which must exist.
     pub async fn span_of_schemas(&self) -> Result<Range<Offset>, ClientFailure> {
-        let place = TopicPartition::new(SCHEMAS, 0);
-        let places = [place.clone()].into();
+        let topic_partition = TopicPartition::new(SCHEMAS, 0);
+        let partitions = [topic_partition.clone()].into();
         let offset = async |point| {
-            let offsets = self.log_offsets(&places, point, false).await?;
-            Ok::<_, ClientFailure>(offsets.get(&place).copied().unwrap_or(Offset::ZERO))
+            let offsets = self.log_offsets(&partitions, point, false).await?;
+            Ok::<_, ClientFailure>(offsets.get(&topic_partition).copied().unwrap_or(Offset::ZERO))
         };
         Ok(offset(LogPoint::Start).await?..offset(LogPoint::End).await?)
     }
@@ -71,17 +72,17 @@ impl Cluster {
         let change = change.map(serde_json::to_vec).transpose().map_err(unreadable)?;
         let request = AlterSchemasRequest { change: change.map(Into::into) };
         self.retry("the schema registry", || async {
-            let asked = self.ask_registry(&topic, &request).await;
+            let outcome = self.call_registry(&topic, &request).await;
             // Who leads may have changed, or the topic is new.
-            if asked.as_ref().is_err_and(ClientFailure::is_retriable) {
+            if outcome.as_ref().is_err_and(ClientFailure::is_retriable) {
                 self.refresh(Some(std::slice::from_ref(&topic)), false).await?;
             }
-            asked
+            outcome
         })
         .await
     }
 
-    async fn ask_registry(
+    async fn call_registry(
         &self,
         topic: &TopicName,
         request: &AlterSchemasRequest,

@@ -142,8 +142,8 @@ impl State {
     }
 
     fn fetch(&self, node: i32, request: &FetchRequest) -> FetchResponse {
-        let asked = &request.topics[0].partitions[0];
-        let from = asked.fetch_offset;
+        let partition = &request.topics[0].partitions[0];
+        let from = partition.fetch_offset;
         let code = if node != self.leader {
             ErrorCode::NotLeaderOrFollower
         } else if from > self.end {
@@ -352,11 +352,11 @@ impl Script {
         pairs.extend(["batch.size=100", "retry.backoff.ms=1"].map(str::to_owned));
         let properties = Properties::from_pairs(&pairs).unwrap();
         let options = ProducerOptions::from_properties(&properties).unwrap();
-        let told: Arc<Mutex<(Vec<u64>, Vec<u64>)>> = Arc::default();
-        let sink = told.clone();
+        let reported: Arc<Mutex<(Vec<u64>, Vec<u64>)>> = Arc::default();
+        let sink = reported.clone();
         let sink = Box::new(move |delivery: Delivery| {
-            let mut told = sink.lock();
-            let to = if delivery.outcome.is_ok() { &mut told.0 } else { &mut told.1 };
+            let mut reported = sink.lock();
+            let to = if delivery.outcome.is_ok() { &mut reported.0 } else { &mut reported.1 };
             to.extend(delivery.tokens);
         });
         let mut producer = Producer::new(self.cluster().await, options, sink);
@@ -370,8 +370,8 @@ impl Script {
             producer.close().await;
         };
         tokio::time::timeout(PATIENCE, all).await.expect("the records to be sent in 30 s");
-        let told = told.lock();
-        (told.0.clone(), told.1.clone())
+        let reported = reported.lock();
+        (reported.0.clone(), reported.1.clone())
     }
 
     fn stored(&self) -> Vec<u64> {
@@ -408,7 +408,7 @@ async fn next(consumer: &mut Consumer) -> (i64, u64) {
 }
 
 #[tokio::test]
-async fn an_idempotent_producer_stores_everything_once_and_in_order_whatever_fails() {
+async fn idempotent_producer_writes_once_and_in_order_under_faults() {
     use ErrorCode as Code;
     let faults = [
         Fault::Refuse(Code::NotEnoughReplicas),
@@ -442,7 +442,7 @@ async fn an_idempotent_producer_stores_everything_once_and_in_order_whatever_fai
 }
 
 #[tokio::test]
-async fn without_idempotence_nothing_is_lost_either() {
+async fn non_idempotent_producer_delivers_all_records() {
     for settings in [&["acks=1"][..], &["enable.idempotence=false"], &["acks=0"]] {
         let broker = Script::start(&[]).await;
         let (delivered, _) = broker.produce(200, settings).await;
@@ -460,7 +460,7 @@ async fn without_idempotence_nothing_is_lost_either() {
 }
 
 #[tokio::test]
-async fn a_record_that_is_refused_for_good_is_told_and_the_others_go_on() {
+async fn invalid_record_error_is_reported_and_later_batches_are_delivered() {
     let broker = Script::start(&[Fault::Refuse(ErrorCode::InvalidRecord)]).await;
     let (delivered, lost) = broker.produce(200, &[]).await;
     assert!(!lost.is_empty());
@@ -485,7 +485,7 @@ async fn batches_that_are_too_large_are_split_until_they_fit() {
 }
 
 #[tokio::test]
-async fn a_record_that_cannot_be_acknowledged_is_given_up_in_time() {
+async fn unacknowledged_record_fails_after_delivery_timeout() {
     let faults = vec![Fault::Refuse(ErrorCode::NotEnoughReplicas); 100_000];
     let broker = Script::start(&faults).await;
     let settings = ["delivery.timeout.ms=50", "request.timeout.ms=20", "linger.ms=0"];
@@ -513,7 +513,7 @@ async fn a_consumer_reads_every_record_once_and_follows_the_leader() {
 }
 
 #[tokio::test]
-async fn the_latest_offset_means_what_comes_next() {
+async fn consumer_from_latest_reads_only_new_records() {
     let broker = Script::start(&[]).await;
     broker.produce(10, &[]).await;
     let mut consumer = broker.consumer(Start::Latest, &[]).await;
@@ -523,7 +523,7 @@ async fn the_latest_offset_means_what_comes_next() {
 }
 
 #[tokio::test]
-async fn a_position_that_is_not_in_the_log_is_reset_or_refused() {
+async fn offset_out_of_range_follows_auto_offset_reset() {
     let broker = Script::start(&[]).await;
     broker.produce(10, &[]).await;
     let beyond = Start::At(Offset(99));
@@ -536,7 +536,7 @@ async fn a_position_that_is_not_in_the_log_is_reset_or_refused() {
 }
 
 #[tokio::test]
-async fn a_broker_that_is_not_there_is_named_with_what_to_do() {
+async fn unreachable_broker_error_has_the_address_and_a_hint() {
     let listener = TcpNetwork.bind(&HostPort::new("127.0.0.1", 0)).await.unwrap();
     let address = HostPort::from(listener.local_addr().unwrap()).to_string();
     drop(listener);
@@ -552,8 +552,8 @@ async fn send_until_there_is_another_partition(
     script: &Script,
     next: ProducerRecord,
 ) {
-    let (told, mut deliveries) = tokio::sync::mpsc::unbounded_channel();
-    let sink = Box::new(move |delivery: Delivery| told.send(delivery.topic_partition).unwrap());
+    let (sender, mut deliveries) = tokio::sync::mpsc::unbounded_channel();
+    let sink = Box::new(move |delivery: Delivery| sender.send(delivery.topic_partition).unwrap());
     let pause = options.retry_backoff;
     let cluster = Cluster::connect(options).await.unwrap();
     let producer = ProducerOptions::from_properties(&Properties::default()).unwrap();
@@ -569,8 +569,8 @@ async fn send_until_there_is_another_partition(
             // The first attempts may fail, because a refresh is not repeated at once.
             let _ = producer.send(&topic, next.clone()).await;
             producer.flush().await;
-            while let Ok(place) = deliveries.try_recv() {
-                if place.partition == PartitionId(1) {
+            while let Ok(topic_partition) = deliveries.try_recv() {
+                if topic_partition.partition == PartitionId(1) {
                     return;
                 }
             }
@@ -583,7 +583,7 @@ async fn send_until_there_is_another_partition(
 }
 
 #[tokio::test]
-async fn a_producer_learns_of_partitions_that_are_added() {
+async fn producer_refreshes_metadata_for_an_explicit_new_partition() {
     let script = Script::start(&[]).await;
     let named = ProducerRecord { partition: Some(PartitionId(1)), ..Default::default() };
     send_until_there_is_another_partition(script.options(), &script, named).await;
@@ -591,7 +591,7 @@ async fn a_producer_learns_of_partitions_that_are_added() {
 }
 
 #[tokio::test]
-async fn records_go_to_partitions_that_are_added_once_the_metadata_is_old() {
+async fn keyed_records_reach_new_partitions_after_metadata_max_age() {
     let script = Script::start(&[]).await;
     let options = ClusterOptions { metadata_max_age: Duration::from_millis(1), ..script.options() };
     let key = (0..).map(|number: u32| Bytes::from(number.to_string()));

@@ -146,19 +146,25 @@ mod tests {
     }
 
     #[test]
-    fn those_who_have_records_send_and_new_ones_get() {
-        let place = |index| TopicPartition::new("a", index);
+    fn current_replicas_get_leader_throttle_and_new_ones_follower_throttle() {
+        let topic_partition = |index| TopicPartition::new("a", index);
         let unfinished = |replicas: &[i32], adding: &[i32]| Reassignment {
             replicas: nodes(replicas),
             adding: nodes(adding),
             removing: Vec::new(),
         };
         let unfinished = BTreeMap::from([
-            (place(0), unfinished(&[1, 2, 3], &[3])),
-            (place(1), unfinished(&[1, 2, 3], &[3])),
+            (topic_partition(0), unfinished(&[1, 2, 3], &[3])),
+            (topic_partition(1), unfinished(&[1, 2, 3], &[3])),
         ]);
-        let now = BTreeMap::from([(place(1), nodes(&[1, 2, 3])), (place(2), nodes(&[1, 2]))]);
-        let new = BTreeMap::from([(place(1), nodes(&[4, 1])), (place(2), nodes(&[2, 3]))]);
+        let now = BTreeMap::from([
+            (topic_partition(1), nodes(&[1, 2, 3])),
+            (topic_partition(2), nodes(&[1, 2])),
+        ]);
+        let new = BTreeMap::from([
+            (topic_partition(1), nodes(&[4, 1])),
+            (topic_partition(2), nodes(&[2, 3])),
+        ]);
         let keys = topic_keys(&copied(&unfinished, &now, &new));
         assert_eq!(keys["a"][REPLICAS[0]], "0:1,0:2,1:1,1:2,2:1,2:2");
         assert_eq!(keys["a"][REPLICAS[1]], "0:3,1:4,2:3");

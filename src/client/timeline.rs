@@ -22,27 +22,27 @@ pub enum TimelinePart {
 
 /// Events in the requested order.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct ToldEvents {
+pub struct TimelinePage {
     pub events: Vec<DescribedEvent>,
     /// True if there are more.
     pub has_more: bool,
     /// The state of the topic in the request.
-    pub topic: ToldTopic,
+    pub topic: TimelineTopicState,
     /// Sentences about the present leaders of that topic: since when and why they lead.
     pub leaders_now: Vec<String>,
 }
 
 /// The state of a topic.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum ToldTopic {
+pub enum TimelineTopicState {
     /// No topic was requested, or the broker does not support this.
     #[default]
-    Unsaid,
+    NotReported,
     Exists,
     /// It existed, but was deleted.
     WasDeleted,
     /// It does not exist, and no event mentions it.
-    Unheard,
+    Unknown,
 }
 
 /// The number of requests in a row without news of a burst before that is reported.
@@ -67,14 +67,14 @@ impl Follower {
     ///
     /// # Errors
     /// No broker answers. The next call returns the missed events.
-    pub async fn news(
+    pub async fn poll(
         &mut self,
         cluster: &Cluster,
         limit: i32,
         topic: Option<&str>,
     ) -> Result<Vec<DescribedEvent>, ClientFailure> {
-        let told = cluster.timeline(TimelinePart::After(self.last), limit, topic).await?;
-        Ok(self.settle(told.events))
+        let page = cluster.timeline(TimelinePart::After(self.last), limit, topic).await?;
+        Ok(self.settle(page.events))
     }
 
     fn settle(&mut self, events: Vec<DescribedEvent>) -> Vec<DescribedEvent> {
@@ -114,29 +114,29 @@ impl Cluster {
         part: TimelinePart,
         limit: i32,
         topic: Option<&str>,
-    ) -> Result<ToldEvents, ClientFailure> {
+    ) -> Result<TimelinePage, ClientFailure> {
         let request = request(part, limit, topic);
-        match self.ask_timeline(&request).await {
-            Err(failure) if failure.is_retriable() => self.ask_timeline(&request).await,
+        match self.describe_timeline(&request).await {
+            Err(failure) if failure.is_retriable() => self.describe_timeline(&request).await,
             outcome => outcome,
         }
     }
 
-    async fn ask_timeline(
+    async fn describe_timeline(
         &self,
         request: &DescribeTimelineRequest,
-    ) -> Result<ToldEvents, ClientFailure> {
+    ) -> Result<TimelinePage, ClientFailure> {
         let response: DescribeTimelineResponse =
             self.any().await?.call_at(VERSION, request).await?;
         ClientFailure::check(response.error_code, response.error_message.as_deref())?;
-        Ok(ToldEvents {
+        Ok(TimelinePage {
             events: response.events,
             has_more: response.has_more,
             topic: match response.topic_state {
-                1 => ToldTopic::Exists,
-                2 => ToldTopic::WasDeleted,
-                3 => ToldTopic::Unheard,
-                _ => ToldTopic::Unsaid,
+                1 => TimelineTopicState::Exists,
+                2 => TimelineTopicState::WasDeleted,
+                3 => TimelineTopicState::Unknown,
+                _ => TimelineTopicState::NotReported,
             },
             leaders_now: response.leaders_now.iter().map(|line| line.as_str().to_owned()).collect(),
         })
@@ -159,22 +159,25 @@ mod tests {
     use crate::protocol::own::describe_timeline::{TimelineEvent, ToldBurst};
 
     #[test]
-    fn a_burst_is_told_of_once_it_has_paused() {
+    fn follower_returns_a_burst_once_it_has_paused() {
         let event = |id, burst| DescribedEvent {
             sentence: format!("event {id}").into(),
             facts: TimelineEvent { id, burst, ..TimelineEvent::default() },
         };
         let burst = |since_ms, events| Some(ToldBurst { since_ms, events, ..ToldBurst::default() });
         let mut follower = Follower::after(3);
-        let mut told = |events| -> Vec<i64> {
+        let mut due_ids = |events| -> Vec<i64> {
             follower.settle(events).iter().map(|event| event.facts.id).collect()
         };
-        assert_eq!(told(vec![event(4, None), event(20, burst(7, 16)), event(21, None)]), [4, 21]);
-        assert_eq!(told(vec![event(30, burst(7, 25)), event(31, burst(9, 11))]), [0; 0]);
+        assert_eq!(
+            due_ids(vec![event(4, None), event(20, burst(7, 16)), event(21, None)]),
+            [4, 21]
+        );
+        assert_eq!(due_ids(vec![event(30, burst(7, 25)), event(31, burst(9, 11))]), [0; 0]);
         for _ in 1..PATIENCE {
-            assert_eq!(told(vec![]), [0; 0]);
+            assert_eq!(due_ids(vec![]), [0; 0]);
         }
-        assert_eq!(told(vec![event(40, None)]), [40, 30, 31]);
+        assert_eq!(due_ids(vec![event(40, None)]), [40, 30, 31]);
         assert_eq!(follower.last, 40);
     }
 }

@@ -51,7 +51,7 @@ impl Cluster {
             renewers: renewers.iter().map(renewer).collect(),
             max_lifetime_ms: lasts_ms,
         };
-        self.ask(&request, WHAT, |response| {
+        self.call_any(&request, WHAT, |response| {
             ClientFailure::check(response.error_code, None)?;
             Ok(KnownToken {
                 id: response.token_id.as_str().to_owned(),
@@ -79,7 +79,7 @@ impl Cluster {
     ) -> Result<TimestampMs, ClientFailure> {
         let hmac = password.to_vec().into();
         let request = RenewDelegationTokenRequest { hmac, renew_period_ms: lasts_ms };
-        self.ask(&request, WHAT, |response| {
+        self.call_any(&request, WHAT, |response| {
             ClientFailure::check(response.error_code, None)?;
             Ok(TimestampMs(response.expiry_timestamp_ms))
         })
@@ -95,7 +95,7 @@ impl Cluster {
     ) -> Result<TimestampMs, ClientFailure> {
         let hmac = password.to_vec().into();
         let request = ExpireDelegationTokenRequest { hmac, expiry_time_period_ms: lasts_ms };
-        self.ask(&request, WHAT, |response| {
+        self.call_any(&request, WHAT, |response| {
             ClientFailure::check(response.error_code, None)?;
             Ok(TimestampMs(response.expiry_timestamp_ms))
         })
@@ -115,7 +115,7 @@ impl Cluster {
             }
         };
         let owners = (!owners.is_empty()).then(|| owners.iter().map(owner).collect());
-        self.ask(&DescribeDelegationTokenRequest { owners }, WHAT, |response| {
+        self.call_any(&DescribeDelegationTokenRequest { owners }, WHAT, |response| {
             ClientFailure::check(response.error_code, None)?;
             let tokens = response.tokens.iter().map(|token| {
                 let renewers = token.renewers.iter();

@@ -118,10 +118,10 @@ impl Cluster {
         let mut all = Vec::new();
         for (_, listed) in self.list_by_coordinator(&request).await? {
             let id = listed.transactional_id.to_string();
-            all.extend(listed.interruptions.into_iter().map(|told| Interruption {
-                at: TimestampMs(told.at_ms),
+            all.extend(listed.interruptions.into_iter().map(|interruption| Interruption {
+                at: TimestampMs(interruption.at_ms),
                 id: id.clone(),
-                sentence: told.sentence.to_string(),
+                sentence: interruption.sentence.to_string(),
             }));
         }
         all.sort();
@@ -171,8 +171,8 @@ impl Cluster {
         let (by_leader, missing) = self.by_leader(partitions).await?;
         let mut by_node: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
         for (leader, partitions) in by_leader {
-            let asked = by_node.entry(node.unwrap_or(leader)).or_default();
-            asked.extend(partitions.into_iter().map(|(partition, _)| partition));
+            let requested = by_node.entry(node.unwrap_or(leader)).or_default();
+            requested.extend(partitions.into_iter().map(|(partition, _)| partition));
         }
         let no_leader = || ClientFailure::Unsupported("a partition without a leader");
         let mut all: Producers =
@@ -185,10 +185,11 @@ impl Cluster {
                 .await?;
             for topic in response.topics {
                 for described in topic.partitions {
-                    let place = TopicPartition::new(&*topic.name, described.partition_index);
+                    let topic_partition =
+                        TopicPartition::new(&*topic.name, described.partition_index);
                     let message = described.error_message.as_deref();
                     let checked = ClientFailure::check(described.error_code, message);
-                    all.insert(place, checked.map(|()| described.active_producers));
+                    all.insert(topic_partition, checked.map(|()| described.active_producers));
                 }
             }
         }

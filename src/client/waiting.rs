@@ -50,7 +50,7 @@ mod tests {
     use crate::types::{NodeId, Offset, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
     #[test]
-    fn a_transaction_explains_itself() {
+    fn open_transaction_is_explained_with_or_without_its_coordinator() {
         let described = TransactionDescription {
             coordinator: NodeId(1),
             producer: ProducerIdAndEpoch::new(1007, 3),

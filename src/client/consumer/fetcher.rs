@@ -39,7 +39,7 @@ pub(in crate::client) struct Fetched {
     pub(in crate::client) aborted: Vec<(ProducerId, Offset)>,
 }
 
-type Answer = (NodeId, BTreeSet<TopicPartition>, Result<FetchResponse, ClientFailure>);
+type FetchOutcome = (NodeId, BTreeSet<TopicPartition>, Result<FetchResponse, ClientFailure>);
 
 #[derive(Debug)]
 pub(super) struct Fetcher {
@@ -48,8 +48,8 @@ pub(super) struct Fetcher {
     positions: BTreeMap<TopicPartition, Position>,
     /// The parts of the last response that were not returned yet.
     fetched: VecDeque<Fetched>,
-    in_flight: JoinSet<Answer>,
-    asked: BTreeSet<NodeId>,
+    in_flight: JoinSet<FetchOutcome>,
+    busy_leaders: BTreeSet<NodeId>,
 }
 
 /// The next position to read in a partition.
@@ -78,7 +78,7 @@ impl Fetcher {
             positions,
             fetched: VecDeque::new(),
             in_flight: JoinSet::new(),
-            asked: BTreeSet::new(),
+            busy_leaders: BTreeSet::new(),
         }
     }
 
@@ -93,11 +93,11 @@ impl Fetcher {
             let backoff = self.options.retry_backoff;
             tokio::select! {
                 biased;
-                Some(answer) = self.in_flight.join_next() => {
+                Some(outcome) = self.in_flight.join_next() => {
                     let failed = |error| ClientFailure::Batch(format!("fetching failed: {error}"));
-                    self.answered(answer.map_err(failed)?).await?;
+                    self.handle_response(outcome.map_err(failed)?).await?;
                 }
-                () = tokio::time::sleep(backoff), if has_orphans => self.look_for_leaders().await?,
+                () = tokio::time::sleep(backoff), if has_orphans => self.refresh_leaders().await?,
                 else => std::future::pending().await,
             }
             if !self.options.memory.as_ref().is_some_and(|memory| memory.pressure.is_high()) {
@@ -110,7 +110,7 @@ impl Fetcher {
     /// returned before, are fetched again when they are wanted.
     pub(super) fn rewind(&mut self, unread: impl Iterator<Item = (TopicPartition, Offset)>) {
         self.in_flight = JoinSet::new();
-        self.asked.clear();
+        self.busy_leaders.clear();
         let queued = self.fetched.drain(..).map(|it| (it.topic_partition, it.from));
         for (topic_partition, offset) in queued.chain(unread) {
             if let Some(position) = self.positions.get_mut(&topic_partition)
@@ -136,14 +136,14 @@ impl Fetcher {
             }
         }
         for (leader, partitions) in by_leader {
-            if self.asked.contains(&leader) {
+            if self.busy_leaders.contains(&leader) {
                 continue;
             }
             let request = self.request(&partitions);
             let (cluster, memory) = (self.cluster.clone(), self.options.memory.clone());
             let names = partitions.into_iter().map(|(topic_partition, _)| topic_partition);
             let names: BTreeSet<TopicPartition> = names.collect();
-            self.asked.insert(leader);
+            self.busy_leaders.insert(leader);
             self.in_flight.spawn(async move {
                 let response = match memory {
                     Some(memory) => fetch_within(&memory, &cluster, leader, request).await,
@@ -191,21 +191,24 @@ impl Fetcher {
         }
     }
 
-    async fn answered(&mut self, (leader, asked, answer): Answer) -> Result<(), ClientFailure> {
-        self.asked.remove(&leader);
-        let response = match answer.and_then(|response| {
+    async fn handle_response(
+        &mut self,
+        (leader, requested, result): FetchOutcome,
+    ) -> Result<(), ClientFailure> {
+        self.busy_leaders.remove(&leader);
+        let response = match result.and_then(|response| {
             ClientFailure::check(response.error_code, None)?;
             Ok(response)
         }) {
             Ok(response) => response,
             Err(failure) if failure.is_retriable() => {
                 tokio::time::sleep(self.options.retry_backoff).await;
-                return self.look_for_leaders().await;
+                return self.refresh_leaders().await;
             }
             Err(failure) => return Err(failure),
         };
         let mut must_look = false;
-        for (topic_partition, data) in self.by_name(&asked, response) {
+        for (topic_partition, data) in self.by_name(&requested, response) {
             match ErrorCode::from_code(data.error_code) {
                 Some(ErrorCode::None) => self.take(topic_partition, data)?,
                 Some(ErrorCode::OffsetOutOfRange) => self.reset(&topic_partition).await?,
@@ -220,7 +223,7 @@ impl Fetcher {
         }
         if must_look {
             tokio::time::sleep(self.options.retry_backoff).await;
-            self.look_for_leaders().await?;
+            self.refresh_leaders().await?;
         }
         Ok(())
     }
@@ -228,7 +231,7 @@ impl Fetcher {
     /// Maps the partitions of a response to the names in the request.
     fn by_name(
         &self,
-        asked: &BTreeSet<TopicPartition>,
+        requested: &BTreeSet<TopicPartition>,
         response: FetchResponse,
     ) -> Vec<(TopicPartition, PartitionData)> {
         let metadata = self.cluster.metadata();
@@ -243,7 +246,7 @@ impl Fetcher {
             for data in topic.partitions {
                 let partition = PartitionId(data.partition_index);
                 let topic_partition = TopicPartition { topic: name.clone(), partition };
-                if asked.contains(&topic_partition) {
+                if requested.contains(&topic_partition) {
                     named.push((topic_partition, data));
                 }
             }
@@ -309,7 +312,7 @@ impl Fetcher {
     }
 
     /// Refreshes the leaders. It is no error if no broker answers: the cluster may come back.
-    async fn look_for_leaders(&mut self) -> Result<(), ClientFailure> {
+    async fn refresh_leaders(&mut self) -> Result<(), ClientFailure> {
         let topics: BTreeSet<TopicName> =
             self.positions.keys().map(|partition| partition.topic.clone()).collect();
         let topics: Vec<TopicName> = topics.into_iter().collect();

@@ -111,8 +111,8 @@ impl Consumer {
     }
 
     /// The offset up to which a partition was read. Markers and compacted records count, too.
-    pub fn position(&self, place: &TopicPartition) -> Option<Offset> {
-        self.positions.get(place).copied()
+    pub fn position(&self, topic_partition: &TopicPartition) -> Option<Offset> {
+        self.positions.get(topic_partition).copied()
     }
 
     /// Decodes some more records, after waiting for a response if none is left. May be dropped and
@@ -160,8 +160,8 @@ impl Consumer {
         let ready = ready
             .map(|it| (TopicPartition { topic: it.topic, partition: it.partition }, it.offset));
         let undecoded = self.decoder.take().map(|it| (it.topic_partition, it.next_offset));
-        self.fetcher.rewind(ready.chain(undecoded).inspect(|(place, offset)| {
-            if let Some(position) = self.positions.get_mut(place) {
+        self.fetcher.rewind(ready.chain(undecoded).inspect(|(topic_partition, offset)| {
+            if let Some(position) = self.positions.get_mut(topic_partition) {
                 *position = (*position).min(*offset);
             }
         }));
@@ -182,7 +182,7 @@ pub(super) async fn list_offset(
             let known = cluster.partition(topic, *partition);
             let leader: Option<(NodeId, LeaderEpoch)> =
                 known.and_then(|known| Some((known.leader?, known.leader_epoch)));
-            let asked = match leader {
+            let outcome = match leader {
                 None => Err(ClientFailure::Refused {
                     code: ErrorCode::LeaderNotAvailable,
                     message: None,
@@ -201,18 +201,18 @@ pub(super) async fn list_offset(
                         }],
                         ..Default::default()
                     };
-                    ask_offset(cluster, leader, &request).await
+                    call_list_offsets(cluster, leader, &request).await
                 }
             };
-            if asked.as_ref().is_err_and(ClientFailure::is_retriable) {
+            if outcome.as_ref().is_err_and(ClientFailure::is_retriable) {
                 cluster.refresh(Some(std::slice::from_ref(topic)), false).await?;
             }
-            asked
+            outcome
         })
         .await
 }
 
-async fn ask_offset(
+async fn call_list_offsets(
     cluster: &Cluster,
     leader: NodeId,
     request: &ListOffsetsRequest,

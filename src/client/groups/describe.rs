@@ -70,7 +70,7 @@ impl Cluster {
         &self,
         groups: &[String],
     ) -> Result<PerGroup<GroupDescription>, ClientFailure> {
-        self.ask_coordinators(groups.iter().cloned(), describe_at).await
+        self.call_coordinators(groups.iter().cloned(), describe_at).await
     }
 }
 
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn classic_groups_are_told_apart_by_their_protocol_type() {
+    fn classic_group_is_described_only_for_consumer_protocol_type() {
         for (protocol, is_known) in [("consumer", true), ("", true), ("connect", false)] {
             let group = DescribedGroup {
                 group_id: "g".into(),
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_tells_which_protocol_it_speaks() {
+    fn member_type_maps_to_is_upgraded() {
         for (member_type, is_upgraded) in [(-1, None), (0, Some(false)), (1, Some(true))] {
             let member = ConsumerGroupDescribedMember { member_type, ..Default::default() };
             assert_eq!(consumer_member(&member).is_upgraded, is_upgraded, "{member_type}");

@@ -88,7 +88,7 @@ impl Cluster {
 
     /// Deletes groups. Each one succeeds or fails on its own.
     pub async fn delete_groups(&self, groups: &[String]) -> Result<PerGroup<()>, ClientFailure> {
-        self.ask_coordinators(groups.iter().cloned(), |connection, _, groups| async move {
+        self.call_coordinators(groups.iter().cloned(), |connection, _, groups| async move {
             let groups_names = groups.iter().map(Into::into).collect();
             let response = connection.call(&DeleteGroupsRequest { groups_names }).await?;
             let results = response.results.iter().map(|result| {

@@ -1,6 +1,6 @@
 //! Requests to the coordinators of groups.
 //!
-//! - [`Cluster::ask_coordinators`]: sends requests to each group's coordinator, and retries while
+//! - [`Cluster::call_coordinators`]: sends requests to each group's coordinator, and retries while
 //!   it is loading or has moved
 //! - [`describe`]: groups of both protocols and their members
 //! - [`offsets`]: reads, writes and deletes committed offsets
@@ -69,16 +69,16 @@ impl Cluster {
         key_type: KeyType,
     ) -> Result<PerGroup<Coordinator>, ClientFailure> {
         let connection = self.any().await?;
-        let asked = FindCoordinatorRequest { key_type: key_type as i8, ..Default::default() };
+        let template = FindCoordinatorRequest { key_type: key_type as i8, ..Default::default() };
         if connection.version_of::<FindCoordinatorRequest>()? >= MANY_KEYS {
             let coordinator_keys = keys.iter().map(Into::into).collect();
-            let request = FindCoordinatorRequest { coordinator_keys, ..asked };
+            let request = FindCoordinatorRequest { coordinator_keys, ..template };
             let response = connection.call(&request).await?;
             return Ok(response.coordinators.iter().map(found).collect());
         }
         let mut all = PerGroup::new();
         for group in keys {
-            let request = FindCoordinatorRequest { key: group.into(), ..asked.clone() };
+            let request = FindCoordinatorRequest { key: group.into(), ..template.clone() };
             all.insert(group.clone(), found_alone(&connection.call(&request).await?));
         }
         Ok(all)
@@ -96,22 +96,22 @@ impl Cluster {
     }
 
     /// Sends one request to each coordinator of `groups`. Retries groups whose coordinator is not
-    /// found, is loading or has moved, until the time for one operation is over. `ask` returns a
+    /// found, is loading or has moved, until the time for one operation is over. `call` returns a
     /// result for each of its groups.
-    pub async fn ask_coordinators<T, F: Future<Output = Result<PerGroup<T>, ClientFailure>>>(
+    pub async fn call_coordinators<T, F: Future<Output = Result<PerGroup<T>, ClientFailure>>>(
         &self,
         groups: impl IntoIterator<Item = String>,
-        ask: impl Fn(Arc<BrokerClient>, Coordinator, BTreeSet<String>) -> F,
+        call: impl Fn(Arc<BrokerClient>, Coordinator, BTreeSet<String>) -> F,
     ) -> Result<PerGroup<T>, ClientFailure> {
         let start = self.clock().monotonic();
         let mut pending: BTreeSet<String> = groups.into_iter().collect();
         let mut all = PerGroup::new();
         while !pending.is_empty() {
-            for (group, answer) in self.ask_round(&pending, &ask).await? {
-                if answer.as_ref().is_ok() || answer.as_ref().is_err_and(|e| !e.is_retriable()) {
+            for (group, outcome) in self.call_round(&pending, &call).await? {
+                if outcome.as_ref().is_ok() || outcome.as_ref().is_err_and(|e| !e.is_retriable()) {
                     pending.remove(&group);
                 }
-                all.insert(group, answer);
+                all.insert(group, outcome);
             }
             let after = self.clock().monotonic().since(start);
             if after + self.options().retry_backoff >= self.options().api_timeout {
@@ -125,19 +125,19 @@ impl Cluster {
     }
 
     /// Makes one attempt for each group.
-    async fn ask_round<T, F: Future<Output = Result<PerGroup<T>, ClientFailure>>>(
+    async fn call_round<T, F: Future<Output = Result<PerGroup<T>, ClientFailure>>>(
         &self,
         groups: &BTreeSet<String>,
-        ask: &impl Fn(Arc<BrokerClient>, Coordinator, BTreeSet<String>) -> F,
+        call: &impl Fn(Arc<BrokerClient>, Coordinator, BTreeSet<String>) -> F,
     ) -> Result<PerGroup<T>, ClientFailure> {
         let (mut all, by_node) = by_coordinator(self.find_coordinators(groups).await?);
         for (coordinator, groups) in by_node.into_values() {
-            let asked = match self.coordinator_connection(&coordinator).await {
-                Ok(connection) => ask(connection, coordinator, groups.clone()).await,
+            let result = match self.coordinator_connection(&coordinator).await {
+                Ok(connection) => call(connection, coordinator, groups.clone()).await,
                 Err(failure) => Err(failure),
             };
-            match asked {
-                Ok(answers) => all.extend(answers),
+            match result {
+                Ok(outcomes) => all.extend(outcomes),
                 // The whole request failed, so the attempt failed for each of its groups.
                 Err(failure) if failure.is_retriable() => {
                     let reason = failure.to_string();
@@ -149,20 +149,20 @@ impl Cluster {
         Ok(all)
     }
 
-    /// Like [`Cluster::ask_coordinators`], for one group.
-    pub async fn ask_coordinator<T, F: Future<Output = Result<T, ClientFailure>>>(
+    /// Like [`Cluster::call_coordinators`], for one group.
+    pub async fn call_coordinator<T, F: Future<Output = Result<T, ClientFailure>>>(
         &self,
         group: &str,
-        ask: impl Fn(Arc<BrokerClient>, Coordinator) -> F,
+        call: impl Fn(Arc<BrokerClient>, Coordinator) -> F,
     ) -> Result<T, ClientFailure> {
-        let answers = self
-            .ask_coordinators([group.to_owned()], |connection, coordinator, _| {
-                let asked = ask(connection, coordinator);
-                async move { Ok(PerGroup::from([(group.to_owned(), asked.await)])) }
+        let outcomes = self
+            .call_coordinators([group.to_owned()], |connection, coordinator, _| {
+                let attempt = call(connection, coordinator);
+                async move { Ok(PerGroup::from([(group.to_owned(), attempt.await)])) }
             })
             .await?;
-        let answer = answers.into_values().next();
-        answer.unwrap_or(Err(ClientFailure::Unsupported("an answer for this group")))
+        let outcome = outcomes.into_values().next();
+        outcome.unwrap_or(Err(ClientFailure::Unsupported("an answer for this group")))
     }
 }
 
@@ -172,8 +172,8 @@ type ByNode = BTreeMap<NodeId, (Coordinator, BTreeSet<String>)>;
 fn by_coordinator<T>(found: PerGroup<Coordinator>) -> (PerGroup<T>, ByNode) {
     let mut failed = PerGroup::new();
     let mut by_node = ByNode::new();
-    for (group, answer) in found {
-        match answer {
+    for (group, outcome) in found {
+        match outcome {
             Ok(coordinator) => {
                 let entry = by_node.entry(coordinator.node);
                 entry.or_insert_with(|| (coordinator, BTreeSet::new())).1.insert(group);
@@ -193,20 +193,20 @@ fn unavailable(reason: &str) -> ClientFailure {
     }
 }
 
-fn found(answer: &FoundCoordinator) -> (String, Result<Coordinator, ClientFailure>) {
+fn found(entry: &FoundCoordinator) -> (String, Result<Coordinator, ClientFailure>) {
     let coordinator =
-        ClientFailure::check(answer.error_code, answer.error_message.as_deref()).map(|()| {
-            Coordinator {
-                node: NodeId(answer.node_id),
-                address: address(&answer.host, answer.port),
-            }
+        ClientFailure::check(entry.error_code, entry.error_message.as_deref()).map(|()| {
+            Coordinator { node: NodeId(entry.node_id), address: address(&entry.host, entry.port) }
         });
-    (answer.key.to_string(), coordinator)
+    (entry.key.to_string(), coordinator)
 }
 
-fn found_alone(answer: &FindCoordinatorResponse) -> Result<Coordinator, ClientFailure> {
-    ClientFailure::check(answer.error_code, answer.error_message.as_deref())?;
-    Ok(Coordinator { node: NodeId(answer.node_id), address: address(&answer.host, answer.port) })
+fn found_alone(response: &FindCoordinatorResponse) -> Result<Coordinator, ClientFailure> {
+    ClientFailure::check(response.error_code, response.error_message.as_deref())?;
+    Ok(Coordinator {
+        node: NodeId(response.node_id),
+        address: address(&response.host, response.port),
+    })
 }
 
 fn address(host: &str, port: i32) -> HostPort {

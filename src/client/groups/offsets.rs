@@ -60,7 +60,7 @@ impl Membership {
 impl Cluster {
     /// The committed offsets of a group, for all partitions.
     pub async fn committed_offsets(&self, group: &str) -> Result<Offsets, ClientFailure> {
-        self.ask_coordinator(group, |connection, _| async move {
+        self.call_coordinator(group, |connection, _| async move {
             fetch_committed(&connection, group, None, false).await
         })
         .await
@@ -72,7 +72,7 @@ impl Cluster {
         &self,
         groups: &[String],
     ) -> Result<PerGroup<Offsets>, ClientFailure> {
-        self.ask_coordinators(groups.iter().cloned(), |connection, _, groups| async move {
+        self.call_coordinators(groups.iter().cloned(), |connection, _, groups| async move {
             let version = connection.version_of::<OffsetFetchRequest>()?.min(NAMES);
             if version < MANY_GROUPS {
                 let mut all = PerGroup::new();
@@ -94,7 +94,7 @@ impl Cluster {
         group: &str,
         offsets: &Offsets,
     ) -> Result<(), ClientFailure> {
-        self.ask_coordinator(group, |connection, _| async move {
+        self.call_coordinator(group, |connection, _| async move {
             commit(&connection, group, &Membership::outside(), offsets).await
         })
         .await
@@ -107,7 +107,7 @@ impl Cluster {
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, Result<(), ClientFailure>>, ClientFailure> {
         let request = &delete_request(group, partitions);
-        self.ask_coordinator(group, |connection, _| async move {
+        self.call_coordinator(group, |connection, _| async move {
             let response = connection.call(request).await?;
             ClientFailure::check(response.error_code, None)?;
             let mut all = BTreeMap::new();
@@ -212,8 +212,8 @@ fn read_committed(version: i16, response: &OffsetFetchResponse) -> Result<Offset
     for topic in &response.topics {
         for one in &topic.partitions {
             ClientFailure::check(one.error_code, None)?;
-            let place = TopicPartition::new(&*topic.name, one.partition_index);
-            add(&mut found, place, one.committed_offset, one.committed_leader_epoch);
+            let topic_partition = TopicPartition::new(&*topic.name, one.partition_index);
+            add(&mut found, topic_partition, one.committed_offset, one.committed_leader_epoch);
         }
     }
     Ok(found)
@@ -225,18 +225,18 @@ fn read_group(group: &OffsetFetchResponseGroup) -> Result<Offsets, ClientFailure
     for topic in &group.topics {
         for one in &topic.partitions {
             ClientFailure::check(one.error_code, None)?;
-            let place = TopicPartition::new(&*topic.name, one.partition_index);
-            add(&mut found, place, one.committed_offset, one.committed_leader_epoch);
+            let topic_partition = TopicPartition::new(&*topic.name, one.partition_index);
+            add(&mut found, topic_partition, one.committed_offset, one.committed_leader_epoch);
         }
     }
     Ok(found)
 }
 
 /// Adds an offset. A negative one means that none is committed.
-fn add(found: &mut Offsets, place: TopicPartition, offset: i64, epoch: i32) {
+fn add(found: &mut Offsets, topic_partition: TopicPartition, offset: i64, epoch: i32) {
     if offset >= 0 {
         let committed = Committed { offset: Offset(offset), leader_epoch: LeaderEpoch(epoch) };
-        found.insert(place, committed);
+        found.insert(topic_partition, committed);
     }
 }
 
@@ -301,11 +301,11 @@ mod tests {
     use crate::protocol::{Message, Writer};
 
     #[test]
-    fn a_request_says_only_what_its_version_can() {
+    fn offset_fetch_commit_and_delete_requests_encode_in_their_versions() {
         let partitions = [TopicPartition::new("a", 1), TopicPartition::new("b", 0)];
         for version in 2..=NAMES {
-            for asked in [None, Some(&partitions[..])] {
-                let request = fetch_request(version, "g", asked, true);
+            for requested in [None, Some(&partitions[..])] {
+                let request = fetch_request(version, "g", requested, true);
                 request.encode(&mut Writer::new(), version).unwrap();
             }
         }
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn partitions_without_an_offset_are_left_out_in_both_forms() {
+    fn offset_fetch_omits_uncommitted_partitions_in_both_response_forms() {
         let old = |index: i32, offset: i64, error_code: i16| OffsetFetchResponsePartition {
             partition_index: index,
             committed_offset: offset,

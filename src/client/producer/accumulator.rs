@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_waits_for_more_until_it_has_lingered() {
+    fn partial_batch_waits_for_linger_ms() {
         let (accumulator, clock) = filled(2);
         assert!(matches!(accumulator.next(clock.monotonic()),
             Next::Wait(wait) if wait == Duration::from_millis(5)));
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn flushing_and_closing_send_what_there_is() {
+    fn flush_and_close_send_partial_batches() {
         let (accumulator, clock) = filled(1);
         accumulator.flush();
         assert_eq!(tokens(accumulator.next(clock.monotonic())), [0]);

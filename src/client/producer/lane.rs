@@ -36,7 +36,7 @@ pub(super) async fn run(
         sequence: None,
         waiting: VecDeque::new(),
         in_flight: VecDeque::new(),
-        road: None,
+        leader_connection: None,
     }
     .run()
     .await;
@@ -53,15 +53,15 @@ struct Lane {
     in_flight: VecDeque<InFlight>,
     /// The connection in use. It is kept as long as possible, so that batches cannot overtake each
     /// other.
-    road: Option<Road>,
+    leader_connection: Option<LeaderConnection>,
 }
 
 struct InFlight {
     batch: SealedBatch,
-    answer: BoxFuture<'static, Result<Offset, ClientFailure>>,
+    response: BoxFuture<'static, Result<Offset, ClientFailure>>,
 }
 
-struct Road {
+struct LeaderConnection {
     leader: NodeId,
     epoch: LeaderEpoch,
     connection: Arc<BrokerClient>,
@@ -85,8 +85,8 @@ impl Lane {
             let has_room = self.in_flight.len() < self.shared.options.max_in_flight;
             tokio::select! {
                 biased;
-                answered = first_answer(&mut self.in_flight), if !self.in_flight.is_empty() => {
-                    self.answered(answered).await;
+                outcome = first_response(&mut self.in_flight), if !self.in_flight.is_empty() => {
+                    self.handle_response(outcome).await;
                 }
                 () = accumulator.bell.notified(), if has_room => {}
                 () = linger, if has_room => {}
@@ -147,14 +147,14 @@ impl Lane {
             ..Default::default()
         };
         loop {
-            let asked = self.shared.cluster.ask(&request, "a producer id", |response| {
+            let attempt = self.shared.cluster.call_any(&request, "a producer id", |response| {
                 ClientFailure::check(response.error_code, None)?;
                 Ok(Identity {
                     id: ProducerId(response.producer_id),
                     epoch: ProducerEpoch(response.producer_epoch),
                 })
             });
-            match asked.await {
+            match attempt.await {
                 Err(failure) if failure.is_retriable() && !self.is_expired(since) => {
                     tokio::time::sleep(self.shared.options.retry_backoff).await;
                 }
@@ -167,7 +167,7 @@ impl Lane {
     async fn send(&mut self, mut batch: SealedBatch) {
         batch.attempts += 1;
         match self.transmit(&batch).await {
-            Ok(answer) => self.in_flight.push_back(InFlight { batch, answer }),
+            Ok(response) => self.in_flight.push_back(InFlight { batch, response }),
             Err(failure) => self.recover(batch, failure).await,
         }
     }
@@ -198,8 +198,8 @@ impl Lane {
             connection.send_unanswered(&request).await?;
             return Ok(std::future::ready(Ok(Offset::UNKNOWN)).boxed());
         }
-        let answer = connection.send(&request)?;
-        Ok(async move { base_offset(&answer.await?) }.boxed())
+        let response = connection.send(&request)?;
+        Ok(async move { base_offset(&response.await?) }.boxed())
     }
 
     /// The connection to the leader in the current metadata.
@@ -214,19 +214,20 @@ impl Lane {
             }
         };
         let leader = known.leader.ok_or_else(no_leader)?;
-        if let Some(road) = &self.road {
-            let is_same = road.leader == leader && road.epoch == known.leader_epoch;
-            if is_same && !road.connection.is_closed() {
-                return Ok(road.connection.clone());
+        if let Some(current) = &self.leader_connection {
+            let is_same = current.leader == leader && current.epoch == known.leader_epoch;
+            if is_same && !current.connection.is_closed() {
+                return Ok(current.connection.clone());
             }
         }
         let connection = cluster.broker(leader).await?;
         let epoch = known.leader_epoch;
-        self.road = Some(Road { leader, epoch, connection: connection.clone() });
+        self.leader_connection =
+            Some(LeaderConnection { leader, epoch, connection: connection.clone() });
         Ok(connection)
     }
 
-    async fn answered(&mut self, outcome: Result<Offset, ClientFailure>) {
+    async fn handle_response(&mut self, outcome: Result<Offset, ClientFailure>) {
         let Some(InFlight { batch, .. }) = self.in_flight.pop_front() else { return };
         match outcome {
             Ok(offset) => self.delivered(batch, offset),
@@ -238,8 +239,8 @@ impl Lane {
     /// to be sent again before everything else.
     async fn recover(&mut self, first: SealedBatch, failure: ClientFailure) {
         let mut failed = vec![(first, judge(Err(failure)))];
-        while let Some(InFlight { batch, answer }) = self.in_flight.pop_front() {
-            failed.push((batch, judge(answer.await)));
+        while let Some(InFlight { batch, response }) = self.in_flight.pop_front() {
+            failed.push((batch, judge(response.await)));
         }
         let mut recovery = Recovery::default();
         let mut must_look = false;
@@ -270,7 +271,7 @@ impl Lane {
         }
         self.prepare(recovery).await;
         if must_look {
-            self.look_for_the_leader().await;
+            self.refresh_leader().await;
         }
     }
 
@@ -318,7 +319,7 @@ impl Lane {
     }
 
     /// Refreshes the leader after a pause.
-    async fn look_for_the_leader(&mut self) {
+    async fn refresh_leader(&mut self) {
         tokio::time::sleep(self.shared.options.retry_backoff).await;
         let topic = std::slice::from_ref(&self.topic_partition.topic);
         // If no broker answers, the next attempt reports it.
@@ -326,7 +327,7 @@ impl Lane {
     }
 
     fn delivered(&self, batch: SealedBatch, offset: Offset) {
-        self.tell(batch.tokens(), Ok(offset), batch.size_bytes);
+        self.report(batch.tokens(), Ok(offset), batch.size_bytes);
     }
 
     fn lose(&self, batch: SealedBatch, failure: ClientFailure) {
@@ -345,10 +346,10 @@ impl Lane {
             failure
         };
         let tokens = open.records.iter().map(|record| record.token).collect();
-        self.tell(tokens, Err(failure), open.size_bytes);
+        self.report(tokens, Err(failure), open.size_bytes);
     }
 
-    fn tell(&self, tokens: Vec<u64>, outcome: Result<Offset, ClientFailure>, size_bytes: usize) {
+    fn report(&self, tokens: Vec<u64>, outcome: Result<Offset, ClientFailure>, size_bytes: usize) {
         let topic_partition = self.topic_partition.clone();
         self.shared.deliver(Delivery { topic_partition, tokens, outcome }, size_bytes);
     }
@@ -393,9 +394,9 @@ impl Recovery {
 }
 
 /// Awaits the answer to the oldest request, which stays in the queue.
-async fn first_answer(in_flight: &mut VecDeque<InFlight>) -> Result<Offset, ClientFailure> {
+async fn first_response(in_flight: &mut VecDeque<InFlight>) -> Result<Offset, ClientFailure> {
     match in_flight.front_mut() {
-        Some(first) => (&mut first.answer).await,
+        Some(first) => (&mut first.response).await,
         None => std::future::pending().await,
     }
 }

@@ -4,7 +4,7 @@
 //! - [`Producer`]: partitions, memory, flushing
 //! - [`accumulator`]: the batches of one partition that wait to be sent
 //! - [`lane`]: the task of one partition: sends, retries, gives up
-//! - [`sealed`]: batches with their sequence numbers, and the meaning of answers
+//! - [`sealed`]: batches with their sequence numbers, and the meaning of responses
 
 mod accumulator;
 mod lane;
@@ -105,7 +105,7 @@ pub struct Producer {
     topics: BTreeMap<TopicName, TopicLanes>,
     lanes: JoinSet<()>,
     /// Metadata refreshes in the background.
-    asking: JoinSet<()>,
+    refreshes: JoinSet<()>,
     random: Box<dyn Random>,
 }
 
@@ -145,7 +145,7 @@ impl Producer {
             }),
             topics: BTreeMap::new(),
             lanes: JoinSet::new(),
-            asking: JoinSet::new(),
+            refreshes: JoinSet::new(),
             random: Box::new(SystemRandom),
         }
     }
@@ -246,8 +246,8 @@ impl Producer {
         if is_missing {
             tokio::time::timeout(patience, counted).await.unwrap_or_default();
         } else {
-            while self.asking.try_join_next().is_some() {}
-            self.asking.spawn(counted);
+            while self.refreshes.try_join_next().is_some() {}
+            self.refreshes.spawn(counted);
         }
         Ok(())
     }
@@ -352,7 +352,7 @@ mod tests {
     use crate::types::random::SeededRandom;
 
     #[test]
-    fn records_without_a_key_move_on_to_another_partition() {
+    fn sticky_partitioner_switches_to_a_different_partition() {
         let random = SeededRandom::new(1);
         let mut previous = None;
         for _ in 0..1000 {

@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn sequences_go_round_after_the_greatest() {
+    fn sequence_numbers_wrap_after_i32_max() {
         let identity = Identity { id: ProducerId(1), epoch: ProducerEpoch(0) };
         let mut sequence = Sequence { identity, next: i32::MAX - 1 };
         assert_eq!(sequence.take(3), i32::MAX - 1);
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn halves_have_all_records_and_all_memory() {
+    fn split_batch_keeps_all_records_and_reserved_memory() {
         let mut sequence = Sequence::new(Identity::NONE);
         let whole = SealedBatch::new(open(5), &mut sequence, Compression::None).unwrap();
         let size_bytes = whole.size_bytes;
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn halves_keep_the_sequence_numbers_of_their_records() {
+    fn split_batch_keeps_its_sequence_numbers() {
         let identity = Identity { id: ProducerId(1), epoch: ProducerEpoch(0) };
         let mut sequence = Sequence { identity, next: 10 };
         let whole = SealedBatch::new(open(5), &mut sequence, Compression::None).unwrap();
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn verdicts() {
+    fn produce_error_codes_map_to_verdicts() {
         use ErrorCode as Code;
         assert!(matches!(judge(Ok(Offset(7))), Verdict::Delivered(Offset(7))));
         for (code, verdict) in [

@@ -145,18 +145,20 @@ impl Member {
         topics: &BTreeSet<TopicName>,
     ) -> Result<BTreeSet<TopicPartition>, ClientFailure> {
         let start = self.cluster.clock().monotonic();
-        let mut is_told = false;
+        let mut has_warned = false;
         loop {
             let failure = match self.attempt(topics).await {
                 Ok(assignment) => return Ok(assignment),
                 Err(failure) => failure,
             };
             let waited = self.cluster.clock().monotonic().since(start);
-            if Reaction::to(&failure) == Reaction::FindCoordinator && waited >= SILENCE && !is_told
+            if Reaction::to(&failure) == Reaction::FindCoordinator
+                && waited >= SILENCE
+                && !has_warned
             {
                 let group = &self.options.group_id;
                 eprintln!("WARN group '{group}' has no coordinator yet: {failure}");
-                is_told = true;
+                has_warned = true;
             }
             self.react(failure).await?;
         }
@@ -343,7 +345,7 @@ mod tests {
     use crate::protocol::{Message, Writer};
 
     #[test]
-    fn each_refusal_has_its_reaction() {
+    fn group_error_codes_map_to_member_reactions() {
         for (code, reaction) in [
             (ErrorCode::CoordinatorLoadInProgress, Reaction::Wait),
             (ErrorCode::UnstableOffsetCommit, Reaction::Wait),
@@ -370,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_leader_writes_the_others_read() {
+    fn assignment_encoding_round_trips() {
         for all in [&[][..], &[("a", 0)], &[("a", 0), ("a", 2), ("b", 1)]] {
             let partitions: BTreeSet<TopicPartition> =
                 all.iter().map(|&(topic, index)| TopicPartition::new(topic, index)).collect();
@@ -380,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subscription_that_cannot_be_read_asks_for_nothing() {
+    fn malformed_subscription_has_no_topics() {
         let member = |metadata: Bytes| JoinGroupResponseMember {
             member_id: "m".into(),
             metadata,
@@ -399,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn goodbye_is_said_in_every_version() {
+    fn leave_group_request_encodes_in_every_version() {
         let properties = crate::client::properties::Properties::default();
         let options = GroupOptions::from_properties("g", &properties).unwrap();
         let membership = Membership { member_id: "m".to_owned(), ..Membership::outside() };

@@ -5,6 +5,7 @@
 //! - [`assigned`]: the consumer that reads chosen partitions without being a member
 //! - [`joining`]: the task that joins, up to the first position in each partition
 //! - [`member`]: the classic protocol: JoinGroup, SyncGroup, LeaveGroup
+//! - [`reading`]: reads the assigned partitions, and tracks the offsets to commit
 //! - [`heartbeat`]: the task that sends heartbeats
 //! - [`range`]: the assignor that a leader uses
 //! - [`settings`]: settings by Kafka's names
@@ -211,7 +212,7 @@ impl GroupConsumer {
                 Event::Filled(outcome) => outcome?,
                 Event::Ended(ended) => self.ended(ended).await?,
                 Event::CommitDue => self.commit_some().await?,
-                Event::LookAround => self.look_around().await?,
+                Event::CheckMetadata => self.check_metadata().await?,
             }
         }
     }
@@ -326,7 +327,7 @@ impl GroupConsumer {
     }
 
     /// Joins again if there are new topics or partitions. Only the leader watches the partitions.
-    async fn look_around(&mut self) -> Result<(), ClientFailure> {
+    async fn check_metadata(&mut self) -> Result<(), ClientFailure> {
         let seen = async {
             let has_new_topics = self.subscription.topics(&self.cluster).await? != self.topics;
             let has_new_partitions = match &self.member.led {

@@ -61,7 +61,7 @@ mod tests {
         Subscriber { member_id: id.to_owned(), instance_id, topics: topics.collect() }
     }
 
-    fn told(assignment: &BTreeMap<String, BTreeSet<TopicPartition>>) -> String {
+    fn describe(assignment: &BTreeMap<String, BTreeSet<TopicPartition>>) -> String {
         let members: Vec<String> = assignment
             .iter()
             .map(|(member, own)| {
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn partitions_go_to_members_in_runs() {
+    fn range_assignor_gives_members_consecutive_partitions() {
         for (members, topics, expected) in [
             ("", "t3", ""),
             ("a:t", "", "a:"),
@@ -96,12 +96,12 @@ mod tests {
                 .split_whitespace()
                 .map(|topic| (TopicName::new(&topic[..1]), topic[1..].parse().unwrap()))
                 .collect();
-            assert_eq!(told(&assign(&members, &counts)), expected, "{members:?}");
+            assert_eq!(describe(&assign(&members, &counts)), expected, "{members:?}");
         }
     }
 
     #[test]
-    fn every_partition_has_one_reader_and_shares_differ_by_one() {
+    fn range_assignor_assigns_each_partition_once_and_evenly() {
         for count in 0..20 {
             for readers in 1..8 {
                 let members: Vec<Subscriber> =

@@ -28,7 +28,7 @@ pub(super) enum Event {
     /// A commit is due.
     CommitDue,
     /// A check for new topics and partitions is due.
-    LookAround,
+    CheckMetadata,
 }
 
 #[derive(Debug)]
@@ -109,7 +109,7 @@ impl Reading {
                 })),
             },
             () = commits => Event::CommitDue,
-            _ = self.looks.tick() => Event::LookAround,
+            _ = self.looks.tick() => Event::CheckMetadata,
             outcome = self.consumer.fill() => Event::Filled(outcome),
         }
     }
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_dealt_with_is_committed() {
+    fn only_processed_records_are_committed() {
         let mut progress = Progress::new(Offsets::from([at(1, 7, -1)]), true);
         assert_eq!(progress.uncommitted, Offsets::from([at(1, 7, -1)]));
         progress.handed_out(&record(0, 4));
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_returned_before_a_seek_is_not_committed() {
+    fn records_returned_before_a_seek_are_not_committed() {
         let mut progress = Progress::new(Offsets::new(), true);
         progress.handed_out(&record(0, 4));
         progress.handed_out(&record(1, 4));
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn without_automatic_commits_nothing_is_committed() {
+    fn without_auto_commit_nothing_is_committed() {
         let mut progress = Progress::new(Offsets::from([at(1, 7, -1)]), false);
         progress.handed_out(&record(0, 4));
         progress.settle();

@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn the_defaults_are_kafkas() {
+    fn group_config_defaults_match_kafka() {
         let defaults = options(&[]).unwrap();
         assert_eq!(defaults.session_timeout, Duration::from_secs(45));
         assert_eq!(defaults.heartbeat_interval, Duration::from_secs(3));
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_served_is_refused() {
+    fn unsupported_group_protocol_assignor_or_timeout_is_refused() {
         for (pair, says) in [
             ("group.protocol=consumer", "not available"),
             ("group.protocol=share", "Invalid value"),
