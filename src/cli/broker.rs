@@ -68,7 +68,7 @@ pub(super) async fn run(args: BrokerArgs) -> anyhow::Result<ExitCode> {
             "{variable} is no variable of Ottla's and is ignored; did you mean {meant}?"
         );
     }
-    tokio::spawn(tell_held(lines.clone()));
+    tokio::spawn(write_held_periodically(lines.clone()));
     if args.stop_with_stdin {
         let stdin = pipe_of_stdin()?;
         tokio::spawn(terminate_with(stdin));
@@ -79,7 +79,7 @@ pub(super) async fn run(args: BrokerArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// Writes the summary lines of repeated log messages, for as long as the process lives.
-async fn tell_held(lines: LogLines) {
+async fn write_held_periodically(lines: LogLines) {
     loop {
         tokio::time::sleep(WINDOW).await;
         write_held(&lines, false);
@@ -255,7 +255,7 @@ mod tests {
     use crate::cli::dev::plan::{FirstPorts, Plan};
 
     #[test]
-    fn overrides_are_pairs() {
+    fn override_flag_takes_key_value_pairs_in_utf8() {
         let pair = |key: &str, value: &str| Some((key.to_owned(), value.to_owned()));
         for (text, expected) in [
             ("node.id=1", pair("node.id", "1")),
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn what_dev_writes_is_a_configuration() {
+    fn properties_written_by_dev_load_as_broker_config() {
         let directory = tempfile::tempdir().unwrap();
         for count in [1, 3, 4] {
             let plan = Plan::new(count, directory.path(), FirstPorts::at(9092)).unwrap();

@@ -40,7 +40,7 @@ pub(super) async fn of_all(cluster: &Cluster, endpoints: Endpoints) -> anyhow::R
     for node in cluster.describe_cluster(endpoints, false).await?.brokers {
         let name = name(&node);
         let address = u16::try_from(node.port).map(|port| HostPort::new(&*node.host, port))?;
-        match ask(cluster, &address).await {
+        match api_versions(cluster, &address).await {
             Ok(ranges) => writeln!(text, "{name} -> {}", listing(&ranges))?,
             Err(failure) => writeln!(text, "{name} -> ERROR: {failure}")?,
         }
@@ -51,7 +51,7 @@ pub(super) async fn of_all(cluster: &Cluster, endpoints: Endpoints) -> anyhow::R
 /// An API key, and the lowest and highest version of it that a broker supports.
 type Range = (i16, i16, i16);
 
-async fn ask(cluster: &Cluster, address: &HostPort) -> Result<Vec<Range>, ClientFailure> {
+async fn api_versions(cluster: &Cluster, address: &HostPort) -> Result<Vec<Range>, ClientFailure> {
     let connection = cluster.dial(address).await?;
     let served = connection.versions().into_iter();
     Ok(served.map(|(key, versions)| (key, *versions.start(), *versions.end())).collect())
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_listing_is_kafkas() {
+    fn api_versions_listing_matches_kafka() {
         let text = listing(&[(0, 0, 13), (46, 0, 0), (9999, 1, 2)]);
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines[..2], ["(", "\tProduce(0): 0 to 13 [usable: 13],"]);

@@ -116,7 +116,7 @@ mod tests {
     use crate::protocol::messages::describe_cluster::DescribeClusterBroker;
 
     #[test]
-    fn the_table_is_kafkas() {
+    fn endpoints_table_matches_kafka() {
         let node = DescribeClusterBroker {
             broker_id: 1,
             host: "127.0.0.1".into(),

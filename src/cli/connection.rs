@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_flag_goes_before_the_old_flag_before_the_file_before_the_environment() {
+    fn bootstrap_server_overrides_broker_list_then_file_then_environment() {
         let mut properties = Properties::default();
         let mut args = ConnectionArgs::default();
         let servers = |args: &ConnectionArgs, properties: &Properties, variable: Option<&str>| {
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn zookeeper_is_answered_with_what_to_use_instead() {
+    fn zookeeper_flag_is_refused_and_suggests_bootstrap_server() {
         let args = ConnectionArgs { zookeeper: Some("zk:2181".to_owned()), ..Default::default() };
         let error = args.servers(&Properties::default()).unwrap_err().to_string();
         assert!(error.contains("use --bootstrap-server localhost:9092 instead"), "{error}");

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_written_as_java_writes_them() {
+    fn date_format_patterns_match_java() {
         let time = TimestampMs(1_709_251_199_007);
         for (pattern, text) in [
             ("yyyy-MM-dd HH:mm:ss:SSS", "2024-02-29 23:59:59:007"),

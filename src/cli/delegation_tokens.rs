@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_are_listed_as_kafka_lists_them() {
+    fn delegation_token_table_matches_kafka() {
         let token = KnownToken {
             id: "id".to_owned(),
             password: b"secret".to_vec(),

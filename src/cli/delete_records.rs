@@ -115,7 +115,7 @@ mod tests {
     use crate::types::ErrorCode;
 
     #[test]
-    fn the_file_is_kafkas() {
+    fn offset_json_file_is_parsed_as_in_kafka() {
         let text = r#"{"partitions": [{"topic": "a", "partition": 1, "offset": 7},
             {"topic": "b-c", "partition": 0, "offset": -1}], "version": 1}"#;
         let expected = BTreeMap::from([
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn the_output_is_kafkas() {
+    fn delete_records_output_matches_kafka() {
         let refused = ClientFailure::Refused { code: ErrorCode::OffsetOutOfRange, message: None };
         let deleted = Deleted::from([
             (TopicPartition::new("a", 0), Ok(Offset(3))),

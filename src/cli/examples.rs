@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_has_examples_that_work_as_typed() {
+    fn every_command_has_examples_that_parse() {
         for command in Cli::command().get_subcommands() {
             let name = command.get_name();
             let lines = of(name);

@@ -246,10 +246,10 @@ fn mapping(release: Option<&str>) -> anyhow::Result<String> {
 }
 
 /// None of the supported features depends on another.
-fn dependencies(asked: &[String]) -> anyhow::Result<String> {
+fn dependencies(features: &[String]) -> anyhow::Result<String> {
     let known = features::supported();
     let mut text = String::new();
-    for feature in asked {
+    for feature in features {
         let (name, level) = read(feature)?;
         let Some(range) = known.iter().find(|feature| feature.name == name) else {
             bail!("Unknown feature: {name}");
@@ -273,7 +273,7 @@ mod tests {
     use crate::client::features::FeatureDescription;
 
     #[test]
-    fn the_lines_are_kafkas() {
+    fn features_output_matches_kafka() {
         let described = FeatureDescription { min: 30, max: 33, level: 30 };
         let all = BTreeMap::from([(METADATA_VERSION.to_owned(), described)]);
         assert_eq!(
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn releases_and_levels_are_read_or_refused() {
+    fn release_versions_and_feature_levels_are_parsed_or_refused() {
         let newest = "metadata.version=33 (4.4-IV2)\neligible.leader.replicas.version=1\n\
             group.version=1\ntransaction.version=2\n";
         assert_eq!(mapping(None).unwrap(), newest);
@@ -313,9 +313,9 @@ mod tests {
         let says = |text: &str| read(text).unwrap_err().to_string();
         assert!(says("metadata.version").contains("equals sign not found"));
         assert!(says("metadata.version=x").contains("unable to parse x as a short"));
-        let asked = ["metadata.version=33".to_owned(), "group.version=1".to_owned()];
+        let features = ["metadata.version=33".to_owned(), "group.version=1".to_owned()];
         assert_eq!(
-            dependencies(&asked).unwrap(),
+            dependencies(&features).unwrap(),
             "metadata.version=33 (4.4-IV2) has no dependencies.\ngroup.version=1 has no dependencies.\n"
         );
         assert!(dependencies(&["nosuch=1".to_owned()]).is_err());

@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_choose_partitions() {
+    fn topic_partitions_patterns_select_partitions() {
         let all: Vec<TopicPartition> = ["a", "ab", "b"]
             .iter()
             .flat_map(|topic| (0..4).map(|index| TopicPartition::new(*topic, index)))
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn times_have_names_and_numbers() {
+    fn time_flag_accepts_names_and_timestamps() {
         for (text, expected) in [
             ("latest", Some(LogPoint::End)),
             ("-1", Some(LogPoint::End)),

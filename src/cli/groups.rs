@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_choose_groups() {
+    fn list_flags_filter_groups_by_type_and_protocol() {
         let group = |id: &str, group_type: &str, protocol: &str| AnyGroup {
             group_id: id.to_owned(),
             group_type: group_type.to_owned(),

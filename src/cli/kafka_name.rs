@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_kafkas_own_names_count() {
+    fn only_kafka_script_names_are_recognised() {
         for (name, is_one) in [("kafka-topics", true), ("topics", false), ("--version", false)] {
             assert_eq!(is_kafkas(OsStr::new(name)), is_one, "{name}");
         }
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_brokers_refusal_is_told_in_kafkas_words() {
+    fn broker_error_is_printed_as_kafkas_java_exception() {
         let message = Some("Topic 'orders' already exists.".to_owned());
         let refused = ClientFailure::Refused { code: ErrorCode::TopicAlreadyExists, message };
         assert_eq!(

@@ -18,7 +18,7 @@ pub(super) struct KnownCluster {
 }
 
 impl KnownCluster {
-    pub(super) async fn ask(cluster: &Cluster) -> Result<Self, ClientFailure> {
+    pub(super) async fn describe(cluster: &Cluster) -> Result<Self, ClientFailure> {
         let metadata = cluster.retry("the partitions", || cluster.refresh(None, false)).await?;
         let brokers = cluster.describe_cluster(Endpoints::Brokers, true).await?.brokers;
         let mut reassignments = cluster.reassignments(None).await?;
@@ -35,11 +35,11 @@ impl KnownCluster {
         });
         let partitions = partitions.collect();
         let live = brokers.iter().filter(|broker| !broker.is_fenced).map(|it| NodeId(it.broker_id));
-        let asking = live.map(|node| async move {
+        let requests = live.map(|node| async move {
             // If a broker does not say, the controller still refuses to place anything there.
             cluster.is_cordoned(node).await.unwrap_or_default().then_some(node)
         });
-        let cordoned: BTreeSet<NodeId> = join_all(asking).await.into_iter().flatten().collect();
+        let cordoned: BTreeSet<NodeId> = join_all(requests).await.into_iter().flatten().collect();
         let address = |broker: &DescribeClusterBroker| {
             (NodeId(broker.broker_id), format!("{}:{}", printable(&broker.host), broker.port))
         };

@@ -150,7 +150,7 @@ mod tests {
     use crate::client::ClientFailure;
 
     #[test]
-    fn the_lines_are_kafkas() {
+    fn leader_election_output_matches_kafka() {
         let refused = |code, message: &str| {
             Err(ClientFailure::Refused { code, message: Some(message.to_owned()) })
         };
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_is_kafkas() {
+    fn election_json_file_is_parsed_as_in_kafka() {
         let found = parse(r#"{"partitions": [{"topic": "a", "partition": 1}]}"#).unwrap();
         assert_eq!(found, BTreeSet::from([TopicPartition::new("a", 1)]));
         for (text, says) in [

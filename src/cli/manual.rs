@@ -76,7 +76,7 @@ mod tests {
     use crate::cli::Cli;
 
     #[test]
-    fn every_command_has_a_page_with_its_options_and_examples() {
+    fn every_command_has_a_man_page_with_options_and_examples() {
         let directory = tempfile::tempdir().unwrap();
         let out = directory.path().join("man1");
         run(&ManArgs { command: None, out: Some(out.clone()) }, Cli::command()).unwrap();
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_is_not_there_is_named() {
+    fn man_page_of_unknown_command_is_an_error() {
         let args = ManArgs { command: Some("tpics".to_owned()), out: None };
         let error = run(&args, Cli::command()).unwrap_err().to_string();
         assert_eq!(error, "there is no command 'tpics'; 'ottla --help' lists them");

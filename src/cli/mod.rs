@@ -4,7 +4,7 @@
 //!   [`console_consumer`], [`consumer_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dump_log`], [`log_dirs`], [`timeline`],
-//!   [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
+//!   [`storage`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
 //!   by Kafka's names
@@ -141,7 +141,7 @@ enum Command {
 pub fn run(args: Vec<OsString>) -> ExitCode {
     let cli = match parse(&args) {
         Ok(cli) => cli,
-        Err(error) => return answer_parse_error(&error, &command_of(&args)),
+        Err(error) => return report_parse_error(&error, &command_of(&args)),
     };
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -220,7 +220,7 @@ fn report(error: &anyhow::Error) -> ExitCode {
 }
 
 /// Help and version go to stdout. Every other message of clap becomes a single line on stderr.
-fn answer_parse_error(error: &clap::Error, command: &str) -> ExitCode {
+fn report_parse_error(error: &clap::Error, command: &str) -> ExitCode {
     match error.kind() {
         ErrorKind::DisplayVersion if kafka_name::is_used() => {
             // If stdout is closed, there is nobody to tell.
@@ -285,12 +285,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_flags_are_consistent() {
+    fn clap_definition_passes_debug_assert() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn kafkas_commands_are_understood_as_typed() {
+    fn kafka_command_lines_parse_unchanged() {
         for line in [
             "topics --create --topic quickstart-events --bootstrap-server localhost:9092",
             "topics --describe --topic quickstart-events --bootstrap-server localhost:9092",
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_there_yet_is_not_in_the_help() {
+    fn help_hides_the_zookeeper_flag() {
         for mut command in Cli::command().get_subcommands().cloned() {
             let help = command.render_long_help().to_string();
             assert!(!help.contains("--zookeeper"), "{}", command.get_name());
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_parsed_is_said_in_one_line() {
+    fn parse_errors_are_printed_in_one_line() {
         for (line, says) in [
             ("topics --tpic t", "Error: unexpected argument '--tpic' found; a similar argument"),
             ("tpics", "Error: unrecognized subcommand 'tpics'; a similar subcommand"),
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_one_line_of_plain_text() {
+    fn error_line_has_no_newlines_or_control_characters() {
         assert_eq!(
             one_line("topic '\u{1b}[31mred'\n is  unknown"),
             "topic '\u{fffd}[31mred' is unknown"
@@ -442,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_reading_any_more_is_no_error() {
+    fn broken_pipe_exits_with_success() {
         let broken = anyhow::Error::new(io::Error::from(io::ErrorKind::BrokenPipe));
         let wrapped = broken.context("cannot print");
         assert_eq!(format!("{:?}", report(&wrapped)), format!("{:?}", ExitCode::SUCCESS));

@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn the_producers_lines_are_kafkas() {
+    fn producer_perf_output_matches_kafka() {
         let mut stats = ProducerStats::new(at(0), Duration::from_secs(5), false).unwrap();
         for index in 0..1000_u64 {
             stats.record(1024, Duration::from_millis(index / 10));
@@ -270,14 +270,14 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_after_the_warm_up_says_so() {
+    fn total_after_warmup_is_marked_steady_state() {
         let mut stats = ProducerStats::new(at(0), Duration::from_secs(5), true).unwrap();
         stats.record(1, Duration::ZERO);
         assert!(stats.total_line(at(1)).starts_with("1 steady state records sent, "));
     }
 
     #[test]
-    fn the_consumers_lines_are_kafkas() {
+    fn consumer_perf_output_matches_kafka() {
         let total = Consumed { records: 1000, bytes: 1_048_576 };
         let format: DateFormat = "yyyy-MM-dd HH:mm:ss:SSS".parse().unwrap();
         assert_eq!(
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn metrics_are_printed_as_kafkas_are() {
+    fn metrics_table_matches_kafka() {
         let metrics = [("record-send-total", 20.0), ("record-size-avg", f64::NAN)];
         assert_eq!(
             metrics_table("producer-metrics", "a", &metrics),

@@ -100,7 +100,7 @@ struct Measured {
     failures: u64,
     batches: u64,
     /// True once the end of the warm-up has been printed.
-    is_steady_told: bool,
+    is_steady_announced: bool,
 }
 
 /// Sends the records and prints the statistics.
@@ -146,10 +146,12 @@ pub(super) async fn run(args: ProducerPerfArgs) -> anyhow::Result<ExitCode> {
         steady: None,
         failures: 0,
         batches: 0,
-        is_steady_told: false,
+        is_steady_announced: false,
     }));
-    let (told, told_clock) = (measured.clone(), clock.clone());
-    let sink = move |delivery: Delivery| tell(&told, &delivery, told_clock.monotonic());
+    let (sink_measured, sink_clock) = (measured.clone(), clock.clone());
+    let sink = move |delivery: Delivery| {
+        record_delivery(&sink_measured, &delivery, sink_clock.monotonic())
+    };
     let mut producer = Producer::new(cluster, producer_options, Box::new(sink));
 
     for sent in 0..args.num_records {
@@ -181,7 +183,7 @@ pub(super) async fn run(args: ProducerPerfArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// Counts the records of a batch, and prints a line when one is due.
-fn tell(measured: &Mutex<Measured>, delivery: &Delivery, now: Monotonic) {
+fn record_delivery(measured: &Mutex<Measured>, delivery: &Delivery, now: Monotonic) {
     let mut measured = measured.lock();
     measured.batches += 1;
     if let Err(failure) = &delivery.outcome {
@@ -201,11 +203,11 @@ fn tell(measured: &Mutex<Measured>, delivery: &Delivery, now: Monotonic) {
             steady.record(size_bytes, latency);
         }
     }
-    let Measured { total, steady, is_steady_told, .. } = &mut *measured;
+    let Measured { total, steady, is_steady_announced, .. } = &mut *measured;
     let line = match steady {
         None => total.window_line(now),
         Some(steady) => {
-            if !std::mem::replace(is_steady_told, true) {
+            if !std::mem::replace(is_steady_announced, true) {
                 println!("In steady state.");
             }
             steady.window_line(now)
@@ -354,7 +356,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_holds_time_and_size() {
+    fn delivery_token_round_trips_send_time_and_size() {
         let sent = Monotonic(Duration::from_millis(123_456_789));
         assert_eq!(read_token(token(sent, 1024)), (sent, 1024));
         assert_eq!(read_token(token(sent, 1024) | STEADY_BIT), (sent, 1024));
@@ -362,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn throughput_is_held_back_by_waiting() {
+    fn throughput_limit_delays_a_producer_that_is_ahead() {
         let second = Duration::from_secs(1);
         assert_eq!(ahead_by(2000, 1000.0, second), Some(second));
         assert_eq!(ahead_by(1000, 1000.0, second), None);
@@ -370,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn payloads_are_letters_lines_or_numbers() {
+    fn payloads_are_random_letters_file_lines_or_monotonic() {
         let mut random = Payloads::Random { size_bytes: 1001, state: 0 };
         let first = random.next(0);
         assert_eq!(first.len(), 1001);
@@ -395,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_none_numbers_in_turn_or_random_ones() {
+    fn key_distribution_is_none_range_or_random() {
         let keys = |mut keys: Keys| (0..5).map(|number| keys.next(number)).collect::<Vec<_>>();
         assert_eq!(keys(Keys::None), vec![None; 5]);
         let in_turn = ["0", "1", "2", "0", "1"].map(|key| Some(Bytes::from(key)));
@@ -406,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_that_do_not_go_together_are_refused() {
+    fn conflicting_key_distribution_flags_are_refused() {
         #[derive(Debug, clap::Parser)]
         struct Only {
             #[command(flatten)]

@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_status_is_kafkas() {
+    fn quorum_status_matches_kafka() {
         assert_eq!(
             printed(|quorum, out| quorum.print_status(out)),
             "ClusterId:              4L6g3nShT-eMCtK--X86sw\n\
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn the_leader_stands_first_in_the_table() {
+    fn replication_table_lists_the_leader_first() {
         let text = printed(|quorum, out| quorum.print_replication(out, None));
         let cells: Vec<Vec<&str>> =
             text.lines().map(|line| line.trim_end().split('\t').map(str::trim).collect()).collect();
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn times_can_be_printed_as_how_long_ago() {
+    fn human_readable_times_are_printed_as_ms_ago() {
         let text = printed(|quorum, out| quorum.print_replication(out, Some(TimestampMs(1500))));
         assert!(text.lines().nth(1).unwrap().contains("500 ms ago"), "{text}");
         assert!(text.lines().nth(4).unwrap().contains("-1 "), "{text}");

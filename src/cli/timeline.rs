@@ -8,14 +8,14 @@ use anyhow::{Context, bail};
 use clap::Args;
 
 use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::timeline::{Follower, TimelinePart, ToldEvents, ToldTopic};
+use crate::client::timeline::{Follower, TimelinePage, TimelinePart, TimelineTopicState};
 use crate::client::{ClientFailure, Cluster, ClusterOptions};
 use crate::protocol::own::describe_timeline::DescribedEvent;
 use crate::types::TimestampMs;
 use crate::types::text::printable;
 
 /// The interval at which `--follow` asks for new events.
-const ASK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The most events in one request.
 const PAGE: usize = 500;
@@ -46,10 +46,10 @@ pub(super) async fn run(args: TimelineArgs) -> anyhow::Result<ExitCode> {
     let options = ClusterOptions::from_properties(&servers, "ottla-timeline", &properties)?;
     let cluster = connect(options).await?;
     let topic = args.topic.as_deref();
-    let told = newest(&cluster, args.limit, topic)
+    let fetched = newest(&cluster, args.limit, topic)
         .await
         .context("no timeline: only brokers of Ottla keep one")?;
-    if let Some(topic) = topic.filter(|_| told.topic == ToldTopic::Unheard) {
+    if let Some(topic) = topic.filter(|_| fetched.topic == TimelineTopicState::Unknown) {
         let missing =
             format!("Topic '{topic}' does not exist, and no event that is kept is about it");
         if !args.follow {
@@ -57,10 +57,10 @@ pub(super) async fn run(args: TimelineArgs) -> anyhow::Result<ExitCode> {
         }
         eprintln!("WARN {missing}; waiting for it");
     }
-    let mut last = told.events.last().map_or(0, |event| event.facts.id);
+    let mut last = fetched.events.last().map_or(0, |event| event.facts.id);
     let now = cluster.clock().wall();
-    let leaders = told.leaders_now.iter().map(|sentence| line(now, sentence));
-    print(lines(&told.events).chain(leaders))?;
+    let leaders = fetched.leaders_now.iter().map(|sentence| line(now, sentence));
+    print(lines(&fetched.events).chain(leaders))?;
     if !args.follow {
         return Ok(ExitCode::SUCCESS);
     }
@@ -69,8 +69,8 @@ pub(super) async fn run(args: TimelineArgs) -> anyhow::Result<ExitCode> {
     }
     let (mut follower, mut is_lost) = (Follower::after(last), false);
     loop {
-        tokio::time::sleep(ASK_EVERY).await;
-        match follower.news(&cluster, page(PAGE), topic).await {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        match follower.poll(&cluster, page(PAGE), topic).await {
             Ok(events) => {
                 is_lost = false;
                 print(lines(&events))?;
@@ -89,14 +89,14 @@ async fn newest(
     cluster: &Cluster,
     limit: usize,
     topic: Option<&str>,
-) -> Result<ToldEvents, ClientFailure> {
-    let (mut all, mut part) = (ToldEvents::default(), TimelinePart::Newest);
+) -> Result<TimelinePage, ClientFailure> {
+    let (mut all, mut part) = (TimelinePage::default(), TimelinePart::Newest);
     loop {
-        let told = cluster.timeline(part, page(limit - all.events.len()), topic).await?;
-        all.events.extend(told.events);
-        (all.topic, all.leaders_now) = (told.topic, told.leaders_now);
+        let fetched = cluster.timeline(part, page(limit - all.events.len()), topic).await?;
+        all.events.extend(fetched.events);
+        (all.topic, all.leaders_now) = (fetched.topic, fetched.leaders_now);
         match all.events.last() {
-            Some(oldest) if told.has_more && all.events.len() < limit => {
+            Some(oldest) if fetched.has_more && all.events.len() < limit => {
                 part = TimelinePart::Before(oldest.facts.id);
             }
             _ => break,
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_has_the_time_and_the_sentence() {
+    fn timeline_line_has_utc_time_and_printable_sentence() {
         let at = TimestampMs(1_709_208_184_530);
         assert_eq!(line(at, "t: deleted"), "2024-02-29 12:03:04.530 UTC  t: deleted");
         assert_eq!(line(at, "a\nb"), "2024-02-29 12:03:04.530 UTC  a\u{fffd}b");

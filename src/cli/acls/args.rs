@@ -125,14 +125,14 @@ fn principal(text: &str) -> Result<String, String> {
 impl AclsArgs {
     /// The one action that the flags ask for.
     pub(super) fn action(&self) -> anyhow::Result<Action> {
-        let asked = [
+        let actions = [
             (self.list, Action::List),
             (self.add, Action::Add),
             (self.remove, Action::Remove),
             (self.explain, Action::Explain),
         ];
-        let mut asked = asked.into_iter().filter(|(is_asked, _)| *is_asked);
-        let (Some((_, action)), None) = (asked.next(), asked.next()) else {
+        let mut actions = actions.into_iter().filter(|(is_given, _)| *is_given);
+        let (Some((_, action)), None) = (actions.next(), actions.next()) else {
             bail!(
                 "Command must include exactly one action: --list, --add, --remove, --explain; for \
                  example: ottla acls --list"
@@ -258,7 +258,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn flags_that_do_not_go_together_are_refused() {
+    fn conflicting_acls_flags_are_refused() {
         for (line, says) in [
             ("", "exactly one action"),
             ("--list --add", "exactly one action"),
@@ -312,7 +312,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn values_are_checked_where_they_are_typed() {
+    fn invalid_operation_principal_or_pattern_type_is_refused() {
         for (line, says) in [
             ("--operation Raed", "there are All, Read, Write"),
             ("--allow-principal ada", "got ada; write User:ada"),

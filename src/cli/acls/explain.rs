@@ -59,7 +59,7 @@ impl Question {
 
 /// An answer in plain words.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct AclExplanation {
     pub(super) is_allowed: bool,
     pub(super) text: String,
 }
@@ -76,13 +76,13 @@ impl<'a> Explainer<'a> {
         Self { facts, index: AclIndex::new(&facts.rules), connection }
     }
 
-    pub(super) fn answer(&self, question: &Question) -> Answer {
+    pub(super) fn answer(&self, question: &Question) -> AclExplanation {
         let facts = self.facts;
         if facts.super_users.split(';').any(|user| user.trim() == question.principal) {
             let principal = printable(&question.principal);
             let text =
                 format!("{principal} may do everything: it is one of the brokers' super.users.");
-            return Answer { is_allowed: true, text };
+            return AclExplanation { is_allowed: true, text };
         }
         let host = question.host.as_deref().unwrap_or(Acl::ANY);
         let ruling = self.index.rule(&question.wish(host));
@@ -161,7 +161,7 @@ impl<'a> Explainer<'a> {
     }
 }
 
-fn answer(question: &Question, is_allowed: bool, why: &str) -> Answer {
+fn answer(question: &Question, is_allowed: bool, why: &str) -> AclExplanation {
     let not = if is_allowed { "" } else { " not" };
     let text = format!(
         "{} may{not} {} {}: {why}",
@@ -169,7 +169,7 @@ fn answer(question: &Question, is_allowed: bool, why: &str) -> Answer {
         question.operation.title(),
         question.resource()
     );
-    Answer { is_allowed, text }
+    AclExplanation { is_allowed, text }
 }
 
 /// Quotes a word for a shell.
@@ -196,14 +196,14 @@ mod tests {
         }
     }
 
-    fn ask(facts: &Facts, line: &str) -> Answer {
+    fn explain(facts: &Facts, line: &str) -> AclExplanation {
         let questions = args(&format!("--explain {line}")).questions().unwrap();
         Explainer::new(facts, &["--bootstrap-server".to_owned(), "a:1".to_owned()])
             .answer(&questions[0])
     }
 
     #[test]
-    fn the_answer_names_what_decides() {
+    fn explain_names_the_deciding_acl_or_config() {
         let rules = [
             "--allow-principal User:ada --operation Read --topic or --resource-pattern-type prefixed",
             "--deny-principal User:* --deny-host 10.0.0.7 --topic orders",
@@ -276,12 +276,16 @@ mod tests {
                     .to_owned(),
             ),
         ] {
-            assert_eq!(ask(facts, line), Answer { is_allowed, text: expected }, "{line}");
+            assert_eq!(
+                explain(facts, line),
+                AclExplanation { is_allowed, text: expected },
+                "{line}"
+            );
         }
     }
 
     #[test]
-    fn the_proposed_command_adds_what_was_missing() {
+    fn explain_proposes_a_command_that_adds_the_missing_acl() {
         let none = facts(&[], false);
         for line in [
             "--operation Read --topic orders",
@@ -291,10 +295,10 @@ mod tests {
             "--operation CreateTokens --user-principal User:b",
         ] {
             let line = format!("--principal User:ada {line}");
-            let answer = ask(&none, &line);
-            let (_, command) = answer.text.split_once("ottla acls --add ").unwrap();
-            assert!(!answer.is_allowed);
-            assert!(ask(&facts(&[command], false), &line).is_allowed, "{command}");
+            let explanation = explain(&none, &line);
+            let (_, command) = explanation.text.split_once("ottla acls --add ").unwrap();
+            assert!(!explanation.is_allowed);
+            assert!(explain(&facts(&[command], false), &line).is_allowed, "{command}");
         }
     }
 }

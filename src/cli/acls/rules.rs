@@ -242,7 +242,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_commands_of_kafkas_documentation_make_kafkas_rules() {
+    fn kafka_documentation_commands_create_the_same_acls() {
         for (line, expected) in [
             (
                 "--allow-principal User:Bob --allow-principal User:Alice --allow-host 198.51.100.0 \
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_are_for_addresses_and_ranges() {
+    fn acl_hosts_are_normalised_and_host_names_match_nothing() {
         for (host, written, nowhere) in [
             ("*", "*", false),
             ("10.0.0.7", "10.0.0.7", false),
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_cannot_be_are_refused() {
+    fn invalid_acls_are_refused() {
         for (line, says) in [
             ("--operation Read", "at least one resource"),
             ("--operation ClusterAction --topic t", "TOPIC only supports operations [ALL, READ"),
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_listed_and_removed_is_named_as_it_is_added() {
+    fn list_and_remove_build_filters_from_the_flags_of_add() {
         let all = args("--list").listed();
         assert_eq!(all, [AclFilter::default()]);
         let some = args("--list --topic t --group g --resource-pattern-type match").listed();

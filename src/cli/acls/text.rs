@@ -96,7 +96,7 @@ mod tests {
     const BOB: &str = "(principal=User:Bob, host=*, operation=READ, permissionType=ALLOW)";
 
     #[test]
-    fn lines_are_kafkas() {
+    fn acls_output_matches_kafka() {
         let line = "--add --allow-principal User:Bob --consumer --topic t --group g\u{7}";
         let acls = args(line).added().unwrap();
         let describe = BOB.replace("READ", "DESCRIBE");
@@ -117,19 +117,19 @@ mod tests {
     }
 
     #[test]
-    fn the_questions_are_kafkas() {
-        let asked = |line: &str| {
+    fn remove_confirmation_prompts_match_kafka() {
+        let prompt = |line: &str| {
             let removed = args(line).removed().unwrap();
             question(&removed[0].0, &removed[0].1)
         };
         assert_eq!(
-            asked("--remove --topic t"),
+            prompt("--remove --topic t"),
             format!(
                 "Are you sure you want to delete all ACLs for resource filter `{TOPIC}`? (y/n)"
             )
         );
         assert_eq!(
-            asked("--remove --topic t --allow-principal User:Bob --operation Read"),
+            prompt("--remove --topic t --allow-principal User:Bob --operation Read"),
             format!(
                 "Are you sure you want to remove ACLs: \n \t{BOB}\n from resource filter \
                  `{TOPIC}`? (y/n)"

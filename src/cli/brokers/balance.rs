@@ -21,7 +21,7 @@ pub(super) async fn run(
     is_executed: bool,
     throttle: Option<i64>,
 ) -> anyhow::Result<()> {
-    let KnownCluster { layout, .. } = KnownCluster::ask(cluster).await?;
+    let KnownCluster { layout, .. } = KnownCluster::describe(cluster).await?;
     if is_executed {
         refuse_if_off(cluster, &layout).await?;
     }
@@ -115,7 +115,7 @@ mod tests {
     use crate::types::{NodeId, TopicPartition};
 
     #[test]
-    fn the_cost_is_said_before_anything_moves() {
+    fn balance_report_shows_replicas_leaders_and_bytes_to_copy() {
         let layout = Layout::with(&[1, 2], &[], &[("a", &[1], &[1]), ("b", &[1], &[1])]);
         let sizes = ["a", "b"].map(|topic| (TopicPartition::new(topic, 0), 1024)).into();
         let new = [(TopicPartition::new("b", 0), vec![NodeId(2)])].into();

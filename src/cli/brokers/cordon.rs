@@ -81,7 +81,7 @@ mod tests {
     use crate::client::configs::Synonym;
 
     #[test]
-    fn what_was_there_before_comes_back() {
+    fn undoing_a_cordon_restores_the_previous_cordoned_log_dirs() {
         let config = |values: &[(&str, i8)]| DescribedConfig {
             name: CORDONED_LOG_DIRS.to_owned(),
             value: values.first().map(|(value, _)| (*value).to_owned()),

@@ -18,7 +18,7 @@ pub(super) async fn run(
     successor: Option<NodeId>,
     throttle: Option<i64>,
 ) -> anyhow::Result<()> {
-    let KnownCluster { layout, .. } = KnownCluster::ask(cluster).await?;
+    let KnownCluster { layout, .. } = KnownCluster::describe(cluster).await?;
     // Nothing is changed if this cannot be done.
     without(&layout, leaving, successor).map_err(with_command)?;
     let cordon = if layout.live().any(|live| live == leaving) {
@@ -82,7 +82,7 @@ async fn move_all(
     let progress = Progress::of(format!("leave broker {leaving}"));
     let mut throttled: Vec<TopicPartition> = Vec::new();
     loop {
-        let KnownCluster { layout, .. } = KnownCluster::ask(cluster).await?;
+        let KnownCluster { layout, .. } = KnownCluster::describe(cluster).await?;
         // Topics that were created meanwhile may have a replica there too.
         let new = without(&layout, leaving, successor).map_err(with_command)?;
         if !new.is_empty() {
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_names_the_command_that_helps() {
+    fn decommission_plan_error_suggests_a_command() {
         let (leaving, successor) = (NodeId(1), NodeId(2));
         let partition = TopicPartition::new("a", 0);
         for (error, says) in [
@@ -153,8 +153,8 @@ mod tests {
                 "fewer replicas: ottla topics --alter --topic a --replication-factor 1",
             ),
         ] {
-            let told = with_command(error).to_string();
-            assert!(told.contains(says), "{told}");
+            let message = with_command(error).to_string();
+            assert!(message.contains(says), "{message}");
         }
     }
 }

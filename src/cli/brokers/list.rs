@@ -52,7 +52,7 @@ mod tests {
     use crate::types::NodeId;
 
     #[test]
-    fn each_broker_has_a_line() {
+    fn broker_table_shows_state_and_replica_counts() {
         let mut layout =
             Layout::with(&[1, 2], &[3], &[("a", &[1, 2], &[1, 2]), ("b", &[2, 3], &[2])]);
         if let Some(broker) = layout.brokers.get_mut(&NodeId(2)) {

@@ -82,7 +82,7 @@ pub(super) async fn run(args: BrokersArgs) -> anyhow::Result<ExitCode> {
             leave::run(&cluster, leaving, successor, args.throttle).await?;
         }
         None if args.balance => balance::run(&cluster, args.execute, args.throttle).await?,
-        None => list::run(&KnownCluster::ask(&cluster).await?)?,
+        None => list::run(&KnownCluster::describe(&cluster).await?)?,
     }
     Ok(ExitCode::SUCCESS)
 }

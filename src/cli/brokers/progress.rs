@@ -6,7 +6,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// The interval between looks at the progress.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A bar if stderr is a terminal, or else one line at the start.
 pub(super) struct Progress {
@@ -37,7 +37,7 @@ impl Progress {
             }
         }
         self.bar.set_position(self.bar.length().unwrap_or_default() - left);
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 
     pub(super) fn end(self) {

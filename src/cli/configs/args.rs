@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn the_commands_of_kafkas_documentation_are_understood() {
+    fn kafka_configs_documentation_commands_parse() {
         use ResourceType::{Broker, BrokerLogger, ClientMetrics, Group, Topic};
         for (line, action, resource_type, name) in [
             (
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_that_do_not_go_together_are_refused() {
+    fn conflicting_configs_flags_are_refused() {
         for (line, says) in [
             ("--topic t", "exactly one action"),
             ("--topic t --describe --alter", "exactly one action"),
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_or_controllers_are_asked() {
+    fn bootstrap_server_and_bootstrap_controller_exclude_each_other() {
         let properties = Properties::default();
         let to = |line: &str| args(line).servers(&properties);
         let controllers = to("--describe --broker 1 --bootstrap-controller a:1,b:2").unwrap();
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_stand_in_brackets() {
+    fn add_config_accepts_lists_in_brackets() {
         let added = args("--topic t --alter --add-config cleanup.policy=[compact,delete],a=,b=x=y");
         let added = added.added().unwrap();
         let pairs: Vec<_> = added.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_read_and_never_shown() {
+    fn scram_passwords_are_parsed_and_never_shown_in_errors() {
         let ada = [named(ClientType::User, "ada")];
         for (text, expected) in [
             ("iterations=8192,password=secret", Ok((8192, "secret"))),
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_go_together_is_refused_in_kafkas_words() {
+    fn invalid_quota_or_scram_changes_are_refused_with_kafkas_messages() {
         use ClientType::{Client, Ip, User};
         let (ada, app, ip) = (named(User, "ada"), named(Client, "app"), named(Ip, "10.0.0.7"));
         let both = [ada.clone(), app.clone()];
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn quotas_are_numbers() {
+    fn quota_changes_are_parsed_as_numbers() {
         let change = change(
             &[(ClientType::Client, Some(Named::Default))],
             "request_percentage=0.5",

@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_kafkas() {
+    fn quota_output_matches_kafka() {
         let name = |name: &str| Some(Named::Name(name.to_owned()));
         let quotas = [("producer_byte_rate".to_owned(), 10_485_760.0), ("x".to_owned(), 0.5)];
         let both = Entity { user: name("ada"), client_id: Some(Named::Default), ip: None };
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_javas() {
+    fn quota_values_are_formatted_as_java_doubles() {
         for (number, expected) in [
             (1.0, "1.0"),
             (9_999_999.0, "9999999.0"),

@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn names_belong_to_types_in_the_order_in_which_they_are_typed() {
+    fn entity_names_pair_with_entity_types_in_flag_order() {
         use ClientType::{Client, Ip, User};
         let name = |name: &str| Some(Named::Name(name.to_owned()));
         let default = || Some(Named::Default);
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_configured_is_refused() {
+    fn invalid_entity_combinations_are_refused() {
         for (line, says) in [
             ("", "At least one entity type"),
             ("--topic t --group g", "may be specified together"),

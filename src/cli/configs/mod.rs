@@ -250,7 +250,7 @@ mod tests {
     use crate::client::configs::Synonym;
 
     #[test]
-    fn lines_are_kafkas() {
+    fn configs_output_matches_kafka() {
         let synonym = |name: &str, value: &str, source| Synonym {
             name: name.to_owned(),
             value: Some(value.to_owned()),

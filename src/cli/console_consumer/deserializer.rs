@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_are_printed_as_java_prints_them() {
+    fn deserializers_print_values_as_java_does() {
         let id = "123E4567-e89b-12d3-a456-426614174000";
         for (class, bytes, text) in [
             ("String", &b"K\xc3\xb6ln"[..], "Köln"),
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_with_a_point_are_javas() {
+    fn doubles_and_floats_are_formatted_as_in_java() {
         for (value, text) in [
             (0.0, "0.0"),
             (-0.0, "-0.0"),
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_field_is_not_is_said() {
+    fn invalid_bytes_give_kafkas_deserializer_errors() {
         for (class, bytes, says) in [
             ("Long", &b"abc"[..], "Size of data received by LongDeserializer is not 8, but 3"),
             ("Double", b"", "Size of data received by DoubleDeserializer is not 8, but 0"),
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_read_in_its_encoding() {
+    fn string_deserializer_uses_the_configured_encoding() {
         for (encoding, bytes) in [
             ("utf-8", &b"K\xc3\xb6ln"[..]),
             ("ISO-8859-1", b"K\xf6ln"),
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_class_that_is_not_there_is_answered_with_those_that_are() {
+    fn unknown_deserializer_error_lists_the_known_ones() {
         for class in
             ["io.confluent.kafka.serializers.KafkaAvroDeserializer", "com.x.LongDeserializer"]
         {

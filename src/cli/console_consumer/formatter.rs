@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn records_are_printed_as_kafkas_console_consumer_prints_them() {
+    fn default_formatter_output_matches_kafka() {
         let all = [
             "print.timestamp=true",
             "print.partition=true",
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_there_has_its_word() {
+    fn missing_timestamp_headers_key_and_value_print_placeholders() {
         let bare = ConsumedRecord {
             key: None,
             value: None,
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn deserializers_are_given_as_the_streams_quickstart_gives_them() {
+    fn deserializer_properties_of_the_streams_quickstart_work() {
         const PACKAGE: &str = "org.apache.kafka.common.serialization";
         let counted = ConsumedRecord {
             value: Some(Bytes::copy_from_slice(&3_i64.to_be_bytes())),
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_cannot_be_read_leaves_no_half_line() {
+    fn deserializer_error_prints_no_partial_line() {
         let properties =
             ["print.key=true", "value.deserializer=LongDeserializer"].map(str::to_owned);
         let properties = Properties::from_pairs(&properties).unwrap();
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn formatters_are_known_by_kafkas_names() {
+    fn formatters_are_found_by_kafka_class_names() {
         let none = Properties::default();
         for (class, text) in [
             ("org.apache.kafka.tools.consumer.DefaultMessageFormatter", "v\n"),
@@ -424,14 +424,14 @@ mod tests {
     }
 
     #[test]
-    fn a_logged_record_is_one_line() {
+    fn logging_formatter_replaces_control_characters() {
         let odd = ConsumedRecord { value: Some(Bytes::from_static(b"a\n\x1b[2J")), ..record() };
         let text = "CreateTime:1700000000000, key:k, value:a\u{fffd}\u{fffd}[2J";
         assert_eq!(logged(&odd), text);
     }
 
     #[test]
-    fn of_the_records_of_groups_each_formatter_prints_its_own() {
+    fn consumer_offsets_formatters_print_only_their_record_type() {
         let commit = ConsumedRecord {
             key: Some(Bytes::from_static(b"\0\x01\0\x01g\0\x01t\0\0\0\x02")),
             value: Some(Bytes::from_static(

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn all_places_name_the_same_group() {
+    fn group_flag_and_group_id_property_must_agree() {
         for (line, expected) in [
             ("--topic t", Ok(None)),
             ("--topic t --group g", Ok(Some("g"))),

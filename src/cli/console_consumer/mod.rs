@@ -267,7 +267,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn offsets_are_numbers_or_names() {
+    fn offset_flag_accepts_numbers_earliest_and_latest() {
         for (text, start) in [
             ("earliest", Some(Start::Earliest)),
             ("Latest", Some(Start::Latest)),

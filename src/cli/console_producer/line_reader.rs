@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_read_as_kafkas_console_producer_reads_them() {
+    fn keys_headers_and_null_markers_are_parsed_as_in_kafka() {
         const KEY: &str = "parse.key=true";
         const HEADERS: &str = "parse.headers=true";
         for (properties, text, expected) in [
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_text_arrive_as_they_are() {
+    fn non_utf8_bytes_pass_through_unchanged() {
         let reader = reader(&["parse.headers=true", "parse.key=true"]).unwrap();
         let line =
             reader.read(&Bytes::from_static(b"K\xf6ln:\xff,b:\tk\xfe\t\x00\xfd"), 1).unwrap();
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_lines_are_named_with_their_number() {
+    fn malformed_line_error_has_the_line_number() {
         for (properties, text, says) in [
             (vec!["parse.key=true"], "no key", "No key separator found on line number 7: 'no key'"),
             (
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_properties_are_told() {
+    fn unknown_reader_properties_are_reported() {
         let properties = Properties::from_pairs(&["parse.keys=true".to_owned()]).unwrap();
         assert_eq!(LineReader::new(&properties).unwrap().1, ["parse.keys"]);
     }

@@ -192,11 +192,11 @@ pub(super) async fn run(args: ConsoleProducerArgs) -> anyhow::Result<ExitCode> {
     let key_encoder = encoder("key", args.key_schema).await?;
     let value_encoder = encoder("value", args.value_schema).await?;
     let progress = Arc::new(Progress::new(cluster.clock().clone()));
-    let told = progress.clone();
+    let sink_progress = progress.clone();
     let producer = Producer::new(
         cluster.clone(),
         producer_options,
-        Box::new(move |delivery| told.delivered(&delivery)),
+        Box::new(move |delivery| sink_progress.delivered(&delivery)),
     );
     let topic = TopicName::new(&args.topic);
     let sending = Sending { reader, key_encoder, value_encoder, is_sync: args.sync, most_bytes };
@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_go_before_properties_before_defaults() {
+    fn flags_override_producer_properties_which_override_defaults() {
         for (line, key, value) in [
             ("", "linger.ms", "1000"),
             ("--producer-property linger.ms=5", "linger.ms", "5"),
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn lines_end_as_they_end_on_any_system() {
+    async fn lines_end_at_lf_or_crlf_and_overlong_ones_are_reported() {
         for (mut input, lines) in [
             (&b"a\nb\r\n\nlast"[..], vec![Some("a"), Some("b"), Some(""), Some("last")]),
             (b"123456789\n12345678\nc\n", vec![None, None, Some("c")]),
@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn input_that_may_be_meant_as_other_text_is_doubted() {
+    fn byte_order_mark_or_utf16_input_gives_a_warning() {
         for (first, says) in [
             (&b"plain"[..], None),
             (b"", None),
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn only_kafkas_own_reader_is_there() {
+    fn only_line_message_reader_class_is_accepted() {
         for (class, is_there) in [
             ("org.apache.kafka.tools.LineMessageReader", true),
             ("kafka.tools.ConsoleProducer$LineMessageReader", true),

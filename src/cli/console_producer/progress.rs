@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_summary_names_losses_only_if_there_are_any() {
+    fn summary_counts_unsent_records_only_if_there_are_any() {
         let topic = TopicName::from("orders");
         assert_eq!(
             summary(&topic, 1000, 0, 0.5),

@@ -133,7 +133,7 @@ pub(super) enum Action {
 impl ConsumerGroupsArgs {
     /// The one action that the flags ask for.
     pub(super) fn action(&self) -> anyhow::Result<Action> {
-        let asked = [
+        let given = [
             self.list,
             self.describe,
             self.delete,
@@ -141,7 +141,7 @@ impl ConsumerGroupsArgs {
             self.delete_offsets,
             self.validate_regex.is_some(),
         ];
-        if asked.into_iter().filter(|asked| *asked).count() != 1 {
+        if given.into_iter().filter(|given| *given).count() != 1 {
             bail!(
                 "Command must include exactly one action: --list, --describe, --delete, \
                  --reset-offsets, --delete-offsets, --validate-regex"
@@ -191,7 +191,7 @@ impl ConsumerGroupsArgs {
     /// Refuses flags that do not belong to the chosen action.
     fn check_companions(&self) -> anyhow::Result<()> {
         let only = |given: bool, flag: &str, actions: &[(bool, &str)]| {
-            if given && !actions.iter().any(|(asked, _)| *asked) {
+            if given && !actions.iter().any(|(is_chosen, _)| *is_chosen) {
                 let names: Vec<&str> = actions.iter().map(|(_, name)| *name).collect();
                 bail!("--{flag} goes only with {}", names.join(" and "));
             }
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn the_commands_of_kafkas_documentation_are_understood() {
+    fn kafka_consumer_groups_documentation_commands_parse() {
         let reset = |scenario| Action::ResetOffsets(scenario);
         for (line, expected) in [
             ("--bootstrap-server localhost:9092 --list", Action::List),
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_that_do_not_go_together_are_refused() {
+    fn conflicting_consumer_groups_flags_are_refused() {
         for (line, says) in [
             ("", "exactly one action"),
             ("--list --describe --group g", "exactly one action"),

@@ -74,17 +74,17 @@ pub(super) async fn offsets(
             }
         }
     }
-    let asked = if partitions.is_empty() {
+    let deleted = if partitions.is_empty() {
         Ok(Outcome::new())
     } else {
         cluster.delete_offsets(group, &partitions).await
     };
-    let refusal = asked.as_ref().err().map(|failure| match kafka_name::is_used() {
+    let refusal = deleted.as_ref().err().map(|failure| match kafka_name::is_used() {
         true => kafka_name::words_of(failure),
         false => failure.to_string(),
     });
-    match asked {
-        Ok(answers) => outcome.extend(answers),
+    match deleted {
+        Ok(outcomes) => outcome.extend(outcomes),
         Err(failure) => outcome.extend(partitions.into_iter().map(|partition| {
             let failure = match failure.code() {
                 Some(code) => ClientFailure::Refused { code, message: None },
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_deleted_is_told_apart_from_what_was_not() {
+    fn delete_report_separates_deleted_from_failed_groups() {
         let outcome = |all: &[(&str, bool)]| -> PerGroup<()> {
             let outcome = |is_ok| if is_ok { Ok(()) } else { refused(ErrorCode::NonEmptyGroup) };
             all.iter().map(|&(group, is_ok)| (group.to_owned(), outcome(is_ok))).collect()
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn each_partition_has_its_status() {
+    fn delete_offsets_table_has_a_status_per_partition() {
         let outcome = Outcome::from([
             (TopicPartition::new("t", 0), Ok(())),
             (TopicPartition::new("t", 1), refused(ErrorCode::GroupSubscribedToTopic)),

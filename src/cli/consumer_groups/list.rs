@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_known_in_any_case() {
+    fn group_states_and_types_are_parsed_case_insensitively() {
         assert_eq!(states("stable, EMPTY").unwrap(), ["Stable", "Empty"]);
         assert_eq!(states("").unwrap(), [""; 0]);
         assert_eq!(types("consumer,Classic").unwrap(), ["Consumer", "Classic"]);
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_kafkas() {
+    fn group_list_table_matches_kafka() {
         let groups = [group("orders-readers-1", "Stable", "classic"), group("b", "", "")];
         assert_eq!(
             table(&groups, true, true),

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_with_an_expression_is_one_phrase() {
+    fn invalid_regex_reason_is_one_phrase() {
         for (regex, reason) in [
             ("(", "unclosed group"),
             ("[a-", "unclosed character class"),

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_as_wide_as_they_must_be() {
+    fn columns_widen_to_their_longest_cell() {
         let mut table = Table::new(&[("GROUP", 6), ("TOPIC", 6), ("HOST", 0)]);
         for row in [["g", "a-long-topic", "h"], ["h", "t", ""]] {
             table.row(row.map(str::to_owned).to_vec());
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_cannot_begin_a_line_or_speak_to_the_terminal() {
+    fn control_characters_in_cells_are_replaced() {
         let mut table = Table::new(&[("GROUP", 6), ("HOST", 0)]);
         table.row(["a\nb\x1b[2J", "h\r"].map(str::to_owned).to_vec());
         assert_eq!(table.to_string(), "\nGROUP   HOST\na\u{fffd}b\u{fffd}[2J h\u{fffd}\n");

@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn children_end_with_their_parents_pipe() {
+    async fn children_exit_when_the_parents_pipe_closes() {
         let directory = tempfile::tempdir().unwrap();
         let plan = Plan::new(1, directory.path(), FirstPorts::at(9092)).unwrap();
         let children = Children::start(&stand_in(directory.path()), &plan).unwrap();

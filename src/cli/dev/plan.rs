@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_are_chosen_or_refused_with_the_flag_that_moves_them() {
+    fn port_flags_choose_ports_and_errors_name_the_flag() {
         let plan = |clients, controllers, http| {
             let plan = Plan::new(3, Path::new("/data"), FirstPorts { clients, controllers, http });
             plan.and_then(|plan| plan.check_ports().map(|()| plan))
@@ -446,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_port_is_named_with_what_to_do() {
+    fn busy_port_error_names_the_port_and_the_flag() {
         let busy = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let mut plan = plan(1);
         plan.brokers[0].port = busy.local_addr().unwrap().port();
@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn http_moves_on_from_a_busy_port() {
+    fn http_listeners_skip_a_busy_port() {
         let mut plan = Plan::new(3, Path::new("/data"), FirstPorts::at(8079)).unwrap();
         plan.find_http_ports().unwrap();
         let busy = TcpListener::bind((Ipv4Addr::LOCALHOST, plan.brokers[1].http_port));
@@ -469,7 +469,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_belongs_to_one_cluster_at_a_time() {
+    fn directory_of_another_or_a_running_cluster_is_refused() {
         let directory = tempfile::tempdir().unwrap();
         let refused = |count: u16| {
             let plan = Plan::new(count, directory.path(), FirstPorts::at(9092)).unwrap();
@@ -493,7 +493,7 @@ mod tests {
     }
 
     #[test]
-    fn data_under_a_misread_name_is_used_and_told() {
+    fn data_under_a_latin1_misread_path_is_used_and_reported() {
         let root = tempfile::tempdir().unwrap();
         let plan = || Plan::new(1, &root.path().join("Müller"), FirstPorts::at(9092)).unwrap();
         assert_eq!(plan().misread(), None);
@@ -505,18 +505,18 @@ mod tests {
     }
 
     #[test]
-    fn data_that_a_comma_misled_is_told() {
+    fn data_under_a_path_split_at_a_comma_is_reported() {
         let root = tempfile::tempdir().unwrap();
         let plan = Plan::new(1, &root.path().join("a,b"), FirstPorts::at(9092)).unwrap();
         assert_eq!(plan.torn_apart(), None);
         std::fs::create_dir(root.path().join("a")).unwrap();
         std::fs::write(root.path().join("a").join(META_PROPERTIES), "").unwrap();
-        let told = plan.torn_apart().unwrap();
-        assert!(told.ends_with("a,b/broker-1'"), "{told}");
+        let warning = plan.torn_apart().unwrap();
+        assert!(warning.ends_with("a,b/broker-1'"), "{warning}");
     }
 
     #[test]
-    fn the_data_lies_in_the_directory_however_that_is_called() {
+    fn data_directory_survives_special_characters_in_its_path() {
         let root = tempfile::tempdir().unwrap();
         for name in [
             "plain",

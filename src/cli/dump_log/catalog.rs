@@ -11,7 +11,7 @@ use crate::types::random::{Random, SystemRandom};
 
 /// The result of reading a catalog.
 #[derive(Debug)]
-pub(super) enum CatalogAnswer {
+pub(super) enum CatalogContents {
     /// The logs, and errors for the entries that cannot be read.
     Known(Vec<KnownLog>, Vec<String>),
     /// The reason why the catalog cannot be read.
@@ -19,36 +19,37 @@ pub(super) enum CatalogAnswer {
 }
 
 /// Reads the catalog of the data directory `directory`.
-pub(super) fn ask(directory: &Path) -> CatalogAnswer {
-    let place = directory.join("catalog");
-    if !place.is_dir() {
-        return CatalogAnswer::Not(format!("there is no catalog in {}", directory.display()));
+pub(super) fn read_catalog(directory: &Path) -> CatalogContents {
+    let catalog_path = directory.join("catalog");
+    if !catalog_path.is_dir() {
+        return CatalogContents::Not(format!("there is no catalog in {}", directory.display()));
     }
-    match ask_copy(directory, &place) {
-        Ok(asked) => asked,
-        Err(error) => {
-            CatalogAnswer::Not(format!("the catalog {} cannot be read: {error}", place.display()))
-        }
+    match read_copy(directory, &catalog_path) {
+        Ok(contents) => contents,
+        Err(error) => CatalogContents::Not(format!(
+            "the catalog {} cannot be read: {error}",
+            catalog_path.display()
+        )),
     }
 }
 
-fn ask_copy(directory: &Path, place: &Path) -> io::Result<CatalogAnswer> {
+fn read_copy(directory: &Path, catalog_path: &Path) -> io::Result<CatalogContents> {
     let copy = TemporaryDirectory::make()?;
     // Held during the copy, so that no broker starts to write in between.
     let lock = directory.join(".lock");
     let held =
         if lock.exists() { FileDisk.lock(&lock) } else { Err(io::ErrorKind::NotFound.into()) };
     if held.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
-        return Ok(CatalogAnswer::Not(format!(
+        return Ok(CatalogContents::Not(format!(
             "the catalog {} is in use by a broker",
-            place.display()
+            catalog_path.display()
         )));
     }
-    copy_tree(place, &copy.0)?;
+    copy_tree(catalog_path, &copy.0)?;
     drop(held);
     let catalog = SledCatalog::open(&copy.0).map_err(io::Error::other)?;
     let (logs, unreadable) = known_logs(&catalog).map_err(io::Error::other)?;
-    Ok(CatalogAnswer::Known(logs, unreadable))
+    Ok(CatalogContents::Known(logs, unreadable))
 }
 
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {

@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kafkas_own_decoders_are_known_by_their_names() {
+    fn decoders_are_found_by_kafka_class_names() {
         for (class, bytes, expected) in [
             ("org.apache.kafka.tools.api.StringDecoder", &b"abc"[..], "abc"),
             ("kafka.serializer.StringDecoder", b"", ""),

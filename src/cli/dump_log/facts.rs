@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::cli::dump_log::DumpLogArgs;
-use crate::cli::dump_log::catalog::{CatalogAnswer, ask};
+use crate::cli::dump_log::catalog::{CatalogContents, read_catalog};
 use crate::cli::dump_log::target::Fact;
 use crate::log::inspect::{
     Derived, KnownLog, KnownSegment, Mismatch, derive, mismatches, segment_files,
@@ -28,8 +28,8 @@ fn find(directory: &Path, complaints: &mut Vec<String>) -> anyhow::Result<Found>
     let absolute = std::path::absolute(directory)?;
     let name = absolute.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let above = absolute.parent().unwrap_or(Path::new("/"));
-    match ask(above) {
-        CatalogAnswer::Known(logs, unreadable) => {
+    match read_catalog(above) {
+        CatalogContents::Known(logs, unreadable) => {
             complaints.extend(unreadable.into_iter().map(|line| format!("in the catalog: {line}")));
             let is_it = |log: &KnownLog| {
                 log.topic_partition.as_ref().is_some_and(|found| found.to_string() == name)
@@ -39,7 +39,9 @@ fn find(directory: &Path, complaints: &mut Vec<String>) -> anyhow::Result<Found>
             }
             complaints.push(format!("the catalog does not know {name}: told from its segments"));
         }
-        CatalogAnswer::Not(reason) => complaints.push(format!("{reason}: told from its segments")),
+        CatalogContents::Not(reason) => {
+            complaints.push(format!("{reason}: told from its segments"))
+        }
     }
     Ok(Found::Derived(derive(&FileDisk, directory)?))
 }
@@ -110,8 +112,8 @@ pub(super) fn dump_log(
 
 /// Prints everything that the catalog of a data directory knows, log by log.
 pub(super) fn dump_all(directory: &Path, out: &mut impl Write) -> anyhow::Result<()> {
-    match ask(directory) {
-        CatalogAnswer::Known(logs, unreadable) => {
+    match read_catalog(directory) {
+        CatalogContents::Known(logs, unreadable) => {
             for log in &logs {
                 print_log(out, log)?;
             }
@@ -119,7 +121,7 @@ pub(super) fn dump_all(directory: &Path, out: &mut impl Write) -> anyhow::Result
                 writeln!(out, "in the catalog: {line}")?;
             }
         }
-        CatalogAnswer::Not(reason) => writeln!(out, "{reason}")?,
+        CatalogContents::Not(reason) => writeln!(out, "{reason}")?,
     }
     Ok(())
 }

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_tell_what_is_meant() {
+    fn file_name_selects_what_to_dump() {
         let fact = |fact| Target::Fact { directory: PathBuf::from("d/t-0"), fact };
         for (path, expected) in [
             ("d/t-0/00000000000000000005.log", Target::Segment { base_offset: Offset(5) }),

@@ -55,7 +55,7 @@ fn batch_at(base_offset: i64) -> Vec<u8> {
 }
 
 #[test]
-fn the_lines_are_those_of_kafka_dump_log() {
+fn segment_dump_matches_kafka_dump_log() {
     let bytes = batch_at(5);
     let crc = BatchHeader::parse(&bytes).unwrap().crc;
     let size = bytes.len();
@@ -86,7 +86,7 @@ fn the_lines_are_those_of_kafka_dump_log() {
 }
 
 #[test]
-fn control_records_are_told() {
+fn end_txn_markers_are_printed() {
     let marker = EndTransactionMarker { committed: false, coordinator_epoch: LeaderEpoch(4) };
     let bytes = marker.batch(TimestampMs(1), ProducerId(7), ProducerEpoch(1)).unwrap();
     let lines = dumped_segment(&bytes, "--print-data-log");
@@ -94,7 +94,7 @@ fn control_records_are_told() {
 }
 
 #[test]
-fn entries_of_the_metadata_log_are_told() {
+fn cluster_metadata_decoder_prints_metadata_log_entries() {
     let mut builder = BatchBuilder::new(Offset(5)).leader_epoch(LeaderEpoch(1));
     builder.push(TimestampMs(1), Some(b"blank"), None, &[]).unwrap();
     let flags = "--cluster-metadata-decoder --skip-record-metadata";
@@ -105,7 +105,7 @@ fn entries_of_the_metadata_log_are_told() {
 }
 
 #[test]
-fn commits_and_groups_are_told_as_kafka_does() {
+fn offsets_decoder_prints_commits_and_groups_as_kafka_does() {
     // Written by hand from the fields of OffsetCommitKey 1 and OffsetCommitValue 3.
     let key = b"\0\x01\0\x01g\0\x01t\0\0\0\x02";
     let value = b"\0\x03\0\0\0\0\0\0\0\x2a\0\0\0\x05\0\x01m\0\0\0\0\0\0\0\x09";
@@ -131,7 +131,7 @@ fn commits_and_groups_are_told_as_kafka_does() {
 }
 
 #[test]
-fn damage_is_told_and_what_lies_behind_it_too() {
+fn corrupt_batches_are_reported_and_later_ones_still_printed() {
     let (first, second) = (batch_at(5), batch_at(7));
     let size = first.len();
     let both = |first: &[u8]| [first, &second[..]].concat();
@@ -168,7 +168,7 @@ fn damage_is_told_and_what_lies_behind_it_too() {
 }
 
 #[test]
-fn jumps_between_offsets_are_complained_of() {
+fn non_consecutive_offsets_are_reported() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("00000000000000000005.log");
     std::fs::write(&path, [batch_at(5), batch_at(9)].concat()).unwrap();
@@ -211,7 +211,7 @@ fn with_log(run: impl FnOnce(&Path, Arc<LogDirectory>)) {
 }
 
 #[test]
-fn of_a_stopped_broker_the_catalog_is_told() {
+fn stopped_broker_is_dumped_from_its_catalog_without_changes() {
     with_log(|path, directory| {
         directory.close_blocking().unwrap();
         drop(directory);
@@ -244,7 +244,7 @@ fn of_a_stopped_broker_the_catalog_is_told() {
 }
 
 #[test]
-fn indexes_are_compared_with_their_segments() {
+fn index_checks_report_mismatches_with_the_segment() {
     with_log(|path, directory| {
         directory.close_blocking().unwrap();
         drop(directory);
@@ -265,7 +265,7 @@ fn indexes_are_compared_with_their_segments() {
 }
 
 #[test]
-fn of_a_running_broker_the_segments_are_told() {
+fn running_broker_is_dumped_from_its_segments() {
     with_log(|path, directory| {
         directory.checkpoint_blocking().unwrap();
         let (lines, complaints) = dumped(&path.join("t-0"), "");

@@ -85,7 +85,7 @@ mod tests {
 
     /// The line is from Kafka 4.4's own tool, for these bytes.
     #[test]
-    fn the_fields_are_kafkas() {
+    fn transaction_log_json_matches_kafka() {
         let key = Bytes::from_static(b"\0\0\0\x07billing");
         let mut value = vec![0; 10];
         value.extend([0, 0, 0, 0, 0xea, 0x60, 0, 0xff, 0xff, 0xff, 0xff]);

@@ -44,11 +44,11 @@ pub(super) async fn run(args: HealthArgs) -> anyhow::Result<ExitCode> {
         let trust = args.nodes.tls()?;
         network = SecureNetwork::of_program(network, &trust)?;
     }
-    let asked = fetch::get(&*network, &node, "/readyz");
-    let answer = tokio::time::timeout(PATIENCE, asked)
+    let request = fetch::get(&*network, &node, "/readyz");
+    let response = tokio::time::timeout(PATIENCE, request)
         .await
         .with_context(|| format!("{node} has not answered in {PATIENCE:?}"))?
         .with_context(|| format!("no health from {node}; does ottla.http.listeners name it?"))?;
-    println!("{}", answer.body.trim_end());
-    Ok(if answer.status == 200 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    println!("{}", response.body.trim_end());
+    Ok(if response.status == 200 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

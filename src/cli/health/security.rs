@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_cluster_has_nothing_open() {
+    fn secured_cluster_has_no_security_findings() {
         let closed = [
             ("listeners", "A://:9092,SASL_SSL://:9093"),
             ("listener.security.protocol.map", "A:SASL_SSL"),
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_open_is_named_with_the_key_that_closes_it() {
+    fn security_findings_name_the_config_key_to_change() {
         let open = found(&[
             ("listeners", "PLAINTEXT://:9092,B://:9093"),
             ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,B:SASL_PLAINTEXT"),

@@ -9,14 +9,14 @@ use anyhow::{Context, anyhow, bail};
 use crate::client::{ClientFailure, Cluster};
 use crate::types::{ErrorCode, NodeId, TopicPartition};
 
-/// Asks `broker` to move its replica of `place` to the directory `to`.
+/// Asks `broker` to move its replica of `topic_partition` to the directory `to`.
 pub(super) async fn run(
     cluster: &Cluster,
     broker: NodeId,
-    place: &str,
+    topic_partition: &str,
     to: &str,
 ) -> anyhow::Result<ExitCode> {
-    let (topic, partition) = parse(place)?;
+    let (topic, partition) = parse(topic_partition)?;
     let brokers = cluster.live_brokers().await?;
     if !brokers.contains_key(&broker) {
         bail!("broker {broker} is not there; those in service are {}", ids(brokers.keys()));
@@ -32,18 +32,20 @@ pub(super) async fn run(
         Some(ErrorCode::InvalidReplicaAssignment) => ", as that directory is cordoned",
         _ => "",
     };
-    begun.with_context(|| format!("{place} cannot be moved to {to} on broker {broker}{why}"))?;
-    println!("Successfully started moving {place} to {to} on broker {broker}");
+    begun.with_context(|| {
+        format!("{topic_partition} cannot be moved to {to} on broker {broker}{why}")
+    })?;
+    println!("Successfully started moving {topic_partition} to {to} on broker {broker}");
     Ok(ExitCode::SUCCESS)
 }
 
 /// Parses `orders-3`. The partition follows the last dash, as in the names of logs.
-fn parse(place: &str) -> anyhow::Result<(&str, i32)> {
-    let parsed = place.rsplit_once('-').and_then(|(topic, partition)| {
+fn parse(topic_partition: &str) -> anyhow::Result<(&str, i32)> {
+    let parsed = topic_partition.rsplit_once('-').and_then(|(topic, partition)| {
         let partition = partition.parse().ok().filter(|partition| *partition >= 0)?;
         (!topic.is_empty()).then_some((topic, partition))
     });
-    parsed.ok_or_else(|| anyhow!("'{place}' is no TOPIC-PARTITION, as in orders-3"))
+    parsed.ok_or_else(|| anyhow!("'{topic_partition}' is no TOPIC-PARTITION, as in orders-3"))
 }
 
 fn ids<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
@@ -56,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_partition_follows_the_last_dash() {
+    fn topic_partition_is_split_at_the_last_dash() {
         assert_eq!(parse("orders-3").unwrap(), ("orders", 3));
         assert_eq!(parse("a-b-12").unwrap(), ("a-b", 12));
         for wrong in ["orders", "orders-", "-3", "orders-x", "orders--", ""] {

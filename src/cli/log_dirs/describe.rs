@@ -35,15 +35,15 @@ pub(super) async fn run(
     if !human_readable {
         writeln!(out, "Querying brokers for log directories information")?;
     }
-    let mut answers = BTreeMap::new();
+    let mut described = BTreeMap::new();
     for &broker in &wanted {
-        answers.insert(broker, cluster.log_dirs(broker).await?);
+        described.insert(broker, cluster.log_dirs(broker).await?);
     }
     if human_readable {
-        write!(out, "{}", table(&answers, topics))?;
+        write!(out, "{}", table(&described, topics))?;
     } else {
         writeln!(out, "Received log directory information from brokers {}", ids(&wanted))?;
-        writeln!(out, "{}", serde_json::to_string(&document(&answers, topics))?)?;
+        writeln!(out, "{}", serde_json::to_string(&document(&described, topics))?)?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -53,7 +53,7 @@ fn ids(brokers: &BTreeSet<NodeId>) -> String {
 }
 
 /// Each broker's answer.
-type Answers = BTreeMap<NodeId, Vec<DescribeLogDirsResult>>;
+type LogDirsByBroker = BTreeMap<NodeId, Vec<DescribeLogDirsResult>>;
 
 /// Kafka's JSON document.
 #[derive(Debug, Serialize)]
@@ -89,14 +89,14 @@ struct Replica {
     is_future: bool,
 }
 
-fn document(answers: &Answers, topics: &[String]) -> Document {
+fn document(described: &LogDirsByBroker, topics: &[String]) -> Document {
     let log_dir = |result: &DescribeLogDirsResult| LogDir {
         log_dir: result.log_dir.to_string(),
         error: error(result.error_code),
         is_cordoned: result.is_cordoned.then_some(true),
         partitions: replicas(result, topics),
     };
-    let brokers = answers.iter().map(|(broker, results)| Broker {
+    let brokers = described.iter().map(|(broker, results)| Broker {
         broker: broker.0,
         log_dirs: results.iter().map(log_dir).collect(),
     });
@@ -130,9 +130,9 @@ fn replicas(result: &DescribeLogDirsResult, topics: &[String]) -> Vec<Replica> {
 }
 
 /// Formats a line for each directory with its free space, followed by a line for each replica.
-fn table(answers: &Answers, topics: &[String]) -> String {
+fn table(described: &LogDirsByBroker, topics: &[String]) -> String {
     let mut text = String::new();
-    for (broker, results) in answers {
+    for (broker, results) in described {
         for result in results {
             // Writing to a string cannot fail.
             let _ = write!(text, "Broker: {broker}\tLogDir: {}", result.log_dir);
@@ -193,7 +193,7 @@ mod tests {
         DescribeLogDirsPartition, DescribeLogDirsTopic,
     };
 
-    fn answers() -> Answers {
+    fn described() -> LogDirsByBroker {
         let log = |index, size, lag, future| DescribeLogDirsPartition {
             partition_index: index,
             partition_size: size,
@@ -216,8 +216,8 @@ mod tests {
     }
 
     #[test]
-    fn the_document_is_kafkas() {
-        let all = serde_json::to_string(&document(&answers(), &[])).unwrap();
+    fn log_dirs_json_matches_kafka() {
+        let all = serde_json::to_string(&document(&described(), &[])).unwrap();
         assert_eq!(
             all,
             "{\"version\":1,\"brokers\":[{\"broker\":4,\"logDirs\":[\
@@ -228,7 +228,7 @@ mod tests {
              \"error\":\"org.apache.kafka.common.errors.KafkaStorageException\",\
              \"partitions\":[]}]}]}"
         );
-        let some = serde_json::to_string(&document(&answers(), &["u".to_owned()])).unwrap();
+        let some = serde_json::to_string(&document(&described(), &["u".to_owned()])).unwrap();
         assert!(!some.contains("t-0") && some.contains("u-3") && some.contains("/two"), "{some}");
     }
 
@@ -241,18 +241,18 @@ mod tests {
             is_cordoned: true,
             ..Default::default()
         };
-        let answers = BTreeMap::from([(NodeId(4), vec![one])]);
-        let all = serde_json::to_string(&document(&answers, &[])).unwrap();
+        let described = BTreeMap::from([(NodeId(4), vec![one])]);
+        let all = serde_json::to_string(&document(&described, &[])).unwrap();
         assert!(all.contains("\"logDir\":\"/one\",\"error\":null,\"isCordoned\":true,"), "{all}");
         let expected =
             "Broker: 4\tLogDir: /one\tPartitions: 0\tUsable: 1.0 KiB of 1.0 KiB\tcordoned\n";
-        assert_eq!(table(&answers, &[]), expected);
+        assert_eq!(table(&described, &[]), expected);
     }
 
     #[test]
-    fn the_table_shows_room_and_what_is_on_its_way() {
+    fn table_shows_usable_space_future_replicas_and_offline_dirs() {
         assert_eq!(
-            table(&answers(), &[]),
+            table(&described(), &[]),
             "Broker: 4\tLogDir: /one\tPartitions: 1\tUsable: 1.5 GiB of 10.0 GiB\n\
              \tPartition: t-0\tSize: 2.0 KiB\tOffsetLag: 0\n\
              \tPartition: u-3\tSize: 5 B\tOffsetLag: 7\tfuture\n\

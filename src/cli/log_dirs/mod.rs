@@ -86,8 +86,8 @@ pub(super) async fn run(args: LogDirsArgs) -> anyhow::Result<ExitCode> {
     let options = ClusterOptions::from_properties(&servers, "ottla-log-dirs", &properties)?;
     let cluster = connect(options).await?;
     match (args.broker, &args.topic_partition, &args.to) {
-        (Some(broker), Some(place), Some(to)) => {
-            alter::run(&cluster, NodeId(broker), place, to).await
+        (Some(broker), Some(topic_partition), Some(to)) => {
+            alter::run(&cluster, NodeId(broker), topic_partition, to).await
         }
         _ => {
             let topics = args.topic_list.as_deref().map(names).unwrap_or_default();

@@ -19,7 +19,7 @@ use crate::protocol::own::verify_logs::{
 use crate::types::NodeId;
 
 /// The interval between progress requests.
-const ASK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The state of damage that was repaired, in a broker's response.
 const MENDED: i8 = 1;
 /// The only version of the request.
@@ -54,11 +54,11 @@ pub(super) async fn run(cluster: &Cluster, wanted: Wanted) -> anyhow::Result<Exi
         eprintln!("Verifying {total_bytes} bytes on {} brokers", all.len());
     }
     while all.iter().any(|one| !one.last.is_done) {
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         for one in all.iter_mut().filter(|one| !one.last.is_done) {
             let id = one.last.verification_id;
             let request = VerifyLogsRequest { verification_id: id, ..Default::default() };
-            one.last = ask(&one.connection, one.broker, &request).await?;
+            one.last = verify_logs(&one.connection, one.broker, &request).await?;
         }
         let verified: i64 = all.iter().map(|one| one.last.verified_bytes).sum();
         let found: usize = all.iter().map(|one| one.last.findings.len()).sum();
@@ -95,13 +95,13 @@ async fn begin(cluster: &Cluster, wanted: &Wanted) -> anyhow::Result<Vec<UnderWa
     let mut all = Vec::new();
     for broker in live.keys().copied().filter(|broker| is_wanted(&broker)) {
         let connection = cluster.broker(broker).await?;
-        let last = ask(&connection, broker, &request).await?;
+        let last = verify_logs(&connection, broker, &request).await?;
         all.push(UnderWay { broker, connection, last });
     }
     Ok(all)
 }
 
-async fn ask(
+async fn verify_logs(
     connection: &BrokerClient,
     broker: NodeId,
     request: &VerifyLogsRequest,
@@ -131,16 +131,19 @@ fn bar() -> ProgressBar {
 }
 
 /// Formats the findings of one broker.
-fn lines(broker: NodeId, told: &VerifyLogsResponse) -> Vec<String> {
-    let mut lines: Vec<String> =
-        told.findings.iter().map(|finding| format!("Broker {broker}: {}", line(finding))).collect();
-    let mended = told.findings.iter().filter(|finding| finding.state == MENDED).count();
-    let damage = match told.findings.len() {
+fn lines(broker: NodeId, response: &VerifyLogsResponse) -> Vec<String> {
+    let mut lines: Vec<String> = response
+        .findings
+        .iter()
+        .map(|finding| format!("Broker {broker}: {}", line(finding)))
+        .collect();
+    let mended = response.findings.iter().filter(|finding| finding.state == MENDED).count();
+    let damage = match response.findings.len() {
         0 => "no damage".to_owned(),
         found if mended == found => format!("{found} damaged, all mended"),
         found => format!("{found} damaged, {mended} mended"),
     };
-    let (segments, bytes) = (told.verified_segments, told.verified_bytes);
+    let (segments, bytes) = (response.verified_segments, response.verified_bytes);
     lines.push(format!("Broker {broker}: {segments} segments, {bytes} bytes: {damage}"));
     lines
 }
@@ -164,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_found_is_told_with_what_became_of_it() {
+    fn verify_output_lists_damage_and_whether_it_was_repaired() {
         let finding = |state, obstacle: Option<&str>| VerifyLogsFinding {
             log_dir: "/d".into(),
             topic: "orders".into(),
@@ -177,20 +180,23 @@ mod tests {
             state,
             obstacle: obstacle.map(Into::into),
         };
-        let told = |findings| VerifyLogsResponse {
+        let response = |findings| VerifyLogsResponse {
             verified_bytes: 512,
             verified_segments: 2,
             findings,
             ..Default::default()
         };
         assert_eq!(
-            lines(NodeId(1), &told(Vec::new())),
+            lines(NodeId(1), &response(Vec::new())),
             ["Broker 1: 2 segments, 512 bytes: no damage"]
         );
         let place = "Broker 2: orders-3 in /d, segment 100 from byte 61: \
                      offsets 101 to 104 are damaged (bad)";
         assert_eq!(
-            lines(NodeId(2), &told(vec![finding(1, None), finding(2, Some("nobody has them"))])),
+            lines(
+                NodeId(2),
+                &response(vec![finding(1, None), finding(2, Some("nobody has them"))])
+            ),
             [
                 format!("{place}: mended"),
                 format!("{place}: NOT MENDED: nobody has them"),
@@ -198,7 +204,7 @@ mod tests {
             ]
         );
         assert_eq!(
-            lines(NodeId(2), &told(vec![finding(1, None)]))[1],
+            lines(NodeId(2), &response(vec![finding(1, None)]))[1],
             "Broker 2: 2 segments, 512 bytes: 1 damaged, all mended"
         );
     }

@@ -1,6 +1,7 @@
-//! `metadata-quorum`: `kafka-metadata-quorum.sh` by its flags and its output. `voters` adds and removes
-//! controllers.
-//! `metadata-quorum --unsafe-recover` is Ottla's own: see [`unsafe_recover`].
+//! `metadata-quorum`: `kafka-metadata-quorum.sh` by its flags and its output.
+//!
+//! - [`voters`]: adds and removes controllers
+//! - [`unsafe_recover`]: `--unsafe-recover`, which is Ottla's own
 
 mod unsafe_recover;
 mod voters;
@@ -84,14 +85,14 @@ pub(super) async fn run(args: MetadataQuorumArgs) -> anyhow::Result<ExitCode> {
             let file = args.nodes.properties()?;
             let newcomer = voters::newcomer(controller_id, &file)?;
             let (cluster, endpoints) = args.nodes.connect_by_any_file(CLIENT).await?;
-            let mut quorum = ask(&cluster, endpoints).await?;
+            let mut quorum = describe_quorum(&cluster, endpoints).await?;
             let directory = voters::joined(&quorum, newcomer)?;
             if !dry_run {
                 cluster.add_raft_voter(newcomer, directory).await?;
-                quorum = ask(&cluster, endpoints).await?;
+                quorum = describe_quorum(&cluster, endpoints).await?;
             }
-            let told = voters::added(&quorum, (newcomer, directory), &file, dry_run);
-            writeln!(std::io::stdout(), "{told}")?;
+            let message = voters::added(&quorum, (newcomer, directory), &file, dry_run);
+            writeln!(std::io::stdout(), "{message}")?;
         }
         Action::RemoveController {
             controller_id,
@@ -100,7 +101,7 @@ pub(super) async fn run(args: MetadataQuorumArgs) -> anyhow::Result<ExitCode> {
             unregister,
         } => {
             let (cluster, endpoints) = args.nodes.connect(CLIENT).await?;
-            let quorum = ask(&cluster, endpoints).await?;
+            let quorum = describe_quorum(&cluster, endpoints).await?;
             let controller = (NodeId(controller_id), controller_directory_id);
             voters::remove(&cluster, &quorum, controller, dry_run, unregister).await?;
         }
@@ -127,7 +128,7 @@ async fn describe(
         _ => {}
     }
     let (cluster, endpoints) = nodes.connect(CLIENT).await?;
-    let quorum = ask(&cluster, endpoints).await?;
+    let quorum = describe_quorum(&cluster, endpoints).await?;
     let mut out = BufWriter::new(std::io::stdout());
     if status {
         quorum.print_status(&mut out)?;
@@ -139,7 +140,7 @@ async fn describe(
     Ok(())
 }
 
-async fn ask(cluster: &Cluster, endpoints: Endpoints) -> anyhow::Result<Quorum> {
+async fn describe_quorum(cluster: &Cluster, endpoints: Endpoints) -> anyhow::Result<Quorum> {
     let cluster_id = cluster.cluster_id(endpoints).await?;
     let response = cluster.describe_quorum().await?;
     for trouble in &response.troubles {

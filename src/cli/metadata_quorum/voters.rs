@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newcomer_stands_in_its_own_file() {
+    fn new_controller_id_and_listeners_come_from_its_config_file() {
         let mut file = Properties::default();
         let says = |flag, file: &Properties| newcomer(flag, file).map_err(|it| it.to_string());
         assert_eq!(says(Some(4), &file), Ok(NodeId(4)));

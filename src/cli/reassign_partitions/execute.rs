@@ -8,7 +8,7 @@ use anyhow::{bail, ensure};
 use crate::cli::kafka_name;
 use crate::cli::known_cluster::KnownCluster;
 use crate::cli::reassign_partitions::file::{Plan, json};
-use crate::cli::reassign_partitions::{joined, moves, plural, say, throttles};
+use crate::cli::reassign_partitions::{joined, moves, plural, print_line, throttles};
 use crate::client::log_sizes::LogSizes;
 use crate::client::{ClientFailure, Cluster};
 use crate::metadata::layout::Layout;
@@ -32,7 +32,7 @@ pub(super) struct Wanted {
 }
 
 pub(super) async fn run(cluster: &Cluster, plan: &Plan, wanted: &Wanted) -> anyhow::Result<()> {
-    let KnownCluster { layout, .. } = KnownCluster::ask(cluster).await?;
+    let KnownCluster { layout, .. } = KnownCluster::describe(cluster).await?;
     ensure!(
         wanted.is_additional || layout.reassigned().next().is_none(),
         "Cannot execute because there is an existing partition assignment. Use --additional to \
@@ -51,13 +51,13 @@ pub(super) async fn run(cluster: &Cluster, plan: &Plan, wanted: &Wanted) -> anyh
     if let Some(missing) = plan.replicas.keys().find(|partition| !now.contains_key(partition)) {
         bail!("Unable to find partition: {missing}");
     }
-    say(&format!(
+    print_line(&format!(
         "Current partition replica assignment\n\n{}\n\nSave this to use as the \
          --reassignment-json-file option during rollback",
         json(&now)?
     ))?;
     if wanted.throttle.or(wanted.moving_throttle).is_some() {
-        say(
+        print_line(
             "Warning: You must run --verify periodically, until the reassignment completes, to ensure \
              the throttle is removed.",
         )?;
@@ -69,7 +69,7 @@ pub(super) async fn run(cluster: &Cluster, plan: &Plan, wanted: &Wanted) -> anyh
     start(cluster, &layout, &plan.replicas, wanted.throttle, wanted.may_change_factor).await?;
     let ending = plural(plan.replicas.len());
     let partitions = joined(plan.replicas.keys());
-    say(&format!("Successfully started partition reassignment{ending} for {partitions}"))?;
+    print_line(&format!("Successfully started partition reassignment{ending} for {partitions}"))?;
     moves::begin(cluster, &plan.directories, wanted.moves_begin_within).await
 }
 
@@ -111,7 +111,7 @@ pub(super) async fn cancel(
     let partitions: BTreeSet<TopicPartition> = plan.replicas.keys().cloned().collect();
     let unfinished = cluster.reassignments(Some(&partitions)).await?;
     if unfinished.is_empty() {
-        say("None of the specified partition reassignments are active.")?;
+        print_line("None of the specified partition reassignments are active.")?;
     } else {
         let ending = plural(unfinished.len());
         let back = unfinished.keys().map(|partition| (partition.clone(), None)).collect();
@@ -122,15 +122,17 @@ pub(super) async fn cancel(
             "Error cancelling partition reassignment{ending} for: {reasons}"
         );
         let partitions = joined(unfinished.keys());
-        say(&format!("Successfully cancelled partition reassignment{ending} for: {partitions}"))?;
+        print_line(&format!(
+            "Successfully cancelled partition reassignment{ending} for: {partitions}"
+        ))?;
     }
-    let places = moves::places(cluster, &plan.directories).await?;
-    let back: moves::Directories = places
+    let locations = moves::locations(cluster, &plan.directories).await?;
+    let back: moves::Directories = locations
         .into_iter()
-        .filter_map(|(replica, place)| Some((replica, place.moves_from()?.to_owned())))
+        .filter_map(|(replica, location)| Some((replica, location.moves_from()?.to_owned())))
         .collect();
     match back.is_empty() {
-        true => say("None of the specified partition moves are active.")?,
+        true => print_line("None of the specified partition moves are active.")?,
         false => moves::begin(cluster, &back, Duration::ZERO).await?,
     }
     if !preserves_throttles {

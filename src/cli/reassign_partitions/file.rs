@@ -108,13 +108,13 @@ fn plan(text: &str) -> anyhow::Result<Plan> {
     ensure!(!file.partitions.is_empty(), "Partition reassignment list cannot be empty");
     let mut plan = Plan::default();
     for PlannedPartition { topic, partition, replicas, log_dirs } in file.partitions {
-        let place = TopicPartition::new(topic.as_str(), partition);
-        ensure!(!replicas.is_empty(), "Partition replica list cannot be empty: {place}");
+        let topic_partition = TopicPartition::new(topic.as_str(), partition);
+        ensure!(!replicas.is_empty(), "Partition replica list cannot be empty: {topic_partition}");
         let twice = (1..replicas.len()).find(|&at| replicas[..at].contains(&replicas[at]));
         if let Some(at) = twice {
             let id = replicas[at];
             bail!(
-                "Partition replica lists may not contain duplicate entries: {place} has {id} twice"
+                "Partition replica lists may not contain duplicate entries: {topic_partition} has {id} twice"
             );
         }
         let replicas: Vec<NodeId> = replicas.into_iter().map(NodeId).collect();
@@ -123,13 +123,14 @@ fn plan(text: &str) -> anyhow::Result<Plan> {
             ensure!(
                 given == needed,
                 "Size of replicas list {needed} is different from size of log dirs list {given} for \
-                 partition {place}"
+                 partition {topic_partition}"
             );
             let named = replicas.iter().zip(paths).filter(|(_, path)| path != ANY);
-            plan.directories.extend(named.map(|(&node, path)| ((node, place.clone()), path)));
+            plan.directories
+                .extend(named.map(|(&node, path)| ((node, topic_partition.clone()), path)));
         }
-        if plan.replicas.insert(place.clone(), replicas).is_some() {
-            bail!("Partition reassignment contains duplicate topic partitions: {place}");
+        if plan.replicas.insert(topic_partition.clone(), replicas).is_some() {
+            bail!("Partition reassignment contains duplicate topic partitions: {topic_partition}");
         }
     }
     Ok(plan)
@@ -137,9 +138,9 @@ fn plan(text: &str) -> anyhow::Result<Plan> {
 
 /// Writes replicas as a file for `--reassignment-json-file`, in one line.
 pub(super) fn json(replicas: &BTreeMap<TopicPartition, Vec<NodeId>>) -> anyhow::Result<String> {
-    let partitions = replicas.iter().map(|(place, replicas)| PlannedPartition {
-        topic: place.topic.as_str().to_owned(),
-        partition: place.partition.0,
+    let partitions = replicas.iter().map(|(topic_partition, replicas)| PlannedPartition {
+        topic: topic_partition.topic.as_str().to_owned(),
+        partition: topic_partition.partition.0,
         replicas: replicas.iter().map(|node| node.0).collect(),
         log_dirs: Some(vec![ANY.to_owned(); replicas.len()]),
     });
@@ -153,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_can_be_read() {
+    fn reassignment_json_round_trips() {
         let replicas = BTreeMap::from([
             (TopicPartition::new("a\"b", 0), vec![NodeId(2), NodeId(1)]),
             (TopicPartition::new("orders", 1), vec![NodeId(3)]),
@@ -167,14 +168,14 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_may_name_its_directory() {
+    fn reassignment_json_accepts_log_dirs() {
         let text = r#"{"partitions":[{"topic":"a","partition":0,"replicas":[1,2],"log_dirs":["any","/d"]}]}"#;
         let expected = [((NodeId(2), TopicPartition::new("a", 0)), "/d".to_owned())];
         assert_eq!(plan(text).unwrap().directories, expected.into());
     }
 
     #[test]
-    fn wrong_files_are_refused_with_the_mend() {
+    fn invalid_json_files_are_refused_with_a_hint() {
         let partition =
             |rest: &str| format!(r#"{{"partitions":[{{"topic":"a","partition":0,{rest}}}]}}"#);
         for (text, says) in [

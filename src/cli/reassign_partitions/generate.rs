@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, bail, ensure};
 
-use crate::cli::reassign_partitions::{file, joined, say};
+use crate::cli::reassign_partitions::{file, joined, print_line};
 use crate::client::Cluster;
 use crate::client::description::TopicDescription;
 use crate::client::options::Endpoints;
@@ -51,8 +51,11 @@ pub(super) async fn run(
         bail!("Unknown broker id {unknown}; in service are {there}");
     }
     let (now, proposed) = (replicas_of(&described), propose(&described, &candidates)?);
-    say(&format!("Current partition replica assignment\n{}\n", file::json(&now)?))?;
-    say(&format!("Proposed partition reassignment configuration\n{}", file::json(&proposed)?))?;
+    print_line(&format!("Current partition replica assignment\n{}\n", file::json(&now)?))?;
+    print_line(&format!(
+        "Proposed partition reassignment configuration\n{}",
+        file::json(&proposed)?
+    ))?;
     Ok(())
 }
 
@@ -145,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_placed_is_refused() {
+    fn too_few_brokers_or_partial_racks_are_refused() {
         let refused = |racks: &[Option<&str>]| {
             propose(&[topic("a", 1, 3)], &brokers(racks)).unwrap_err().to_string()
         };
@@ -154,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_are_named_once() {
+    fn broker_list_refuses_duplicates_and_non_numbers() {
         assert_eq!(broker_ids("2, 1").unwrap(), [NodeId(1), NodeId(2)].into());
         for (list, says) in [("1,1", "duplicate entries: 1"), ("1,x", "'x'"), ("", "''")] {
             assert!(broker_ids(list).unwrap_err().to_string().contains(says), "{list}");

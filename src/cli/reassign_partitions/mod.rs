@@ -136,7 +136,7 @@ pub(super) async fn run(args: ReassignPartitionsArgs) -> anyhow::Result<ExitCode
         (None, Some(plan)) => execute::cancel(&cluster, &plan, args.preserve_throttles).await?,
         (None, None) if args.list => {
             let found = cluster.reassignments(None).await?;
-            say(&listed(found.iter()))?;
+            print_line(&listed(found.iter()))?;
         }
         (None, None) => bail!("--reassignment-json-file is missing"),
     }
@@ -172,7 +172,7 @@ pub(super) fn plural(count: usize) -> &'static str {
 }
 
 /// Prints a line at once: what comes next may fail, and what was printed is needed then.
-fn say(line: &str) -> std::io::Result<()> {
+fn print_line(line: &str) -> std::io::Result<()> {
     let mut out = std::io::stdout();
     writeln!(out, "{line}")?;
     out.flush()
@@ -186,7 +186,7 @@ mod tests {
     use crate::types::NodeId;
 
     #[test]
-    fn reassignments_are_listed_as_kafka_lists_them() {
+    fn reassignment_list_matches_kafka() {
         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
         let one = |replicas: &[i32], adding: &[i32], removing: &[i32]| Reassignment {
             replicas: nodes(replicas),

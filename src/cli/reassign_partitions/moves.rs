@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 
-use crate::cli::reassign_partitions::{joined, plural, say};
+use crate::cli::reassign_partitions::{joined, plural, print_line};
 use crate::client::Cluster;
 use crate::protocol::messages::describe_log_dirs::DescribeLogDirsResult;
 use crate::types::{ErrorCode, NodeId, TopicPartition};
@@ -14,33 +14,33 @@ use crate::types::{ErrorCode, NodeId, TopicPartition};
 pub(super) type Directories = BTreeMap<(NodeId, TopicPartition), String>;
 
 /// The interval between attempts to move a replica that its broker does not have yet.
-const ASK_EVERY: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Where a replica lies.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct ReplicaLocation {
     now: Option<String>,
     /// The directory that it is being moved to.
     next: Option<String>,
 }
 
-impl Place {
+impl ReplicaLocation {
     /// The directory that it lies in, if it is being moved from there.
     pub(super) fn moves_from(&self) -> Option<&str> {
         self.next.as_ref().and(self.now.as_deref())
     }
 
     fn of(partition: &TopicPartition, dirs: &[DescribeLogDirsResult]) -> Self {
-        let mut place = Self::default();
+        let mut location = Self::default();
         for dir in dirs {
             let topics = dir.topics.iter().filter(|topic| *topic.name == *partition.topic.as_str());
             let logs = topics.flat_map(|topic| &topic.partitions);
             for log in logs.filter(|log| log.partition_index == partition.partition.0) {
                 let path = Some(dir.log_dir.as_str().to_owned());
-                *(if log.is_future_key { &mut place.next } else { &mut place.now }) = path;
+                *(if log.is_future_key { &mut location.next } else { &mut location.now }) = path;
             }
         }
-        place
+        location
     }
 
     /// Says in Kafka's words how far a move to `wanted` is.
@@ -68,10 +68,10 @@ impl Place {
 }
 
 /// Finds the replicas whose directories are named.
-pub(super) async fn places(
+pub(super) async fn locations(
     cluster: &Cluster,
     wanted: &Directories,
-) -> anyhow::Result<BTreeMap<(NodeId, TopicPartition), Place>> {
+) -> anyhow::Result<BTreeMap<(NodeId, TopicPartition), ReplicaLocation>> {
     if wanted.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -81,22 +81,22 @@ pub(super) async fn places(
     for broker in brokers.into_iter().filter(|broker| live.contains_key(broker)) {
         dirs.insert(broker, cluster.log_dirs(broker).await?);
     }
-    let place = |(broker, partition): &(NodeId, TopicPartition)| {
+    let location = |(broker, partition): &(NodeId, TopicPartition)| {
         let dirs = dirs.get(broker).map(Vec::as_slice).unwrap_or_default();
-        ((*broker, partition.clone()), Place::of(partition, dirs))
+        ((*broker, partition.clone()), ReplicaLocation::of(partition, dirs))
     };
-    Ok(wanted.keys().map(place).collect())
+    Ok(wanted.keys().map(location).collect())
 }
 
 /// Says how far the moves are. Also returns whether any is unfinished.
 pub(super) fn report(
     wanted: &Directories,
-    places: &BTreeMap<(NodeId, TopicPartition), Place>,
+    locations: &BTreeMap<(NodeId, TopicPartition), ReplicaLocation>,
 ) -> (Vec<String>, bool) {
-    let lines = places.iter().zip(wanted.values());
-    let lines =
-        lines.map(|(((broker, partition), place), dir)| place.report(*broker, partition, dir));
-    (lines.collect(), places.values().any(|place| place.next.is_some()))
+    let lines = locations.iter().zip(wanted.values());
+    let lines = lines
+        .map(|(((broker, partition), location), dir)| location.report(*broker, partition, dir));
+    (lines.collect(), locations.values().any(|location| location.next.is_some()))
 }
 
 /// Has brokers move replicas to their directories. New replicas first have to be there.
@@ -123,7 +123,7 @@ pub(super) async fn begin(
                     })?,
                 }
                 let path = left.remove(&(broker, partition.clone())).unwrap_or_default();
-                say(&format!(
+                print_line(&format!(
                     "Successfully started moving log directory to {path} for replica {partition} with \
                      broker {broker}"
                 ))?;
@@ -138,7 +138,7 @@ pub(super) async fn begin(
             let ending = plural(left.len());
             bail!("Timed out before log directory move{ending} could be started for: {replicas}");
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -147,28 +147,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_move_is_reported_by_where_the_replica_lies() {
-        let place = |now: Option<&str>, next: Option<&str>| Place {
+    fn log_dir_move_status_follows_current_and_future_directory() {
+        let location = |now: Option<&str>, next: Option<&str>| ReplicaLocation {
             now: now.map(str::to_owned),
             next: next.map(str::to_owned),
         };
-        for (place, says) in [
+        for (location, says) in [
             (
-                place(None, None),
+                location(None, None),
                 "Partition a-0 cannot be found in any live log directory on broker 1.",
             ),
-            (place(Some("/a"), Some("/b")), "Reassignment of replica a-0-1 is still in progress."),
             (
-                place(Some("/a"), Some("/c")),
+                location(Some("/a"), Some("/b")),
+                "Reassignment of replica a-0-1 is still in progress.",
+            ),
+            (
+                location(Some("/a"), Some("/c")),
                 "Partition a-0 on broker 1 is being moved to log dir /c instead of /b.",
             ),
-            (place(Some("/b"), None), "Reassignment of replica a-0-1 completed successfully."),
+            (location(Some("/b"), None), "Reassignment of replica a-0-1 completed successfully."),
             (
-                place(Some("/a"), None),
+                location(Some("/a"), None),
                 "Partition a-0 on broker 1 is not being moved from log dir /a to /b.",
             ),
         ] {
-            assert_eq!(place.report(NodeId(1), &TopicPartition::new("a", 0), "/b"), says);
+            assert_eq!(location.report(NodeId(1), &TopicPartition::new("a", 0), "/b"), says);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cli::reassign_partitions::{joined, plural, say};
+use crate::cli::reassign_partitions::{joined, plural, print_line};
 use crate::client::Cluster;
 use crate::client::throttles::MOVING_RATE;
 use crate::types::{NodeId, TopicPartition};
@@ -14,7 +14,7 @@ pub(super) async fn limit(
     rate: i64,
 ) -> anyhow::Result<()> {
     warn_of_away(&cluster.limit_copying(new, rate).await?);
-    say(&format!("The inter-broker throttle limit was set to {rate} B/s"))?;
+    print_line(&format!("The inter-broker throttle limit was set to {rate} B/s"))?;
     Ok(())
 }
 
@@ -25,7 +25,7 @@ pub(super) async fn limit_moves(
     rate: i64,
 ) -> anyhow::Result<()> {
     warn_of_away(&cluster.limit_brokers(brokers, &[MOVING_RATE], rate).await?);
-    say(&format!("The replica-alter-dir throttle limit was set to {rate} B/s"))?;
+    print_line(&format!("The replica-alter-dir throttle limit was set to {rate} B/s"))?;
     Ok(())
 }
 
@@ -42,11 +42,14 @@ pub(super) async fn clear<'a>(
 ) -> anyhow::Result<()> {
     let brokers = cluster.nodes().await?;
     let ending = plural(brokers.len());
-    say(&format!("Clearing broker-level throttles on broker{ending} {}", joined(brokers.keys())))?;
+    print_line(&format!(
+        "Clearing broker-level throttles on broker{ending} {}",
+        joined(brokers.keys())
+    ))?;
     cluster.free_brokers(brokers.into_keys()).await?;
     let topics: BTreeSet<&str> = partitions.map(|partition| partition.topic.as_str()).collect();
     let ending = plural(topics.len());
-    say(&format!("Clearing topic-level throttles on topic{ending} {}", joined(&topics)))?;
+    print_line(&format!("Clearing topic-level throttles on topic{ending} {}", joined(&topics)))?;
     cluster.free_topics(topics).await?;
     Ok(())
 }

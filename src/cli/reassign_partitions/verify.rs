@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cli::reassign_partitions::file::Plan;
-use crate::cli::reassign_partitions::{joined, moves, say, throttles};
+use crate::cli::reassign_partitions::{joined, moves, print_line, throttles};
 use crate::client::Cluster;
 use crate::types::{NodeId, TopicPartition};
 
@@ -14,18 +14,18 @@ pub(super) async fn run(
 ) -> anyhow::Result<()> {
     let unfinished = cluster.reassignments(None).await?;
     let now = cluster.replicas_of(plan.replicas.keys()).await?;
-    say("Status of partition reassignment:")?;
+    print_line("Status of partition reassignment:")?;
     for (partition, wanted) in &plan.replicas {
-        say(&report(partition, wanted, &now, unfinished.contains_key(partition)))?;
+        print_line(&report(partition, wanted, &now, unfinished.contains_key(partition)))?;
     }
-    let places = moves::places(cluster, &plan.directories).await?;
-    let (lines, is_moving) = moves::report(&plan.directories, &places);
+    let locations = moves::locations(cluster, &plan.directories).await?;
+    let (lines, is_moving) = moves::report(&plan.directories, &locations);
     for line in lines {
-        say(&line)?;
+        print_line(&line)?;
     }
     // Brokers that are done with this one may take part in another.
     if unfinished.is_empty() && !is_moving && !preserves_throttles {
-        say("")?;
+        print_line("")?;
         throttles::clear(cluster, plan.replicas.keys()).await?;
     }
     Ok(())
@@ -57,11 +57,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_is_reported_by_its_replicas() {
-        let place = TopicPartition::new("a", 0);
-        let now = BTreeMap::from([(place.clone(), vec![NodeId(1), NodeId(2)])]);
-        let report =
-            |ids: [i32; 2], is_unfinished| report(&place, &ids.map(NodeId), &now, is_unfinished);
+    fn reassignment_status_compares_current_and_target_replicas() {
+        let topic_partition = TopicPartition::new("a", 0);
+        let now = BTreeMap::from([(topic_partition.clone(), vec![NodeId(1), NodeId(2)])]);
+        let report = |ids: [i32; 2], is_unfinished| {
+            report(&topic_partition, &ids.map(NodeId), &now, is_unfinished)
+        };
         let other = TopicPartition::new("b", 0);
         assert_eq!(super::report(&other, &[], &now, false), "Partition b-0 does not exist.");
         assert_eq!(report([1, 2], true), "Reassignment of partition a-0 is still in progress.");

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn references_may_have_uris_as_names() {
+    fn schema_references_may_have_uris_as_names() {
         for (text, expected) in [
             ("common.proto=common-value:1", Some(("common.proto", "common-value", 1))),
             ("http://a/b?c=d=common:2", Some(("http://a/b?c=d", "common", 2))),
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn the_type_follows_from_the_files_name() {
+    fn schema_type_follows_the_file_extension() {
         for (name, expected) in [
             ("order.avsc", Some(SchemaType::Avro)),
             ("order.JSON", Some(SchemaType::Json)),

@@ -106,7 +106,7 @@ impl TopicsArgs {
             (self.delete, Action::Delete),
         ]
         .into_iter()
-        .filter_map(|(asked, action)| asked.then_some(action))
+        .filter_map(|(is_given, action)| is_given.then_some(action))
         .collect();
         let [action] = chosen[..] else {
             let example = if chosen.is_empty() { "; for example: ottla topics --list" } else { "" };
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn the_commands_of_kafkas_documentation_are_understood() {
+    fn kafka_topics_documentation_commands_parse() {
         for (line, expected) in [
             (
                 "--bootstrap-server localhost:9092 --create --topic my_topic_name \
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_that_do_not_go_together_are_refused() {
+    fn conflicting_topics_flags_are_refused() {
         for (line, says) in [
             (
                 "",

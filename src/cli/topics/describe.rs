@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lines_are_those_of_kafka_topics_4() {
+    fn describe_output_matches_kafka_topics_4() {
         assert_eq!(
             printed(&orders(), &configs(), Selection::default()),
             "Topic: orders\tTopicId: L2n0nNHlRmyHgTdAJGc8eg\tPartitionCount: 3\tReplicationFactor: 3\tConfigs: min.insync.replicas=2,segment.bytes=1048576\n\
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_that_a_reassignment_adds_do_not_count_yet() {
+    fn adding_replicas_do_not_count_as_under_replicated() {
         let mut topic = orders();
         topic.partitions = vec![partition(0, 1, &[1, 2])];
         let reassignment = Reassignment {
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_that_knows_no_elr_is_shown_so() {
+    fn missing_elr_is_printed_as_not_available() {
         let mut topic = orders();
         topic.partitions.truncate(1);
         topic.partitions[0].elr = None;
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn troubled_partitions_are_shown_without_their_topic() {
+    fn under_replicated_and_min_isr_filters_print_only_partitions() {
         let all = Selection::default();
         for (selection, shown) in [
             (Selection { under_replicated: true, ..all }, vec![1, 2]),
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn topics_without_overrides_are_left_out_where_that_is_asked() {
+    fn topics_with_overrides_flag_omits_topics_without_any() {
         let selection = Selection { with_overrides: true, ..Selection::default() };
         assert_eq!(printed(&orders(), &configs(), selection).lines().count(), 1);
         assert_eq!(printed(&orders(), &configs()[..1], selection), "");

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_whole_name_must_match() {
+    fn topic_regex_must_match_the_whole_name() {
         for (filter, topic, matches) in [
             ("orders", "orders", true),
             ("orders", "orders2", false),

@@ -13,7 +13,7 @@ pub(super) async fn change(
     topics: &[TopicName],
     factor: usize,
 ) -> anyhow::Result<usize> {
-    let KnownCluster { layout, .. } = KnownCluster::ask(cluster).await?;
+    let KnownCluster { layout, .. } = KnownCluster::describe(cluster).await?;
     let new = resized(&layout, &topics.iter().cloned().collect(), factor)?;
     if !new.is_empty() {
         execute::start(cluster, &layout, &new, None, true).await?;

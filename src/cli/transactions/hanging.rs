@@ -36,10 +36,10 @@ pub(super) async fn find(
     let limit_ms = args.max_transaction_timeout.saturating_mul(MS_PER_MINUTE);
     let node = args.broker_id.map(NodeId);
     let mut old = Vec::new();
-    for (place, producers) in cluster.describe_producers(&partitions, node).await? {
+    for (topic_partition, producers) in cluster.describe_producers(&partitions, node).await? {
         let open = producers?.into_iter().filter(|it| it.current_txn_start_offset >= 0);
         let of_age = open.filter(|it| now.0 - it.last_timestamp > limit_ms);
-        old.extend(of_age.map(|producer| (place.clone(), producer)));
+        old.extend(of_age.map(|producer| (topic_partition.clone(), producer)));
     }
     let ids: BTreeSet<ProducerId> =
         old.iter().map(|(_, producer)| ProducerId(producer.producer_id)).collect();
@@ -49,16 +49,17 @@ pub(super) async fn find(
         for listed in cluster.list_transactions(&ids, None, None).await? {
             let described = cluster.describe_transaction(&listed.id).await?;
             let partitions = described.partitions.into_iter();
-            expected.extend(partitions.map(|place| (listed.producer_id.0, place)));
+            expected
+                .extend(partitions.map(|topic_partition| (listed.producer_id.0, topic_partition)));
         }
     }
-    let hanging = old
-        .into_iter()
-        .filter(|(place, producer)| !expected.contains(&(producer.producer_id, place.clone())));
-    let rows = hanging.map(|(place, producer)| {
+    let hanging = old.into_iter().filter(|(topic_partition, producer)| {
+        !expected.contains(&(producer.producer_id, topic_partition.clone()))
+    });
+    let rows = hanging.map(|(topic_partition, producer)| {
         vec![
-            place.topic.to_string(),
-            place.partition.to_string(),
+            topic_partition.topic.to_string(),
+            topic_partition.partition.to_string(),
             producer.producer_id.to_string(),
             producer.producer_epoch.to_string(),
             producer.coordinator_epoch.to_string(),

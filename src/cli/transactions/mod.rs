@@ -1,5 +1,9 @@
 //! `transactions`: `kafka-transactions.sh` by its flags and its output, and `waiting` and `timeline`,
 //! which Kafka does not have.
+//!
+//! - [`hanging`]: `find-hanging`, the open transactions that their coordinator does not know
+//! - [`waiting`]: which transaction holds back the readers of committed records
+//! - [`table`](table::table): padded columns, as Kafka's tool prints them
 
 mod hanging;
 pub(in crate::cli) mod table;
@@ -88,7 +92,7 @@ struct PartitionArgs {
 }
 
 impl PartitionArgs {
-    fn place(&self) -> TopicPartition {
+    fn topic_partition(&self) -> TopicPartition {
         TopicPartition::new(self.topic.as_str(), self.partition)
     }
 }
@@ -212,13 +216,14 @@ async fn describe_producers(
     cluster: &Cluster,
     args: &DescribeProducersArgs,
 ) -> anyhow::Result<String> {
-    let place = args.partition.place();
+    let topic_partition = args.partition.topic_partition();
     let node = args.broker_id.map(NodeId);
-    let producers = cluster.describe_producers(&[place.clone()].into(), node).await?;
+    let producers = cluster.describe_producers(&[topic_partition.clone()].into(), node).await?;
     let producers = producers.into_values().next().unwrap_or(Ok(Vec::new()));
     let on = node.map_or("leader".to_owned(), |node| format!("broker {node}"));
-    let producers = producers
-        .with_context(|| format!("Failed to describe producers for partition {place} on {on}"))?;
+    let producers = producers.with_context(|| {
+        format!("Failed to describe producers for partition {topic_partition} on {on}")
+    })?;
     let rows = producers.into_iter().map(|it| {
         let start = match it.current_txn_start_offset {
             -1 => "None".to_owned(),
@@ -245,7 +250,7 @@ async fn describe_producers(
 }
 
 async fn abort(cluster: &Cluster, args: &AbortArgs) -> anyhow::Result<()> {
-    let place = args.partition.place();
+    let topic_partition = args.partition.topic_partition();
     let (producer, coordinator_epoch) = match (
         args.producer_id,
         args.producer_epoch,
@@ -256,12 +261,13 @@ async fn abort(cluster: &Cluster, args: &AbortArgs) -> anyhow::Result<()> {
             (ProducerIdAndEpoch::new(id, epoch), coordinator_epoch)
         }
         (_, _, _, Some(start)) => {
-            let producers = cluster.describe_producers(&[place.clone()].into(), None).await?;
+            let producers =
+                cluster.describe_producers(&[topic_partition.clone()].into(), None).await?;
             let producers = producers.into_values().next().unwrap_or(Ok(Vec::new()))?;
             let open = producers.iter().find(|it| it.current_txn_start_offset == start);
             let Some(open) = open else {
                 bail!(
-                    "Could not find any open transactions starting at offset {start} on partition {place}"
+                    "Could not find any open transactions starting at offset {start} on partition {topic_partition}"
                 );
             };
             let epoch = i16::try_from(open.producer_epoch)?;
@@ -269,6 +275,6 @@ async fn abort(cluster: &Cluster, args: &AbortArgs) -> anyhow::Result<()> {
         }
         _ => bail!("name the transaction by --start-offset"),
     };
-    let aborted = cluster.abort_in_partition(&place, producer, coordinator_epoch).await;
-    aborted.with_context(|| format!("cannot abort the transaction in {place}"))
+    let aborted = cluster.abort_in_partition(&topic_partition, producer, coordinator_epoch).await;
+    aborted.with_context(|| format!("cannot abort the transaction in {topic_partition}"))
 }

@@ -154,7 +154,7 @@ fn draw_timeline(frame: &mut Frame<'_>, view: &mut View, area: Rect) {
     let scrolled = view.scrolled.get(&Pane::Timeline).copied().unwrap_or(0);
     let mut lines: Vec<Line<'_>> = Vec::new();
     for event in view.shown_events().skip(scrolled) {
-        lines.extend(told(event, inside.width.into()).into_iter().rev().map(Line::from));
+        lines.extend(wrap_event(event, inside.width.into()).into_iter().rev().map(Line::from));
         if lines.len() >= height {
             break;
         }
@@ -187,7 +187,7 @@ fn table<'a, const N: usize>(names: [&'static str; N], rows: Vec<Vec<Span<'a>>>)
 }
 
 /// Wraps an event at `width` columns.
-fn told(event: &DescribedEvent, width: usize) -> Vec<String> {
+fn wrap_event(event: &DescribedEvent, width: usize) -> Vec<String> {
     let mut lines = vec![format!("{}  ", TimestampMs(event.facts.at_ms).time_of_day())];
     let mut used = INDENT;
     for word in event.sentence.split(' ') {
@@ -218,8 +218,8 @@ mod tests {
     use ratatui::crossterm::event::{KeyCode, KeyEvent};
 
     use super::*;
-    use crate::cli::watch::look::Seen;
-    use crate::cli::watch::view::tests::{at, counted, seen, view};
+    use crate::cli::watch::poll::Polled;
+    use crate::cli::watch::view::tests::{at, counted, polled, view};
 
     /// Returns the text on the screen, and the parts that flash.
     fn picture(view: &mut View, now: Monotonic, size: (u16, u16)) -> (Vec<String>, String) {
@@ -267,9 +267,9 @@ mod tests {
     }
 
     #[test]
-    fn a_death_flashes_and_is_shown_in_place() {
+    fn dead_broker_is_shown_as_down_and_flashes() {
         let mut view = view();
-        view.see(at(1000), Ok(seen(&[2, 3])));
+        view.update(at(1000), Ok(polled(&[2, 3])));
         let (lines, flashing) = picture(&mut view, at(1100), (130, 30));
         assert!(lines[0].ends_with("4 under-replicated"), "{lines:#?}");
         assert!(lines[3].starts_with("1   b1:9092  DOWN   0      0        4"), "{lines:#?}");
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_at_which_nothing_fits_are_drawn_all_the_same() {
+    fn tiny_terminals_are_drawn_without_a_panic() {
         let mut view = view();
         view.count(at(0), Ok(counted(50)));
         for size in [(1, 1), (10, 3), (80, 8), (300, 4), (20, 100)] {
@@ -290,11 +290,11 @@ mod tests {
     }
 
     #[test]
-    fn the_timeline_breaks_between_words() {
+    fn timeline_wraps_between_words() {
         let mut view = view();
         let event = view.events.pop_back().unwrap();
         for width in [0, 10, 30, 60, 200] {
-            let lines = told(&event, width);
+            let lines = wrap_event(&event, width);
             let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
             assert_eq!(words(&lines.join(" "))[1..], words(&event.sentence));
             let is_narrow = |line: &String| line.chars().count() <= width || words(line).len() <= 2;
@@ -303,24 +303,27 @@ mod tests {
     }
 
     #[test]
-    fn the_top_says_how_old_it_is_what_is_shown() {
+    fn header_shows_the_age_of_stale_metadata() {
         let mut view = view();
-        view.see(at(1), Ok(Seen { age: Some(Duration::from_millis(12_300)), ..seen(&[1, 2, 3]) }));
+        view.update(
+            at(1),
+            Ok(Polled { age: Some(Duration::from_millis(12_300)), ..polled(&[1, 2, 3]) }),
+        );
         let top = picture(&mut view, at(2), (80, 24)).0.swap_remove(0);
         assert!(top.contains("OUT OF DATE: no active controller heard for 12 s"), "{top}");
     }
 
     #[test]
-    fn what_went_wrong_is_said_at_the_bottom_until_it_is_well_again() {
+    fn footer_shows_an_error_until_a_poll_succeeds() {
         use crate::client::ClientFailure;
         let mut view = view();
-        view.see(at(1), Err(ClientFailure::Unsupported("it")));
+        view.update(at(1), Err(ClientFailure::Unsupported("it")));
         let bottom = |view: &mut View| picture(view, at(2), (80, 24)).0.pop().unwrap();
         assert_eq!(bottom(&mut view), "the broker does not support it");
         view.press(KeyEvent::from(KeyCode::Char('/')));
         view.press(KeyEvent::from(KeyCode::Char('o')));
         assert!(bottom(&mut view).starts_with("topics with: o"));
-        view.see(at(3), Ok(seen(&[1, 2, 3])));
+        view.update(at(3), Ok(polled(&[1, 2, 3])));
         view.press(KeyEvent::from(KeyCode::Enter));
         assert!(bottom(&mut view).starts_with("topics with 'o' (Esc shows all)"));
     }

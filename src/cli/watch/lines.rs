@@ -10,7 +10,7 @@ use crate::types::{NodeId, TimestampMs};
 
 /// The state as of the last printed lines.
 #[derive(Debug, Default)]
-pub struct Told {
+pub struct Printed {
     /// The number of events.
     events: usize,
     brokers: BTreeMap<NodeId, String>,
@@ -18,9 +18,9 @@ pub struct Told {
     trouble: Option<String>,
 }
 
-impl Told {
+impl Printed {
     /// Returns the lines for everything that has changed.
-    pub fn news(&mut self, view: &View) -> Vec<String> {
+    pub fn changes(&mut self, view: &View) -> Vec<String> {
         let mut lines = Vec::new();
         let events: Vec<_> = view.shown_of_newest(view.events_seen - self.events).collect();
         self.events = view.events_seen;
@@ -81,36 +81,36 @@ fn text(cells: &[Cell], column: usize) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::watch::view::tests::{at, counted, seen, view};
+    use crate::cli::watch::view::tests::{at, counted, polled, view};
 
     #[test]
-    fn each_change_is_told_once() {
-        let (mut view, mut told) = (view(), Told::default());
-        let first = told.news(&view);
+    fn each_change_is_printed_once() {
+        let (mut view, mut printed) = (view(), Printed::default());
+        let first = printed.changes(&view);
         assert_eq!(first.len(), 5, "{first:#?}");
         assert!(
             first[0].ends_with("UTC  orders-0: leader 1 → 3, because broker 1's connection broke")
         );
         assert_eq!(first[1], "broker 1: up (b1:9092)");
         assert_eq!(first[4], "group bar: Stable, is behind (lag 7)");
-        assert!(told.news(&view).is_empty());
+        assert!(printed.changes(&view).is_empty());
 
-        view.see(at(1), Ok(seen(&[2, 3])));
+        view.update(at(1), Ok(polled(&[2, 3])));
         view.count(at(1), Ok(counted(0)));
-        let next = told.news(&view);
+        let next = printed.changes(&view);
         assert_eq!(next[1..], ["broker 1: DOWN (b1:9092)", "group bar: gone"], "{next:#?}");
-        assert!(told.news(&view).is_empty());
+        assert!(printed.changes(&view).is_empty());
     }
 
     #[test]
-    fn a_groups_name_says_nothing_to_the_terminal() {
-        let (mut view, mut told) = (view(), Told::default());
-        told.news(&view);
+    fn control_characters_in_group_ids_are_replaced() {
+        let (mut view, mut printed) = (view(), Printed::default());
+        printed.changes(&view);
         let mut groups = counted(1);
         groups[0].id = "\x1b]0;mine\x07\nbroker 1: DOWN".to_owned();
         view.count(at(1), Ok(groups));
         assert_eq!(
-            told.news(&view),
+            printed.changes(&view),
             [
                 "group \u{fffd}]0;mine\u{fffd}\u{fffd}broker 1: DOWN: Stable, is behind (lag 7)",
                 "group bar: gone",

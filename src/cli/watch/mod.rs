@@ -1,18 +1,18 @@
 //! `watch`: a live full-screen view of brokers, partitions, groups and the timeline. If stdout is
 //! not a terminal, it prints changes as lines. Not one of Kafka's tools.
 //!
-//! - [`look`]: queries the cluster, at a bounded rate
+//! - [`poll`]: queries the cluster, at a bounded rate
 //! - [`view`]: the state, the part of it that is shown, and the keys. [`table`]: rows whose changed
 //!   cells flash
 //! - [`draw`]: draws the view in a terminal
 //! - [`lines`]: prints the view's changes as lines
 //!
-//! All modules but this one and [`look`] are pure: they turn times, keys and responses into a
+//! All modules but this one and [`poll`] are pure: they turn times, keys and responses into a
 //! picture or lines.
 
 mod draw;
 mod lines;
-mod look;
+mod poll;
 mod table;
 mod view;
 
@@ -31,7 +31,7 @@ use tokio::time::MissedTickBehavior;
 use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::client::{Cluster, ClusterOptions};
 use crate::types::Monotonic;
-use look::{Looker, groups};
+use poll::{Poller, groups};
 use view::{Pressed, View};
 
 /// The interval at which keys are read and changes are drawn.
@@ -74,8 +74,8 @@ pub(super) async fn run(args: WatchArgs) -> anyhow::Result<ExitCode> {
 
 async fn watch(cluster: &Arc<Cluster>, interval: Duration, mut view: View) -> anyhow::Result<()> {
     let mut interrupts = Interrupts::new()?;
-    let mut face = Face::open()?;
-    let mut looking = Box::pin(Looker::new(cluster).look_after(Duration::ZERO));
+    let mut output = Output::open()?;
+    let mut polling = Box::pin(Poller::new(cluster).poll_after(Duration::ZERO));
     let mut counting = Box::pin(groups(Arc::clone(cluster), Duration::ZERO));
     let mut frames = tokio::time::interval(FRAME);
     frames.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -83,21 +83,21 @@ async fn watch(cluster: &Arc<Cluster>, interval: Duration, mut view: View) -> an
         tokio::select! {
             biased;
             () = interrupts.next() => return Ok(()),
-            (looker, seen) = &mut looking => {
-                view.see(cluster.clock().monotonic(), seen);
-                looking = Box::pin(looker.look_after(interval));
+            (poller, polled) = &mut polling => {
+                view.update(cluster.clock().monotonic(), polled);
+                polling = Box::pin(poller.poll_after(interval));
             }
             counted = &mut counting => {
                 view.count(cluster.clock().monotonic(), counted);
                 counting = Box::pin(groups(Arc::clone(cluster), interval * GROUPS_EVERY));
             }
-            _ = frames.tick(), if face.has_keys() => {
+            _ = frames.tick(), if output.has_keys() => {
                 if press_all(&mut view)? == Pressed::Quit {
                     return Ok(());
                 }
             }
         }
-        face.show(&mut view, cluster.clock().monotonic())?;
+        output.show(&mut view, cluster.clock().monotonic())?;
     }
 }
 
@@ -117,33 +117,33 @@ fn press_all(view: &mut View) -> anyhow::Result<Pressed> {
 }
 
 /// The output: a full screen, or lines.
-enum Face {
+enum Output {
     Screen(Screen),
-    Lines(lines::Told),
+    Lines(lines::Printed),
 }
 
-impl Face {
-    fn open() -> anyhow::Result<Face> {
+impl Output {
+    fn open() -> anyhow::Result<Output> {
         Ok(match std::io::stdout().is_terminal() {
-            true => Face::Screen(Screen::open()?),
-            false => Face::Lines(lines::Told::default()),
+            true => Output::Screen(Screen::open()?),
+            false => Output::Lines(lines::Printed::default()),
         })
     }
 
     fn has_keys(&self) -> bool {
-        matches!(self, Face::Screen(_))
+        matches!(self, Output::Screen(_))
     }
 
     /// Shows the changes, if there are any.
     fn show(&mut self, view: &mut View, now: Monotonic) -> anyhow::Result<()> {
         match self {
-            Face::Screen(screen) if view.is_due(now) => {
+            Output::Screen(screen) if view.is_due(now) => {
                 screen.terminal.draw(|frame| draw::draw(frame, view, now))?;
             }
-            Face::Screen(_) => {}
-            Face::Lines(told) => {
+            Output::Screen(_) => {}
+            Output::Lines(printed) => {
                 let mut out = std::io::stdout().lock();
-                for line in told.news(view) {
+                for line in printed.changes(view) {
                     writeln!(out, "{line}")?;
                 }
                 out.flush()?;

@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_changes_flashes_and_what_is_there_at_first_does_not() {
+    fn changed_cells_flash_and_initial_ones_do_not() {
         let at = |ms| Monotonic(Duration::from_millis(ms));
         let row = |key: u8, texts: [&str; 2]| (key, texts.map(str::to_owned).to_vec());
         let mut table = Table::default();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
-use crate::cli::watch::look::{CountedGroup, Seen};
+use crate::cli::watch::poll::{CountedGroup, Polled};
 use crate::cli::watch::table::{Cell, Table};
 use crate::client::{ClientFailure, Metadata, PartitionMetadata};
 use crate::protocol::own::describe_timeline::DescribedEvent;
@@ -98,23 +98,23 @@ impl View {
     }
 
     /// Updates the view with the result of a round.
-    pub fn see(&mut self, now: Monotonic, seen: Result<Seen, ClientFailure>) {
+    pub fn update(&mut self, now: Monotonic, polled: Result<Polled, ClientFailure>) {
         self.is_touched = true;
-        let seen = match seen {
-            Ok(seen) => seen,
+        let polled = match polled {
+            Ok(polled) => polled,
             Err(failure) => {
                 self.trouble[0] = Some(failure.to_string());
                 return;
             }
         };
         self.trouble[0] = None;
-        let metadata = &*seen.metadata;
+        let metadata = &*polled.metadata;
         self.cluster_id = metadata.cluster_id.clone().unwrap_or_default();
         self.controller = metadata.controller;
-        self.age = seen.age;
+        self.age = polled.age;
         let internal = metadata.topics.iter().filter(|(_, topic)| topic.is_internal);
         self.internal = internal.map(|(name, _)| name.clone()).collect();
-        self.see_brokers(now, metadata);
+        self.update_brokers(now, metadata);
         let all = || partitions(metadata);
         self.under_replicated = all().filter(|(_, p)| p.isr.len() < p.replicas.len()).count();
         self.offline = all().filter(|(_, partition)| partition.leader.is_none()).count();
@@ -122,16 +122,16 @@ impl View {
         let scrolled = self.scrolled.entry(Pane::Timeline).or_default();
         if *scrolled > 0 {
             // Someone who reads older events keeps seeing them.
-            *scrolled += seen.events.len();
+            *scrolled += polled.events.len();
         }
-        self.events_seen += seen.events.len();
-        self.events.extend(seen.events);
+        self.events_seen += polled.events.len();
+        self.events.extend(polled.events);
         while self.events.len() > KEPT_EVENTS {
             self.events.pop_front();
         }
     }
 
-    fn see_brokers(&mut self, now: Monotonic, metadata: &Metadata) {
+    fn update_brokers(&mut self, now: Monotonic, metadata: &Metadata) {
         let up = &metadata.brokers;
         self.addresses.extend(up.iter().map(|(node, address)| (*node, address.to_string())));
         // Metadata lists only brokers in service. The others are known from replica lists and
@@ -319,7 +319,7 @@ pub mod tests {
 
     /// The result of a round with two topics, an internal one and an event. Of three brokers, those
     /// in `up` are running.
-    pub fn seen(up: &[i32]) -> Seen {
+    pub fn polled(up: &[i32]) -> Polled {
         let all = [1, 2, 3].map(NodeId);
         let up: Vec<NodeId> = up.iter().copied().map(NodeId).collect();
         let partition = |preferred: usize| {
@@ -360,7 +360,7 @@ pub mod tests {
         };
         let sentence = "orders-0: leader 1 → 3, because broker 1's connection broke".into();
         let events = vec![DescribedEvent { sentence, facts }];
-        Seen { metadata: Arc::new(metadata), age: None, events }
+        Polled { metadata: Arc::new(metadata), age: None, events }
     }
 
     pub fn counted(groups: usize) -> Vec<CountedGroup> {
@@ -376,7 +376,7 @@ pub mod tests {
     /// A view of a healthy cluster with one group.
     pub fn view() -> View {
         let mut view = View::new(String::new());
-        view.see(at(0), Ok(seen(&[1, 2, 3])));
+        view.update(at(0), Ok(polled(&[1, 2, 3])));
         view.count(at(0), Ok(counted(1)));
         view
     }
@@ -388,7 +388,7 @@ pub mod tests {
     }
 
     #[test]
-    fn topics_are_filtered_as_one_types() {
+    fn topic_filter_applies_while_typing() {
         let mut view = view();
         let shown = |view: &View| {
             let names = view.shown_partitions().map(|(name, _)| name.to_string());
@@ -407,12 +407,12 @@ pub mod tests {
     }
 
     #[test]
-    fn panes_scroll_between_their_ends() {
+    fn scrolling_stops_at_the_ends_of_each_pane() {
         let mut view = view();
         view.heights = [(Pane::Partitions, 2), (Pane::Groups, 10), (Pane::Timeline, 4)].into();
         view.count(at(0), Ok(counted(25)));
         for _ in 0..5 {
-            view.see(at(0), Ok(seen(&[1, 2, 3])));
+            view.update(at(0), Ok(polled(&[1, 2, 3])));
         }
         use KeyCode::{Down, End, Home, PageDown, PageUp, Tab, Up};
         for (pane, keys) in [
@@ -434,12 +434,12 @@ pub mod tests {
             }
             press(&mut view, [Tab]);
         }
-        view.see(at(0), Ok(seen(&[1, 2, 3])));
+        view.update(at(0), Ok(polled(&[1, 2, 3])));
         assert_eq!(view.scrolled[&Pane::Timeline], 6, "who reads what is past stays there");
     }
 
     #[test]
-    fn q_and_ctrl_c_end_it() {
+    fn q_and_ctrl_c_quit() {
         for key in [
             KeyEvent::from(KeyCode::Char('q')),
             KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL),
@@ -449,11 +449,11 @@ pub mod tests {
     }
 
     #[test]
-    fn it_is_drawn_while_anything_is_new_or_flashes() {
+    fn redraw_is_due_only_after_a_change_or_while_flashing() {
         let mut view = view();
         assert!(view.is_due(at(0)));
         assert!(!view.is_due(at(1)));
-        view.see(at(10), Ok(seen(&[2, 3])));
+        view.update(at(10), Ok(polled(&[2, 3])));
         assert!(view.is_due(at(11)) && view.is_due(at(1000)));
         assert!(!view.is_due(at(10_000)));
     }

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rebalance_is_a_row_that_ends_with_a_sentence() {
+    fn history_table_has_a_row_with_the_cause_per_rebalance() {
         let rows = [remembered(RebalanceCause::MemberLeft, "it was time")];
         assert_eq!(
             text(&rows, false),

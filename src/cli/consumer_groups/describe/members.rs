@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_appear_when_a_member_needs_them() {
+    fn instance_id_and_upgraded_columns_appear_when_needed() {
         let mut upgrading = group("Stable", vec![member("m1", &[("t", 0)]), member("m2", &[])]);
         upgrading.assignment_epoch = Some(7);
         upgrading.members[0].epoch = Some(6);

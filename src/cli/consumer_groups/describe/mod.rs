@@ -37,7 +37,7 @@ pub(super) async fn run(
     let mut is_whole = true;
     for (group, described) in cluster.describe_groups(&groups).await? {
         let in_java = in_java(&group, &described);
-        let described = match told(&group, described) {
+        let described = match description_or_message(&group, described) {
             Ok(described) => described,
             Err(line) => {
                 if kafka_name::is_used() {
@@ -64,7 +64,7 @@ pub(super) async fn run(
 }
 
 /// The description, or an error message.
-fn told(
+fn description_or_message(
     group: &str,
     described: Result<GroupDescription, ClientFailure>,
 ) -> Result<GroupDescription, String> {
@@ -118,14 +118,14 @@ async fn describe_offsets(
     }
     let ends = cluster.log_offsets(&partitions, LogPoint::End, false).await?;
     if !kafka_name::is_used() {
-        tell_of_transactions(cluster, &partitions).await;
+        warn_of_open_transactions(cluster, &partitions).await;
     }
     Ok(offsets::table(group, &committed, &ends, is_verbose))
 }
 
 /// Says on stderr for which open transactions the group's members wait, if they read committed
 /// records only. A broker that does not tell is no reason to describe nothing.
-async fn tell_of_transactions(cluster: &Cluster, partitions: &BTreeSet<TopicPartition>) {
+async fn warn_of_open_transactions(cluster: &Cluster, partitions: &BTreeSet<TopicPartition>) {
     let open = cluster.holding_back(partitions).await.unwrap_or_default();
     let now = SystemClock::new().wall();
     for transaction in &open {
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_that_are_not_there_or_not_stable_are_remarked_upon() {
+    fn missing_empty_or_rebalancing_groups_get_a_message() {
         for (state, expected) in [
             ("Stable", None),
             ("Empty", Some("Consumer group 'readers' has no active members.")),
@@ -198,15 +198,19 @@ mod tests {
         }
         let absent = "Consumer group 'readers' does not exist.";
         let refused = |code| ClientFailure::Refused { code, message: None };
-        assert_eq!(told("readers", Ok(group("Dead", Vec::new()))).unwrap_err(), absent);
+        assert_eq!(
+            description_or_message("readers", Ok(group("Dead", Vec::new()))).unwrap_err(),
+            absent
+        );
         let unknown = Err(refused(ErrorCode::GroupIdNotFound));
-        assert_eq!(told("readers", unknown).unwrap_err(), absent);
-        let denied = told("readers", Err(refused(ErrorCode::GroupAuthorizationFailed)));
+        assert_eq!(description_or_message("readers", unknown).unwrap_err(), absent);
+        let denied =
+            description_or_message("readers", Err(refused(ErrorCode::GroupAuthorizationFailed)));
         assert!(denied.unwrap_err().starts_with("cannot describe group 'readers': "));
     }
 
     #[test]
-    fn an_assignment_is_one_word() {
+    fn assignment_is_printed_sorted_and_without_spaces() {
         for (all, text) in
             [(&[][..], "-"), (&[("a", 1)], "a:1"), (&[("b", 2), ("a", 10), ("a", 9)], "a:9,10;b:2")]
         {

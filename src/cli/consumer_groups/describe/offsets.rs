@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_kafkas() {
+    fn offsets_and_lag_table_matches_kafka() {
         let group =
             group("Stable", vec![member("m1", &[("t", 0)]), member("m2", &[("t", 1), ("t", 2)])]);
         let committed = committed(&[("t", 0, 5), ("t", 1, 7), ("gone", 0, 4)]);
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn verbose_shows_the_leaders_epoch() {
+    fn verbose_shows_the_leader_epoch() {
         let group = group("Empty", Vec::new());
         let committed = committed(&[("t", 0, 5), ("t", 1, 4)]);
         let text = table(&group, &committed, &BTreeMap::new(), true);

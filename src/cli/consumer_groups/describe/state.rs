@@ -32,7 +32,7 @@ mod tests {
     use crate::cli::consumer_groups::describe::tests::{group, member};
 
     #[test]
-    fn the_table_is_kafkas() {
+    fn group_state_table_matches_kafka() {
         let mut group = group("Stable", vec![member("m", &[])]);
         assert_eq!(
             table(&group, false),

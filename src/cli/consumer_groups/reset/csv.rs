@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_exported_can_be_imported() {
+    fn exported_offsets_csv_round_trips() {
         let one = plan(&["g"]);
         assert_eq!(write(&one, true), "a,0,5\nb,12,0\n");
         assert_eq!(read(&write(&one, true), Some("g")).unwrap(), one);
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_from_a_spreadsheet_says_what_the_clean_one_does() {
+    fn spreadsheet_csv_variants_parse_like_the_plain_file() {
         let clean = plan(&["g"]);
         for text in [
             "a,0,5\nb,12,0",
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_be_another_offset_is_refused() {
+    fn malformed_or_ambiguous_csv_lines_are_refused() {
         for (text, group, says) in [
             ("t,0,1", None, "line 1, 't,0,1': it names no group"),
             ("t,0", Some("g"), "line 1, 't,0': that is no offset of a partition; a line is topic,"),

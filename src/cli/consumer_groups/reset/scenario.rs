@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reset_means_for_a_partition() {
+    fn each_reset_scenario_gives_the_new_offset_or_an_error() {
         let none = Known { start: Some(Offset(10)), end: Some(Offset(20)), ..Known::default() };
         let committed = Known { committed: Some(Offset(15)), ..none };
         let timed = Known { at_time: Some(Offset(12)), ..none };

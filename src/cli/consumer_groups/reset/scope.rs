@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_may_name_partitions() {
+    fn topic_flag_accepts_a_partition_list() {
         for (text, expected) in [
             ("orders", Ok(None)),
             ("orders:0", Ok(Some(vec![0]))),

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_read_as_java_reads_them() {
+    fn iso_durations_are_parsed_as_in_java() {
         for (text, expected) in [
             ("PT0S", Some(0)),
             ("PT1S", Some(1_000)),
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_duration_counts_back_from_now() {
+    fn by_duration_counts_back_from_now() {
         assert_eq!(IsoDuration { ms: 1 }.before(TimestampMs(10)), TimestampMs(9));
         assert_eq!(IsoDuration { ms: -1 }.before(TimestampMs(10)), TimestampMs(11));
     }

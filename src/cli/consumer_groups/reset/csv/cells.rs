@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cells_are_told_apart() {
+    fn csv_is_split_into_cells_respecting_quotes() {
         for (text, expected) in [
             ("a,b", &[(1, &["a", "b"][..])][..]),
             ("a,\r\n\r\nb\r", &[(1, &["a", ""]), (3, &["b"])]),

@@ -18,7 +18,7 @@ const COUNTED_GROUPS: usize = 100;
 
 /// The result of one round.
 #[derive(Debug, Clone, Default)]
-pub struct Seen {
+pub struct Polled {
     pub metadata: Arc<Metadata>,
     /// The metadata's age, if they may be out of date.
     pub age: Option<Duration>,
@@ -39,30 +39,30 @@ pub struct CountedGroup {
 }
 
 /// Queries any broker that answers, and remembers the last event that it has seen.
-pub struct Looker {
+pub struct Poller {
     cluster: Arc<Cluster>,
     /// None until the first events have arrived.
     follower: Option<Follower>,
 }
 
-impl Looker {
-    pub fn new(cluster: &Arc<Cluster>) -> Looker {
-        Looker { cluster: Arc::clone(cluster), follower: None }
+impl Poller {
+    pub fn new(cluster: &Arc<Cluster>) -> Poller {
+        Poller { cluster: Arc::clone(cluster), follower: None }
     }
 
     /// Runs one round, after a pause.
-    pub async fn look_after(mut self, pause: Duration) -> (Looker, Result<Seen, ClientFailure>) {
+    pub async fn poll_after(mut self, pause: Duration) -> (Poller, Result<Polled, ClientFailure>) {
         tokio::time::sleep(pause).await;
-        let seen = self.look().await;
-        (self, seen)
+        let polled = self.poll().await;
+        (self, polled)
     }
 
-    async fn look(&mut self) -> Result<Seen, ClientFailure> {
+    async fn poll(&mut self) -> Result<Polled, ClientFailure> {
         let cluster = &self.cluster;
         let metadata = cluster.retry("the metadata", || cluster.refresh(None, false)).await?;
         let age = cluster.old_metadata().await?.map(|(_, age)| age);
         let events = match &mut self.follower {
-            Some(follower) => follower.news(cluster, EVENTS, None).await?,
+            Some(follower) => follower.poll(cluster, EVENTS, None).await?,
             None => {
                 let mut events = cluster.timeline(TimelinePart::Newest, EVENTS, None).await?.events;
                 events.reverse();
@@ -71,7 +71,7 @@ impl Looker {
                 events
             }
         };
-        Ok(Seen { metadata, age, events })
+        Ok(Polled { metadata, age, events })
     }
 }
 
