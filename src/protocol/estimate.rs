@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counting_ends_once_the_response_is_large() {
+    fn estimate_stops_counting_once_the_response_is_large() {
         let mut estimate = Estimate::default();
         estimate.add([LARGE_RESPONSE_BYTES]);
         assert!(!estimate.is_large());

@@ -38,7 +38,7 @@ fn some() -> Versions {
 }
 
 #[test]
-fn each_version_has_its_own_bytes() {
+fn each_message_version_round_trips_to_its_expected_bytes() {
     let table: [(i16, &[u8]); 3] = [
         (0, &[0, 0, 0, 0, 1, b't', 0, 0, 0, 1, 0, 0]),
         (1, &[0, 0, 0, 0, 0, 7, 0, 0, 1, b't', 0, 0, 0, 1, 0, 0]),
@@ -52,7 +52,7 @@ fn each_version_has_its_own_bytes() {
 }
 
 #[test]
-fn tagged_fields_are_written_in_order_and_only_where_they_are_not_default() {
+fn tagged_fields_are_written_in_order_and_omitted_if_default() {
     let message = Versions {
         tagged: 1,
         tagged_part: Part { weight: 2, share: 0.0 },
@@ -73,7 +73,7 @@ fn tagged_fields_are_written_in_order_and_only_where_they_are_not_default() {
 }
 
 #[test]
-fn tags_that_are_not_known_are_skipped() {
+fn unknown_tagged_fields_are_skipped() {
     let mut bytes = written(&some(), 2);
     bytes.pop();
     bytes.extend([2, 3, 8, 0, 0, 0, 0, 0, 0, 0, 5, 200, 1, 2, 9, 9]);
@@ -89,7 +89,7 @@ fn a_tagged_field_that_does_not_fill_its_size_is_an_error() {
 }
 
 #[test]
-fn what_a_version_cannot_say_is_refused() {
+fn field_or_null_that_a_version_lacks_is_an_error() {
     let mut writer = Writer::new();
     let lost = Versions { since_1: 8, ..some() }.encode(&mut writer, 0);
     assert_eq!(lost, Err(EncodeError::NotInVersion { field: "since_1", version: 0 }));
@@ -103,14 +103,14 @@ fn what_a_version_cannot_say_is_refused() {
 }
 
 #[test]
-fn a_text_too_long_for_its_length_is_refused() {
+fn string_too_long_for_its_length_prefix_is_an_error() {
     let message = Versions { text: Some("x".repeat(32_768).into()), ..Default::default() };
     assert_eq!(message.encode(&mut Writer::new(), 1), Err(EncodeError::TooLong(32_768)));
     assert_eq!(message.encode(&mut Writer::new(), 2), Ok(()));
 }
 
 #[test]
-fn a_count_is_held_against_what_its_elements_take_in_that_version() {
+fn array_count_is_checked_against_the_versions_minimum_element_size() {
     // Two bytes each before version 2: two parts fit into the four bytes that remain, three do not.
     let fits = [0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0];
     assert!(read::<Versions>(&fits, 0).is_ok());
@@ -145,7 +145,7 @@ fn unsigned_varints_have_one_to_five_bytes() {
 }
 
 #[test]
-fn a_writer_keeps_the_order_of_what_it_copies_and_what_it_keeps() {
+fn writer_keeps_copied_and_zero_copy_parts_in_order() {
     let large = Bytes::from(vec![1; 4096]);
     let small = Bytes::from(vec![2; 4095]);
     let mut inner = Writer::new();
@@ -167,7 +167,7 @@ fn a_writer_keeps_the_order_of_what_it_copies_and_what_it_keeps() {
 }
 
 #[test]
-fn an_owned_copy_does_not_hold_its_frame() {
+fn owned_str_copy_does_not_hold_its_frame() {
     let frame = Bytes::from(b"..text..".to_vec());
     let text = Str::from_utf8(frame.slice(2..6)).unwrap();
     assert_eq!(text, "text");

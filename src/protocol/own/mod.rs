@@ -1,6 +1,12 @@
 //! Ottla's own APIs, one file each, with keys from 10000 on, and the names of its own topics. The APIs
 //! are served on the brokers' listeners but not advertised; a client sends a version and learns from
 //! the response whether it is known.
+//!
+//! - [`verify_logs`]: checks a broker's segments against their checksums
+//! - [`describe_timeline`]: the events in the cluster, with their causes
+//! - [`describe_activity`]: a broker's recent throughput
+//! - [`search_records`]: searches a part of a log on its leader
+//! - [`alter_schemas`]: changes the schema registry on the leader of `_schemas`
 
 pub mod alter_schemas;
 pub mod describe_activity;
