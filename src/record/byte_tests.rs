@@ -57,7 +57,7 @@ fn two_records() -> [Record; 2] {
 }
 
 #[test]
-fn a_batch_written_by_hand_is_read_as_it_was_meant() {
+fn literal_batch_bytes_decode_to_the_expected_header_and_records() {
     let bytes = by_hand();
     let batch = batches(&bytes).next().unwrap().unwrap();
     batch.verify_crc().unwrap();
@@ -75,7 +75,7 @@ fn a_batch_written_by_hand_is_read_as_it_was_meant() {
 }
 
 #[test]
-fn the_builder_writes_what_was_written_by_hand() {
+fn builder_output_equals_the_literal_batch_bytes() {
     let mut builder = BatchBuilder::new(Offset(100)).leader_epoch(LeaderEpoch(7)).producer(
         ProducerId(9),
         ProducerEpoch(3),
@@ -112,7 +112,7 @@ fn records() -> impl Strategy<Value = Vec<Record>> {
 
 proptest! {
     #[test]
-    fn whatever_is_written_is_read_back(
+    fn random_records_round_trip_with_every_compression(
         records in records(),
         codec in proptest::sample::select(&Compression::ALL[..]),
         moved in 0..1_000_000_i64,
@@ -136,7 +136,7 @@ proptest! {
     }
 
     #[test]
-    fn garbage_is_refused_and_the_walk_ends(garbage in vec(any::<u8>(), 0..400)) {
+    fn garbage_is_refused_and_batch_iteration_ends(garbage in vec(any::<u8>(), 0..400)) {
         let walked = batches(&garbage.into()).take(100).collect::<Vec<_>>();
         prop_assert!(walked.len() < 100, "it does not end");
         for batch in walked.into_iter().flatten() {

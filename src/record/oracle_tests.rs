@@ -29,7 +29,7 @@ fn parse(bytes: &Bytes) -> Batch {
 }
 
 #[test]
-fn the_oracle_reads_what_we_write_and_we_read_what_it_writes() {
+fn batches_round_trip_through_the_oracle_codec() {
     for codec in Compression::ALL {
         let ours = builder(codec, 300).build().unwrap();
         let records = parse(&ours).records().unwrap();
@@ -57,7 +57,7 @@ fn the_oracle_reads_what_we_write_and_we_read_what_it_writes() {
 }
 
 #[test]
-fn cut_and_damaged_batches_are_errors_and_never_panics() {
+fn truncated_and_corrupt_batches_are_errors_and_never_panic() {
     for codec in Compression::ALL {
         let whole = builder(codec, 5).build().unwrap();
         for end in 1..whole.len() {
@@ -80,7 +80,7 @@ fn cut_and_damaged_batches_are_errors_and_never_panics() {
 }
 
 #[test]
-fn a_bomb_is_an_error() {
+fn decompression_bomb_is_an_error() {
     let content = vec![0; 1 << 20];
     for codec in Compression::ALL {
         let packed = codec.compress(&content).unwrap();
@@ -93,14 +93,14 @@ fn a_bomb_is_an_error() {
 }
 
 #[test]
-fn plain_snappy_is_read_too() {
+fn raw_snappy_without_xerial_framing_is_decompressed() {
     let packed = snap::raw::Encoder::new().compress_vec(b"hello hello hello").unwrap();
     let content = Compression::Snappy.decompress(&packed, 100).unwrap();
     assert_eq!(content, &b"hello hello hello"[..]);
 }
 
 #[test]
-fn a_leader_assigns_in_place() {
+fn assign_sets_offset_leader_epoch_and_append_time_in_place() {
     let mut batch = builder(Compression::Zstd, 3).build().unwrap().to_vec();
     assign(&mut batch, Offset(1000), LeaderEpoch(7), None).unwrap();
     let header = parse(&batch.clone().into()).header;
@@ -113,7 +113,7 @@ fn a_leader_assigns_in_place() {
 }
 
 #[test]
-fn old_formats_are_refused_by_name() {
+fn magic_0_and_1_are_refused_as_old_format() {
     for magic in [0, 1] {
         let mut bytes = [0; 26];
         bytes[16] = magic as u8;
@@ -122,7 +122,7 @@ fn old_formats_are_refused_by_name() {
 }
 
 #[test]
-fn markers_say_how_a_transaction_ended() {
+fn commit_and_abort_markers_round_trip() {
     for committed in [true, false] {
         let marker = EndTransactionMarker { committed, coordinator_epoch: LeaderEpoch(4) };
         let batch = marker.batch(TimestampMs(1), ProducerId(2), ProducerEpoch(3)).unwrap();
@@ -134,7 +134,7 @@ fn markers_say_how_a_transaction_ended() {
 }
 
 #[test]
-fn numbers_are_zigzag_and_bounded() {
+fn varints_are_zigzag_encoded_and_bounded() {
     let table: &[(i64, &[u8])] = &[
         (0, &[0]),
         (-1, &[1]),

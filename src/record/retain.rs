@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stays_of_a_batch_is_what_it_was() {
+    fn compacted_batch_keeps_its_header_and_retained_records() {
         for codec in Compression::ALL {
             for append_time in [None, Some(BASE + 9)] {
                 for horizon in [None, Some(TimestampMs(BASE + 86_400_000))] {
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_without_records_tells_its_producer_still() {
+    fn emptied_batch_keeps_last_offset_sequence_and_transactional_flag() {
         let before = batch(Compression::Zstd, None);
         let after = whole(emptied(&before.header).unwrap());
         assert_eq!(after.records().unwrap(), []);
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_records_are_an_error() {
+    fn truncated_or_corrupt_raw_records_never_panic() {
         let before = batch(Compression::None, None);
         let content = content(&before);
         for length in 0..content.len() {

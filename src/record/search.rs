@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn records_are_found_by_what_is_asked_of_them() {
+    fn search_finds_records_by_key_value_header_and_json_path() {
         let query = |text: &str| SearchQuery { text: text.to_owned(), ..Default::default() };
         let at = |path: &str, text: &str| SearchQuery {
             json_path: Some(path.to_owned()),
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn coded_records_are_searched_by_what_they_mean() {
+    fn search_matches_the_decoded_form_of_encoded_records() {
         let decode: Decode = Arc::new(|record| {
             let value = record.value.as_ref()?.strip_prefix(b"\xff")?.to_ascii_uppercase();
             Some(Record { value: Some(value.into()), ..record.clone() })
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_for_nothing_is_refused() {
+    fn empty_search_query_is_refused() {
         let nothing = SearchQuery { json_path: Some(String::new()), ..Default::default() };
         assert_eq!(Search::new(&nothing).err(), Some(SearchError::Empty));
     }
