@@ -1,21 +1,24 @@
 #!/usr/bin/env bash
-# Runs every check and test of the project, and sets up what they need.
+# Runs every check and test of the project.
 #
-# Needs: a Rust toolchain, a C compiler, make and Python 3. What else a part needs (kcat, the Python
-# clients, a browser, a JDK, a Docker engine) is set up where that can be done without asking; a part whose needs
-# cannot be met says so in one line and counts as skipped.
+# Needs: a Rust toolchain, a C compiler, make and Python 3. The clients' libraries and some tools are fetched into target/.
+# System packages (kcat, chromium, tmux) are installed only with INSTALL_SYSTEM_PACKAGES=1, which .ci/run sets; a JDK,
+# Maven, Go, Node.js and a Docker engine never are. What lacks something says so in one line, and is skipped.
 #
 # A test that fails runs twice more, by itself (scripts/steady.py). If it passes both times the run goes on, and shows
 # the test in the end as unsteady: mend such a test before anything else.
 #
 #   ./scripts/test.sh            everything
-#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit cluster console kafka clients java schemas deny compose
+#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java cluster clients schemas deny compose
 set -uo pipefail
 cd "$(dirname "$0")/.."
 
 export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
-# After the quick ones, those that take longest come first.
-known=(format lint scripts unit cluster console kafka clients java schemas deny compose)
+# The quick parts run first, then two lanes beside each other, which take about equally long on two cores.
+quick=(format lint scripts)
+left_lane=(unit console kafka java)
+right_lane=(cluster clients schemas deny compose)
+known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}")
 parts=("$@")
 [ ${#parts[@]} -gt 0 ] || parts=("${known[@]}")
 
@@ -115,25 +118,24 @@ for part in "${parts[@]}"; do
   [[ " ${known[*]} " == *" $part "* ]] || { echo "test.sh: no part is called '$part'; there are: ${known[*]}" >&2; exit 2; }
 done
 
-# Puts into `used` the processor time, in seconds, of all that this shell has run and waited for.
-measure() {
-  local file="$results/times.$BASHPID"
-  times >"$file" # A pipe or $(...) would be a shell of its own, which has run nothing.
-  used=$(awk -F '[ms ]+' 'NR == 2 { printf "%d", $1 * 60 + $2 + $3 * 60 + $4 }' "$file")
+results=$(mktemp -d)
+trap 'rm -rf "$results"' EXIT
+
+# Prints those of these parts that are to run.
+chosen() {
+  local part
+  for part in "$@"; do [[ " ${parts[*]} " != *" $part "* ]] || echo "$part"; done
 }
 
-# Runs parts one after another. Their results go into the folder $results.
-run_parts() {
-  local part started status used before took
-  for part in "$@"; do
+# Runs the chosen ones of these parts, one after another. Their results go into the folder $results.
+run_lane() {
+  local part status took TIMEFORMAT='%0R %U %S'
+  for part in $(chosen "$@"); do
     say "$part"
-    started=$SECONDS
-    measure
-    before=$used
-    "$part" 2>&1 | tee "$results/$part.log"
-    status=${PIPESTATUS[0]}
-    measure
-    took="$((SECONDS - started)) s, of which the processor worked $((used - before)) s"
+    # In a shell of its own, so that the other lane's processor time does not count.
+    (time "$part" 2>&1 | tee "$results/$part.log"; exit "${PIPESTATUS[0]}") 2>"$results/$part.time"
+    status=$?
+    took=$(awk '{ printf "%d s, of which the processor worked %d s", $1, $2 + $3 }' "$results/$part.time")
     case $status in
       0) echo "$part: ok, $took" ;;
       99) ;;
@@ -143,38 +145,16 @@ run_parts() {
   done
 }
 
-first=() rest=()
-for part in "${known[@]}"; do
-  [[ " ${parts[*]} " == *" $part "* ]] || continue
-  case $part in
-    format | lint | scripts) first+=("$part") ;;
-    *) rest+=("$part") ;;
-  esac
-done
-results=$(mktemp -d)
-trap 'rm -rf "$results"' EXIT
-
-# Runs the parts that nobody else has begun. The unit tests keep every core busy; what runs after them waits often
-# enough that one more part can run beside it.
-take_parts() {
-  local part
-  for part in "${rest[@]}"; do
-    mkdir "$results/$part.begun" 2>/dev/null || continue
-    run_parts "$part"
-    [ "$part" != unit ] || take_parts_in_two after-unit
-  done
-}
-
-# The output of the parts beside the others is printed in the end.
-take_parts_in_two() {
-  take_parts >"$results/beside.$1" 2>&1 &
-  (take_parts) # A shell of its own, in whose processor time the parts beside it do not count.
+run_lane "${quick[@]}"
+if [ -z "$(chosen "${left_lane[@]}")" ]; then
+  run_lane "${right_lane[@]}"
+else
+  # The right lane's output is printed in the end.
+  run_lane "${right_lane[@]}" >"$results/right_lane" 2>&1 &
+  run_lane "${left_lane[@]}"
   wait
-}
-
-run_parts "${first[@]}"
-take_parts_in_two from-the-start
-cat "$results"/beside.*
+  cat "$results/right_lane"
+fi
 
 passed=0 skipped=0 failures=()
 for part in "${parts[@]}"; do
