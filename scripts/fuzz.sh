@@ -23,7 +23,7 @@ targets=("$@")
 mkdir -p "${CARGO_TARGET_DIR:-target}"
 target_dir=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 seeds=$target_dir/fuzz-seeds
-SEEDS=$seeds cargo test --locked --quiet --test protocol -- --ignored seeds_are_written >/dev/null
+SEEDS=$seeds cargo test --locked --quiet --test protocol -- --ignored write_fuzz_seeds >/dev/null
 export CARGO_TARGET_DIR=$target_dir/fuzz
 cargo fuzz build "${project[@]}" --sanitizer none
 for target in "${targets[@]}"; do
