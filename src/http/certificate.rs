@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 
-use crate::broker::security::certificates::Told;
+use crate::broker::security::certificates::IssuedWarnings;
 use crate::net::secure::{LOOK, ServerTls, TlsError};
 use crate::security::tls::TlsSettings;
 use crate::types::Clock;
@@ -30,14 +30,14 @@ impl Certificate {
 
     /// Looks at the key store again and again.
     pub async fn keep(&self) {
-        let mut reported = Told::default();
+        let mut issued = IssuedWarnings::default();
         loop {
             let now_s = self.clock.wall().0.div_euclid(1_000);
             if let Err(error) = self.renew(now_s) {
                 tracing::error!("HTTP keeps its certificate: {error}");
             }
             let times = BTreeMap::from([("http".to_owned(), self.current.load().times())]);
-            for warning in reported.new_warnings(&times, now_s) {
+            for warning in issued.new_warnings(&times, now_s) {
                 tracing::warn!("{warning}");
             }
             tokio::time::sleep(LOOK).await;
