@@ -5,7 +5,7 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, StatusCode, header};
 use serde::de::DeserializeOwned;
 
-use super::refusal::RegistryRefusal;
+use super::reply::RegistryRefusal;
 
 /// The largest body. JSON may need six bytes for a character, and a schema may have 1 MiB.
 pub(super) const MAX_BODY_BYTES: usize = 8 << 20;

@@ -1,7 +1,7 @@
 //! The context in front of a path. The URL of a registry may end with `/contexts/{context}`: then
 //! all subjects that its clients name are in that context.
 
-use super::refusal::RegistryRefusal;
+use super::reply::RegistryRefusal;
 
 /// The context of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]

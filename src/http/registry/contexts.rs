@@ -7,8 +7,7 @@ use axum::http::StatusCode;
 
 use super::access::Access;
 use super::params::RequestParams;
-use super::refusal::RegistryRefusal;
-use super::reply::{Json, Reply};
+use super::reply::{Json, RegistryRefusal, Reply};
 use crate::schema::registry::{Answer, Change};
 
 /// Lists the contexts.

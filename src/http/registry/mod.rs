@@ -4,7 +4,7 @@
 //! - `subjects`, `versions`, `schemas`, `compatibility`, `config`, `mode`, `contexts`, `about`: one
 //!   file per resource
 //! - `params`, `body`: what a request says; `context`: the context in front of its path
-//! - `reply`, `refusal`: the form of answers and errors; `schema_body`: schemas in them; `format`:
+//! - `reply`: the form of responses and errors; `schema_body`: schemas in them; `format`:
 //!   the forms in which clients want a schema's text
 //! - `purpose`: which requests change something, for the guard
 //!
@@ -21,7 +21,6 @@ mod format;
 mod mode;
 mod params;
 pub(super) mod purpose;
-mod refusal;
 mod reply;
 mod schema_body;
 mod schemas;
@@ -41,7 +40,7 @@ use axum::routing::{MethodRouter, any, delete, get, post};
 
 use self::access::Access;
 use self::body::MAX_BODY_BYTES;
-pub(super) use self::refusal::RegistryRefusal;
+pub(super) use self::reply::RegistryRefusal;
 use crate::broker::schemas::Schemas;
 
 /// All paths of the registry, for a router with any state.

@@ -9,8 +9,7 @@ use serde::Serialize;
 use super::access::Access;
 use super::body::Body;
 use super::params::RequestParams;
-use super::refusal::RegistryRefusal;
-use super::reply::{Json, Reply};
+use super::reply::{Json, RegistryRefusal, Reply};
 use crate::schema::document::Document;
 use crate::schema::registry::{Answer, Change, Mode};
 

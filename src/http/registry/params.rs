@@ -8,7 +8,7 @@ use axum::http::header::USER_AGENT;
 use axum::http::request::Parts;
 
 use super::context::Context;
-use super::refusal::RegistryRefusal;
+use super::reply::RegistryRefusal;
 use crate::schema::registry::{Deleted, Page, Version};
 
 /// Clients send this header if they pass over members that they do not know.

@@ -7,8 +7,7 @@ use axum::extract::State;
 use super::access::Access;
 use super::body::Body;
 use super::params::RequestParams;
-use super::refusal::RegistryRefusal;
-use super::reply::{Json, Reply};
+use super::reply::{Json, RegistryRefusal, Reply};
 use super::schema_body::SchemaBody;
 use crate::schema::registry::{Answer, Change, NewSchema};
 

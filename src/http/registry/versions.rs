@@ -8,8 +8,7 @@ use super::access::Access;
 use super::body::Body;
 use super::format::formatted;
 use super::params::RequestParams;
-use super::refusal::RegistryRefusal;
-use super::reply::{Json, Reply, SchemaText};
+use super::reply::{Json, RegistryRefusal, Reply, SchemaText};
 use super::schema_body::SchemaBody;
 use crate::schema::registry::{Answer, Change, Deleted, NewSchema};
 
