@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::Registry;
 use super::config::Config;
-use super::content::{Content, Reference};
+use super::content::Content;
 use super::mode::Mode;
 use super::record::{Key, Record, VersionKey, integer, parse};
+use super::reference::Reference;
 use super::subject::Subject;
 use super::versions::Stored;
 use crate::schema::document::Document;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::fingerprint::fingerprint;
+use super::reference::Reference;
 use crate::schema::SchemaType;
 use crate::schema::document::Document;
 
@@ -41,14 +42,6 @@ pub struct Content {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule_set: Option<Document>,
     pub schema: Arc<str>,
-}
-
-/// The name by which a schema calls another one, and where that is registered.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Reference {
-    pub name: Arc<str>,
-    pub subject: Arc<str>,
-    pub version: i32,
 }
 
 /// A schema that is to be registered, looked up or compared: the body of such a request.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use md5::Context;
 use uuid::Uuid;
 
-use super::content::Reference;
+use super::reference::Reference;
 use crate::schema::document::Document;
 
 /// Begins metadata and rule sets, so that an empty one differs from none.

@@ -4,7 +4,7 @@
 //! Confluent's registry: [`Registry::apply`]. A change is first decided, which gives records, and
 //! takes effect when those are applied: [`Registry::decide`]. Everything else reads.
 //!
-//! - [`subject`], [`content`], [`config`], [`level`], [`mode`]: what is kept
+//! - [`subject`], [`content`], [`reference`](mod@reference), [`config`], [`level`], [`mode`]: what is kept
 //! - [`metadata`], [`rules`]: a schema's metadata and rule sets; [`fingerprint`]: its GUID
 //! - [`scope`]: which configuration and mode hold for a subject
 //! - [`terms`]: how clients ask; [`error`]: the errors, with their codes
@@ -28,6 +28,7 @@ mod metadata;
 mod mode;
 mod read;
 mod record;
+mod reference;
 mod references;
 mod rules;
 mod scope;
@@ -45,13 +46,14 @@ use imbl::{OrdMap, OrdSet};
 
 pub use compatibility::Compatibility;
 pub use config::Config;
-pub use content::{Content, NewSchema, Reference, SchemaVersion};
+pub use content::{Content, NewSchema, SchemaVersion};
 pub use decide::{Answer, Change, Decided};
 pub use error::RegistryError;
 pub use level::CompatibilityLevel;
 pub use mode::Mode;
 pub use read::{ContextId, SchemaFilter, SubjectVersion};
 pub use record::Record;
+pub use reference::Reference;
 pub use terms::{Deleted, Limit, Page, Version};
 
 use record::Key;

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Registry;
-use super::content::Reference;
 use super::error::RegistryError;
 use super::record::VersionKey;
+use super::reference::Reference;
 use super::subject::Subject;
 use crate::schema::Referenced;
 

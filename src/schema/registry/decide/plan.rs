@@ -8,9 +8,9 @@ use super::Answer;
 use crate::schema::SchemaType;
 use crate::schema::document::Document;
 use crate::schema::registry::Registry;
-use crate::schema::registry::content::Reference;
 use crate::schema::registry::error::RegistryError;
 use crate::schema::registry::record::{Key, Record, VersionKey, named, number, object, text};
+use crate::schema::registry::reference::Reference;
 use crate::schema::registry::subject::Subject;
 use crate::schema::registry::versions::Stored;
 
