@@ -1,6 +1,6 @@
 //! Which key a certificate belongs to, and who signed it.
 
-use super::{KeyStoreError, private_key};
+use super::KeyStoreError;
 use crate::security::certificate::{Fields, fields};
 use crate::security::der;
 
@@ -10,15 +10,6 @@ pub(super) fn public_key(certificate: &[u8]) -> Result<&[u8], KeyStoreError> {
     key.content(der::SEQUENCE)?; // the kind of key
     // The first byte counts the unused bits at the end, of which keys have none.
     key.content(der::BIT_STRING)?.get(1..).ok_or(KeyStoreError::Malformed)
-}
-
-/// Takes the certificate of this private key out of `certificates`. None if that cannot be told.
-pub(super) fn take_own(certificates: &mut Vec<Vec<u8>>, key: &[u8]) -> Option<Vec<u8>> {
-    let public = private_key::public_key(key)?;
-    let own = certificates
-        .iter()
-        .position(|certificate| public_key(certificate).is_ok_and(|found| found == public))?;
-    Some(certificates.remove(own))
 }
 
 /// Moves the signers of `own` from `certificates` behind it, each after the one that it signed.

@@ -33,8 +33,8 @@ pub(super) fn read_key(
     if certificates.is_empty() {
         return Err(KeyStoreError::NoCertificateForKey);
     }
-    let own =
-        certificate::take_own(&mut certificates, &key).unwrap_or_else(|| certificates.remove(0));
+    let own = private_key::take_certificate(&mut certificates, &key)
+        .unwrap_or_else(|| certificates.remove(0));
     let mut chain = certificate::chain(own, &mut certificates);
     // Who signed these cannot be told by name alone, but the file's author wanted them sent.
     chain.append(&mut certificates);

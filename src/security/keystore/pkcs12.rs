@@ -56,7 +56,7 @@ pub(super) fn read_key(
         certificates.into_iter().map(|certificate| certificate.content).collect();
     let own = own
         .map(|own| certificates.remove(own))
-        .or_else(|| certificate::take_own(&mut certificates, &content))
+        .or_else(|| private_key::take_certificate(&mut certificates, &content))
         .ok_or(KeyStoreError::NoCertificateForKey)?;
     let key = private_key::complete(&content, &own)?;
     Ok(KeyEntry { chain: certificate::chain(own, &mut certificates), key })

@@ -86,8 +86,17 @@ pub(super) fn complete(key: &[u8], own_certificate: &[u8]) -> Result<Vec<u8>, Ke
     Ok(join(algorithm, &der::encode(der::SEQUENCE, &[version, number, &public])))
 }
 
+/// Takes the certificate of this private key out of `certificates`. None if that cannot be told.
+pub(super) fn take_certificate(certificates: &mut Vec<Vec<u8>>, key: &[u8]) -> Option<Vec<u8>> {
+    let public = public_key(key)?;
+    let own = certificates
+        .iter()
+        .position(|it| certificate::public_key(it).is_ok_and(|found| found == public))?;
+    Some(certificates.remove(own))
+}
+
 /// The public key as a certificate holds it. None if the private key does not tell.
-pub(super) fn public_key(key: &[u8]) -> Option<Vec<u8>> {
+fn public_key(key: &[u8]) -> Option<Vec<u8>> {
     let Parts { kind, secret, .. } = parts(key).ok()?;
     if kind == ED25519 {
         let pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(key).ok()?;
