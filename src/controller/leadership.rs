@@ -306,7 +306,7 @@ impl ControllerLeadership {
     /// Queues a command of this controller's own for the decision loop, unless the same one is under
     /// way. If it fails, the next heartbeat or tick asks again.
     fn propose(self: &Arc<Self>, node_id: NodeId, proposal: Proposal, command: Command) {
-        if !self.state.lock().proposal.insert((node_id, proposal)) {
+        if !self.state.lock().proposed.insert((node_id, proposal)) {
             return;
         }
         let (reply_to, reply) = oneshot::channel();
@@ -315,14 +315,14 @@ impl ControllerLeadership {
             .try_send(Pending { command, id: None, requested_by: None, reply_to })
             .is_err()
         {
-            self.state.lock().proposal.remove(&(node_id, proposal));
+            self.state.lock().proposed.remove(&(node_id, proposal));
             return;
         }
         let leadership = Arc::clone(self);
         // This task is short-lived and ends by itself: the loop answers or drops every command.
         tokio::spawn(async move {
             let _ = reply.await;
-            leadership.state.lock().proposal.remove(&(node_id, proposal));
+            leadership.state.lock().proposed.remove(&(node_id, proposal));
         });
     }
 }
