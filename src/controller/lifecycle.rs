@@ -3,6 +3,7 @@
 //! broker whose last answered heartbeat was sent longer ago than its session may have been given up
 //! by the controller: it must stop answering as a leader until it is heard again.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,10 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
+pub use crate::controller::heartbeat::BrokerState;
+
 use crate::controller::handle::{Controller, Submitter};
+use crate::controller::heartbeat::{Heartbeats, Round, SessionChange, Step, decide};
 use crate::controller::machine::{Command, Refusal, RegisterBroker, Reply};
 use crate::controller::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use crate::log::LogDirectory;
@@ -22,11 +26,6 @@ use crate::types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId, watch};
 const REGISTER_PAUSE: Duration = Duration::from_millis(100);
 /// Time limit for one attempt to register.
 const REGISTER_PATIENCE: Duration = Duration::from_secs(10);
-/// Pause between two heartbeats while a change is expected.
-const IMPATIENT: Duration = Duration::from_millis(25);
-/// Time for which a stopping broker that no other could replace waits for a controller to answer.
-/// It is the last one of a cluster, whose quorum has gone before it.
-const ALONE: Duration = Duration::from_millis(500);
 
 /// A broker's registration, and the intervals of its heartbeats.
 #[derive(Debug, Clone)]
@@ -41,20 +40,6 @@ pub struct LifecycleOptions {
     /// unfenced, so that the next run can show how this one ended (rule `unclean`).
     pub directories: Vec<Arc<LogDirectory>>,
     pub offload: Arc<dyn Offload>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BrokerState {
-    /// The controller does not know this process yet, or no longer.
-    Unregistered,
-    /// Registered, but of no use to clients yet.
-    Fenced(BrokerEpoch),
-    /// In service.
-    Running(BrokerEpoch),
-    /// It has asked to stop, and its partitions are getting other leaders.
-    Stopping(BrokerEpoch),
-    /// It leads nothing any more and is fenced: the process may exit.
-    Stopped,
 }
 
 /// A broker's requests to the controller. [`Controller`] implements this; tests have a double.
@@ -384,17 +369,20 @@ enum Ended {
     Unknown,
 }
 
+/// Sends heartbeats for as long as this registration lasts.
 async fn heartbeat<L: ControllerChannel>(
     options: &LifecycleOptions,
     link: &L,
     shared: &Shared,
     broker_epoch: BrokerEpoch,
 ) -> Ended {
-    let node_id = options.registration.node_id;
-    let mut answered = shared.clock.monotonic();
-    // After a silence, the offset up to which the metadata must be applied here: others may lead by
-    // it.
-    let mut due = None;
+    let mut heartbeats = Heartbeats {
+        broker_epoch,
+        interval: options.heartbeat,
+        session: options.session,
+        answered: shared.clock.monotonic(),
+        catch_up_to: None,
+    };
     loop {
         let wishes = *shared.wishes.lock();
         if wishes.register_again
@@ -402,78 +390,92 @@ async fn heartbeat<L: ControllerChannel>(
         {
             tracing::error!("the cluster does not learn of the changed listeners: {reason}");
         }
-        let image = link.image();
-        // A broker that was given up must know so before it serves again: anything it found until
-        // then is of no use.
-        let knows_that_it_is_fenced = shared.heard.lock().sent.is_none();
-        let request = BrokerHeartbeatRequest {
-            node_id,
-            broker_epoch,
-            ready: wishes.logs_loaded
-                && knows_that_it_is_fenced
-                && knows_itself(&image, node_id, broker_epoch),
-            wants_shutdown: wishes.stop,
+        let round = send_heartbeat(options, link, shared, broker_epoch, wishes).await;
+        let (next, step) = decide(heartbeats, &round, shared.clock.monotonic());
+        heartbeats = next;
+        let pause = match carry_out(options, link, shared, broker_epoch, round.sent, step).await {
+            ControlFlow::Continue(pause) => pause,
+            ControlFlow::Break(ended) => return ended,
         };
-        let sent = shared.clock.monotonic();
-        let mut pause = options.heartbeat;
-        match link.heartbeat(request, options.heartbeat * 2).await {
-            Ok(response) => {
-                if sent.since(answered) > options.session {
-                    due = None;
-                }
-                answered = sent;
-                if response.fenced {
-                    due = None;
-                    shared.note(None);
-                } else if shared.is_live()
-                    || link.image().offset() >= *due.get_or_insert(response.offset)
-                {
-                    due = None;
-                    shared.note(Some(sent));
-                } else {
-                    pause = IMPATIENT.min(pause);
-                }
-                if wishes.stop && response.should_shut_down {
-                    let deadline = sent.plus(options.session);
-                    let command = Command::CompleteControlledShutdown { node_id, broker_epoch };
-                    match link.submit(command, deadline).await {
-                        Ok(Reply::Done) => return Ended::Stopped,
-                        other => tracing::debug!("not fenced yet: {other:?}"),
-                    }
-                }
-                let state = match response {
-                    _ if wishes.stop => BrokerState::Stopping(broker_epoch),
-                    BrokerHeartbeatResponse { fenced: true, .. } => {
-                        BrokerState::Fenced(broker_epoch)
-                    }
-                    BrokerHeartbeatResponse { fenced: false, .. } => {
-                        BrokerState::Running(broker_epoch)
-                    }
-                };
-                let changes = wishes.stop || (wishes.logs_loaded && response.fenced);
-                if changes {
-                    pause = IMPATIENT.min(pause);
-                }
-                shared.state.send_if_modified(|now| std::mem::replace(now, state) != state);
-            }
-            Err(ErrorCode::StaleBrokerEpoch) => return Ended::Unknown,
-            Err(error) => {
-                tracing::debug!("no answer to a heartbeat: {}", error.name());
-                // After a session without an answer it must not lead any more, so staying serves
-                // nobody.
-                let worth = if is_alone(&image, node_id) { ALONE } else { options.session };
-                if wishes.stop && shared.clock.monotonic().since(answered) >= worth {
-                    tracing::warn!("no controller answers any more: stopping without it");
-                    return Ended::Unheard;
-                }
-                pause = IMPATIENT.min(pause);
-            }
-        }
         tokio::select! {
             biased;
             () = shared.hurry.notified() => {}
             () = tokio::time::sleep(pause) => {}
         }
+    }
+}
+
+/// Sends one heartbeat, and returns all that the decision about it depends on.
+async fn send_heartbeat<L: ControllerChannel>(
+    options: &LifecycleOptions,
+    link: &L,
+    shared: &Shared,
+    broker_epoch: BrokerEpoch,
+    wishes: Wishes,
+) -> Round {
+    let (node_id, image) = (options.registration.node_id, link.image());
+    // A broker that was given up must know so before it serves again: anything it found until then
+    // is of no use.
+    let knows_that_it_is_fenced = shared.heard.lock().sent.is_none();
+    let request = BrokerHeartbeatRequest {
+        node_id,
+        broker_epoch,
+        ready: wishes.logs_loaded
+            && knows_that_it_is_fenced
+            && knows_itself(&image, node_id, broker_epoch),
+        wants_shutdown: wishes.stop,
+    };
+    let sent = shared.clock.monotonic();
+    let result = link.heartbeat(request, options.heartbeat * 2).await;
+    Round {
+        sent,
+        result,
+        logs_loaded: wishes.logs_loaded,
+        wants_shutdown: wishes.stop,
+        is_alone: is_alone(&image, node_id),
+        is_live: shared.is_live(),
+        applied: link.image().offset(),
+    }
+}
+
+/// Does what was decided about the heartbeat of the time `sent`. Returns the pause before the next
+/// one, or the reason why there is none.
+async fn carry_out<L: ControllerChannel>(
+    options: &LifecycleOptions,
+    link: &L,
+    shared: &Shared,
+    broker_epoch: BrokerEpoch,
+    sent: Monotonic,
+    step: Step,
+) -> ControlFlow<Ended, Duration> {
+    match step {
+        Step::Proceed { session, completes_shutdown, state, pause } => {
+            match session {
+                SessionChange::Renew => shared.note(Some(sent)),
+                SessionChange::End => shared.note(None),
+                SessionChange::None => {}
+            }
+            if completes_shutdown {
+                let node_id = options.registration.node_id;
+                let command = Command::CompleteControlledShutdown { node_id, broker_epoch };
+                match link.submit(command, sent.plus(options.session)).await {
+                    Ok(Reply::Done) => return ControlFlow::Break(Ended::Stopped),
+                    other => tracing::debug!("not fenced yet: {other:?}"),
+                }
+            }
+            shared.state.send_if_modified(|now| std::mem::replace(now, state) != state);
+            ControlFlow::Continue(pause)
+        }
+        Step::Retry { error, pause } => {
+            tracing::debug!("no answer to a heartbeat: {}", error.name());
+            ControlFlow::Continue(pause)
+        }
+        Step::StopWithoutController { error } => {
+            tracing::debug!("no answer to a heartbeat: {}", error.name());
+            tracing::warn!("no controller answers any more: stopping without it");
+            ControlFlow::Break(Ended::Unheard)
+        }
+        Step::RegisterAgain => ControlFlow::Break(Ended::Unknown),
     }
 }
 

@@ -6,7 +6,8 @@
 //! - [`decision`]: the loop that makes the decisions and commits them
 //! - [`leadership`]: whether this node is the active controller, and the brokers' heartbeats
 //! - [`liveness`]: the brokers' sessions
-//! - [`lifecycle`]: the broker as the controller's client
+//! - [`lifecycle`]: the broker as the controller's client; `heartbeat`: what it does after each
+//!   heartbeat, as a pure function
 //! - [`pulse`]: this node's requests to its witnesses (`witnesses`); [`vouching`]: its answers as a
 //!   witness of others
 //! - `suspicion`, `suspects`: the detection of dead or lost brokers and leaders of the quorum
@@ -29,6 +30,7 @@ pub mod contact;
 pub mod decision;
 pub mod formation;
 pub mod handle;
+mod heartbeat;
 pub mod leadership;
 pub mod lifecycle;
 pub mod liveness;
