@@ -33,13 +33,13 @@ pub(crate) struct Call<R> {
 
 /// The result of a handler's first phase.
 pub(crate) enum Outcome<R> {
-    /// The answer.
+    /// The response.
     Now(R),
-    /// The answer, whose first array begins with these elements.
+    /// The response, whose first array begins with these elements.
     Encoded(R, EncodedElements),
-    /// The answer, once this future has it. It is dropped with the connection.
+    /// The response, once this future has it. It is dropped with the connection.
     Later(BoxFuture<'static, R>, Begins),
-    /// No answer: acks=0.
+    /// No response: acks=0.
     Silence,
     /// The connection is closed, for this reason.
     Close(String),
@@ -157,7 +157,7 @@ pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
 ) -> Handled {
     let version = header.api_version;
     let Bounds { rights, charge } = bounds;
-    let mut ending = Ending::<R> {
+    let mut responder = Responder::<R> {
         requests: Arc::clone(&context.requests),
         version,
         correlation_id: header.correlation_id,
@@ -167,45 +167,45 @@ pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
         worked: Duration::ZERO,
     };
     let guarded = rights.as_ref().map(|rights| request.guard(version, rights));
-    let spent = ending.charge.as_ref().map(|charge| request.spend(version, charge));
+    let spent = responder.charge.as_ref().map(|charge| request.spend(version, charge));
     for verdict in guarded.into_iter().chain(spent) {
         match verdict {
             Verdict::Pass => {}
-            Verdict::Amend(complete) => ending.complete.push(complete),
-            Verdict::Refuse(response) => return Handled::Now(ending.answer(response)),
+            Verdict::Amend(complete) => responder.complete.push(complete),
+            Verdict::Refuse(response) => return Handled::Now(responder.respond(response)),
             Verdict::Close(reason) => return Handled::Now(Answer::Close(reason)),
         }
     }
     let outcome = handle(Call { context, version, request, rights }).await;
-    ending.worked = ending.charge.as_ref().map_or(Duration::ZERO, Charge::worked);
+    responder.worked = responder.charge.as_ref().map_or(Duration::ZERO, Charge::worked);
     match outcome {
-        Outcome::Now(response) => Handled::Now(ending.answer(response)),
+        Outcome::Now(response) => Handled::Now(responder.respond(response)),
         Outcome::Encoded(response, elements) => {
-            ending.encoded = Some(elements);
-            Handled::Now(ending.answer(response))
+            responder.encoded = Some(elements);
+            Handled::Now(responder.respond(response))
         }
         Outcome::Later(response, begins) => {
-            Handled::Later(async move { ending.answer(response.await) }.boxed(), begins)
+            Handled::Later(async move { responder.respond(response.await) }.boxed(), begins)
         }
-        Outcome::Silence => Handled::Now(ending.silence()),
+        Outcome::Silence => Handled::Now(responder.silence()),
         Outcome::Close(reason) => Handled::Now(Answer::Close(reason)),
     }
 }
 
 /// Completes a response, encodes it with its header, counts its errors, and charges the client.
-struct Ending<R: Request> {
+struct Responder<R: Request> {
     requests: Arc<Requests>,
     version: i16,
     correlation_id: i32,
     complete: Vec<Complete<R::Response>>,
     encoded: Option<EncodedElements>,
     charge: Option<Charge>,
-    /// How long the client has to rest for the work on its request.
+    /// How long the client is throttled for the work on its request.
     worked: Duration,
 }
 
-impl<R: Request> Ending<R> {
-    fn answer(self, mut response: R::Response) -> Answer {
+impl<R: Request> Responder<R> {
+    fn respond(self, mut response: R::Response) -> Answer {
         let mut this = self;
         std::mem::take(&mut this.complete).into_iter().for_each(|complete| complete(&mut response));
         let writer = match this.encode(&response, Duration::ZERO) {
@@ -221,12 +221,14 @@ impl<R: Request> Ending<R> {
         for (code, times) in writer.errors() {
             this.requests.note_error(R::API, *code, *times);
         }
-        let rest = this.charge(writer.len());
-        if rest.is_zero() {
+        let throttle_time = this.charge(writer.len());
+        if throttle_time.is_zero() {
             return Answer::Response(writer.into_parts());
         }
-        match this.encode(&response, rest) {
-            Ok(told) => Answer::Throttled(Box::new(Answer::Response(told.into_parts())), rest),
+        match this.encode(&response, throttle_time) {
+            Ok(throttled) => {
+                Answer::Throttled(Box::new(Answer::Response(throttled.into_parts())), throttle_time)
+            }
             Err(error) => Answer::Close(error.to_string()),
         }
     }
@@ -249,18 +251,22 @@ impl<R: Request> Ending<R> {
     fn silence(&self) -> Answer {
         match self.charge(0) {
             Duration::ZERO => Answer::None,
-            rest => Answer::Throttled(Box::new(Answer::None), rest),
+            throttle_time => Answer::Throttled(Box::new(Answer::None), throttle_time),
         }
     }
 
-    fn charge(&self, answer_bytes: usize) -> Duration {
+    fn charge(&self, response_bytes: usize) -> Duration {
         let charge = self.charge.as_ref();
-        charge.map_or(Duration::ZERO, |charge| charge.answered(answer_bytes, self.worked))
+        charge.map_or(Duration::ZERO, |charge| charge.answered(response_bytes, self.worked))
     }
 
-    /// Encodes a response that tells the client to rest.
-    fn encode(&self, response: &R::Response, rest: Duration) -> Result<Writer, EncodeError> {
-        let mut writer = Writer::throttling(rest);
+    /// Encodes a response with its `throttle_time_ms`.
+    fn encode(
+        &self,
+        response: &R::Response,
+        throttle_time: Duration,
+    ) -> Result<Writer, EncodeError> {
+        let mut writer = Writer::throttling(throttle_time);
         encode_response_header(R::API, self.version, self.correlation_id, &mut writer);
         if let Some(elements) = &self.encoded {
             writer.begin_next_array_with(elements.clone());

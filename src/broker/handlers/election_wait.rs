@@ -1,4 +1,4 @@
-//! Lets a question for a leader wait while that leader is probably dead, until the controller has
+//! Lets a request for a leader wait while that leader is probably dead, until the controller has
 //! decided who follows it. That takes milliseconds. A client that hears of no leader asks again only
 //! after a while: librdkafka after up to a second.
 
@@ -7,19 +7,19 @@ use std::time::Duration;
 use crate::metadata::MetadataSource;
 
 /// The longest wait. Whoever waits in vain hears that there is no leader.
-const AT_MOST: Duration = Duration::from_millis(500);
+const MAX_WAIT: Duration = Duration::from_millis(500);
 
 /// The interval at which to look whether the leader is still under suspicion: that may end without a
 /// change of the metadata.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Returns once `is_open` is false, or after [`AT_MOST`].
-pub(super) async fn once_decided(metadata: &dyn MetadataSource, is_open: impl Fn() -> bool) {
-    once_decided_after(Duration::ZERO, metadata, is_open).await;
+/// Returns once `is_open` is false, or after [`MAX_WAIT`].
+pub(super) async fn once_elected(metadata: &dyn MetadataSource, is_open: impl Fn() -> bool) {
+    once_elected_after(Duration::ZERO, metadata, is_open).await;
 }
 
 /// The same for a request that has been `queued` for a while, which counts as waiting.
-pub(super) async fn once_decided_after(
+pub(super) async fn once_elected_after(
     queued: Duration,
     metadata: &dyn MetadataSource,
     is_open: impl Fn() -> bool,
@@ -27,8 +27,8 @@ pub(super) async fn once_decided_after(
     let decided = async {
         let mut changes = metadata.subscribe();
         while is_open() {
-            let _ = tokio::time::timeout(LOOK_AGAIN, changes.changed()).await;
+            let _ = tokio::time::timeout(POLL_INTERVAL, changes.changed()).await;
         }
     };
-    let _ = tokio::time::timeout(AT_MOST.saturating_sub(queued), decided).await;
+    let _ = tokio::time::timeout(MAX_WAIT.saturating_sub(queued), decided).await;
 }

@@ -44,13 +44,13 @@ impl Leaders {
                 _ => image.topic(&topic.name),
             };
             let Some(found) = found else { continue };
-            for answer in topic.partition_responses.iter_mut().filter(|a| has_moved(a.error_code)) {
-                let Some(partition) = found.partitions.get(&PartitionId(answer.index)) else {
+            for result in topic.partition_responses.iter_mut().filter(|a| has_moved(a.error_code)) {
+                let Some(partition) = found.partitions.get(&PartitionId(result.index)) else {
                     continue;
                 };
                 let leader = partition.leader.unwrap_or(NodeId::NONE);
-                answer.current_leader.leader_id = leader.0;
-                answer.current_leader.leader_epoch = partition.leader_epoch.0;
+                result.current_leader.leader_id = leader.0;
+                result.current_leader.leader_epoch = partition.leader_epoch.0;
                 nodes.extend(endpoint(&image, leader, listener).map(|found| (leader, found)));
             }
         }
@@ -78,8 +78,8 @@ impl Leaders {
         let image = self.metadata.image();
         let mut nodes = BTreeMap::new();
         for topic in &response.responses {
-            for answer in topic.partitions.iter().filter(|answer| has_moved(answer.error_code)) {
-                let leader = NodeId(answer.current_leader.leader_id);
+            for result in topic.partitions.iter().filter(|result| has_moved(result.error_code)) {
+                let leader = NodeId(result.current_leader.leader_id);
                 nodes.extend(endpoint(&image, leader, listener).map(|found| (leader, found)));
             }
         }

@@ -1,7 +1,7 @@
 //! Sets of authorised operations as responses carry them (KIP-430): bit n stands for the
 //! operation numbered n. With no authoriser everything that applies to a resource is allowed.
 
-/// The set was not asked for.
+/// The set was not requested.
 pub(crate) const NOT_REQUESTED: i32 = i32::MIN;
 
 const READ: i32 = 1 << 3;

@@ -1,4 +1,4 @@
-//! Encodes refusals, for all answers that have a result for each item.
+//! Encodes refusals, for all responses that have a result for each item.
 
 use crate::controller::machine::Refusal;
 use crate::protocol::codec::Str;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::constants::PATIENCE;
+use super::constants::CONTROLLER_TIMEOUT;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};
@@ -37,14 +37,14 @@ impl Handler for AlterClientQuotas {
                 accepted.for_each(|change| *change = Err(refusal.clone()));
             }
             let entries = call.request.entries.iter().zip(changes);
-            let entries = entries.map(|(entry, change)| answer(entry, change.err()));
+            let entries = entries.map(|(entry, change)| entry_result(entry, change.err()));
             AlterClientQuotasResponse { throttle_time_ms: 0, entries: entries.collect() }
         })
     }
 }
 
 /// Says what became of an entity's changes.
-pub(in crate::broker::handlers) fn answer(
+pub(super) fn entry_result(
     entry: &AlterClientQuotasEntry,
     refusal: Option<Refusal>,
 ) -> AlteredQuotaEntry {
@@ -70,10 +70,11 @@ impl AlterClientQuotas {
         }
         let wanted = records.clone();
         let set = AlterAccess::Set { records, validate_only: false };
-        match self.link.submit(Command::AlterAccess(set), &call.context, PATIENCE).await? {
+        match self.link.submit(Command::AlterAccess(set), &call.context, CONTROLLER_TIMEOUT).await?
+        {
             Reply::AlteredAccess(_) => {
                 let are_done = |image: &Image| wanted.iter().all(|it| is_done(image, it));
-                self.link.await_image(PATIENCE, are_done).await;
+                self.link.await_image(CONTROLLER_TIMEOUT, are_done).await;
                 Ok(())
             }
             Reply::Refused(refusal) => Err(refusal),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::constants::PATIENCE;
+use super::constants::CONTROLLER_TIMEOUT;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};
@@ -55,7 +55,8 @@ impl AlterUserScramCredentials {
         }
         let wanted = records.clone();
         let set = AlterAccess::Set { records, validate_only: false };
-        let reply = self.link.submit(Command::AlterAccess(set), &call.context, PATIENCE).await;
+        let reply =
+            self.link.submit(Command::AlterAccess(set), &call.context, CONTROLLER_TIMEOUT).await;
         let results = match reply {
             Ok(Reply::AlteredAccess(results)) => results,
             Ok(Reply::Refused(refusal)) => vec![Err(refusal); wanted.len()],
@@ -64,7 +65,9 @@ impl AlterUserScramCredentials {
         };
         let done: Vec<&AccessRecord> =
             wanted.iter().zip(&results).filter(|(_, it)| it.is_ok()).map(|(it, _)| it).collect();
-        self.link.await_image(PATIENCE, |image| done.iter().all(|it| is_done(image, it))).await;
+        self.link
+            .await_image(CONTROLLER_TIMEOUT, |image| done.iter().all(|it| is_done(image, it)))
+            .await;
         for (record, result) in wanted.iter().zip(results) {
             let AccessRecord::Scram { user, .. } = record else { continue };
             if let (Err(refusal), Some(change)) = (result, changes.get_mut(user)) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::constants::{NO_AUTHORIZER, PATIENCE};
+use super::constants::{CONTROLLER_TIMEOUT, NO_AUTHORIZER};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};
@@ -50,14 +50,14 @@ impl Handler for CreateAcls {
 impl CreateAcls {
     async fn create(&self, acls: Vec<Acl>, call: &Call<CreateAclsRequest>) -> Result<(), Refusal> {
         let command = Command::AlterAccess(AlterAccess::CreateAcls(acls.clone()));
-        match self.link.submit(command, &call.context, PATIENCE).await? {
+        match self.link.submit(command, &call.context, CONTROLLER_TIMEOUT).await? {
             Reply::Refused(refusal) => Err(refusal),
             _ => {
                 let is_there =
                     |acl: &Acl, image: &crate::metadata::Image| image.access.acls.contains(acl);
                 let all =
                     |image: &crate::metadata::Image| acls.iter().all(|acl| is_there(acl, image));
-                self.link.await_image(PATIENCE, all).await;
+                self.link.await_image(CONTROLLER_TIMEOUT, all).await;
                 Ok(())
             }
         }

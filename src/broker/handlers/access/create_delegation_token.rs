@@ -48,13 +48,13 @@ impl CreateDelegationToken {
             return Err(ErrorCode::InvalidPrincipalType);
         }
         let most = delegation.config.lasts_at_most;
-        let asked = u64::try_from(call.request.max_lifetime_ms).ok().filter(|ms| *ms > 0);
+        let requested_ms = u64::try_from(call.request.max_lifetime_ms).ok().filter(|ms| *ms > 0);
         let new = NewToken {
             owner,
             requester: call.context.principal.to_string(),
             renewers: principals.split_off(1),
             lasts: delegation.config.lasts,
-            lasts_at_most: asked.map_or(most, |ms| Duration::from_millis(ms).min(most)),
+            lasts_at_most: requested_ms.map_or(most, |ms| Duration::from_millis(ms).min(most)),
         };
         let (id, token) = self.0.alter(AlterAccess::CreateToken(new), &call.context).await?;
         Ok(CreateDelegationTokenResponse {
@@ -69,13 +69,13 @@ impl CreateDelegationToken {
 }
 
 /// Returns the owner that a request names, if it names one.
-pub(in crate::broker::handlers) fn owner(request: &CreateDelegationTokenRequest) -> Option<String> {
+pub(super) fn owner(request: &CreateDelegationTokenRequest) -> Option<String> {
     let name = request.owner_principal_name.as_deref().filter(|name| !name.is_empty())?;
     Some(principal(request.owner_principal_type.as_deref().unwrap_or_default(), name))
 }
 
 /// Returns an answer without a token.
-pub(in crate::broker::handlers) fn refusal(
+pub(super) fn refusal(
     code: ErrorCode,
     owner: &str,
     requester: &str,

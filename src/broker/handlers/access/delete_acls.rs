@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::constants::{NO_AUTHORIZER, PATIENCE};
+use super::constants::{CONTROLLER_TIMEOUT, NO_AUTHORIZER};
 use super::filter;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
@@ -68,12 +68,12 @@ impl DeleteAcls {
             return Ok(Vec::new());
         }
         let command = Command::AlterAccess(AlterAccess::DeleteAcls(filters));
-        match self.link.submit(command, &call.context, PATIENCE).await? {
+        match self.link.submit(command, &call.context, CONTROLLER_TIMEOUT).await? {
             Reply::DeletedAcls(deleted) => {
                 let gone: BTreeSet<&Acl> = deleted.iter().flatten().collect();
                 let are_gone =
                     |image: &Image| !gone.iter().any(|acl| image.access.acls.contains(*acl));
-                self.link.await_image(PATIENCE, are_gone).await;
+                self.link.await_image(CONTROLLER_TIMEOUT, are_gone).await;
                 Ok(deleted)
             }
             Reply::Refused(refusal) => Err(refusal),
@@ -82,17 +82,17 @@ impl DeleteAcls {
     }
 }
 
-fn read(asked: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
-    let asked = filter::FilterFields {
-        resource_type: asked.resource_type_filter,
-        pattern_type: asked.pattern_type_filter,
-        name: &asked.resource_name_filter,
-        principal: &asked.principal_filter,
-        host: &asked.host_filter,
-        operation: asked.operation,
-        permission: asked.permission_type,
+fn read(fields: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
+    let fields = filter::FilterFields {
+        resource_type: fields.resource_type_filter,
+        pattern_type: fields.pattern_type_filter,
+        name: &fields.resource_name_filter,
+        principal: &fields.principal_filter,
+        host: &fields.host_filter,
+        operation: fields.operation,
+        permission: fields.permission_type,
     };
-    filter::read(&asked).map_err(|message| Refusal::new(ErrorCode::InvalidRequest, message))
+    filter::read(&fields).map_err(|message| Refusal::new(ErrorCode::InvalidRequest, message))
 }
 
 fn deleted_acl(acl: &Acl) -> DeleteAclsMatchingAcl {

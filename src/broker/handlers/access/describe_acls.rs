@@ -35,7 +35,7 @@ impl Handler for DescribeAcls {
             return Outcome::Now(refused(ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
         }
         let request = &call.request;
-        let asked = filter::FilterFields {
+        let fields = filter::FilterFields {
             resource_type: request.resource_type_filter,
             pattern_type: request.pattern_type_filter,
             name: &request.resource_name_filter,
@@ -44,7 +44,7 @@ impl Handler for DescribeAcls {
             operation: request.operation,
             permission: request.permission_type,
         };
-        let filter = match filter::read(&asked) {
+        let filter = match filter::read(&fields) {
             Ok(filter) => filter,
             Err(message) => return Outcome::Now(refused(ErrorCode::InvalidRequest, message)),
         };

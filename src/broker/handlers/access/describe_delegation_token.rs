@@ -34,13 +34,15 @@ impl Handler for DescribeDelegationToken {
                 });
             }
         };
-        let asked: Option<Vec<String>> = call.request.owners.map(|owners| {
+        let requested_owners: Option<Vec<String>> = call.request.owners.map(|owners| {
             let names = owners.iter();
             names.map(|it| principal(&it.principal_type, &it.principal_name)).collect()
         });
         let image = self.0.metadata.image();
         let tokens = image.access.tokens.iter().filter(|(_, token)| {
-            asked.as_ref().is_none_or(|asked| asked.iter().any(|owner| token.is_of(owner)))
+            requested_owners.as_ref().is_none_or(|requested_owners| {
+                requested_owners.iter().any(|owner| token.is_of(owner))
+            })
         });
         let tokens = tokens.map(|(id, token)| {
             let (owner_type, owner) = principal_parts(&token.owner);

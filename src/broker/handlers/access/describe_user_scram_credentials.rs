@@ -35,10 +35,10 @@ impl Handler for DescribeUserScramCredentials {
                 iterations: i32::try_from(credential.iterations).unwrap_or(i32::MAX),
             });
         }
-        let asked = call.request.users.as_deref().unwrap_or_default();
-        let names: Vec<&str> = match asked {
+        let requested = call.request.users.as_deref().unwrap_or_default();
+        let names: Vec<&str> = match requested {
             [] => known.keys().copied().collect(),
-            asked => asked.iter().map(|user| user.name.as_str()).collect(),
+            requested => requested.iter().map(|user| user.name.as_str()).collect(),
         };
         let (mut seen, mut twice) = (BTreeSet::new(), BTreeSet::new());
         for name in &names {

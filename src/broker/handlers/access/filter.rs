@@ -21,17 +21,17 @@ pub(super) struct FilterFields<'a> {
 ///
 /// # Errors
 /// A number means nothing.
-pub(super) fn read(asked: &FilterFields<'_>) -> Result<AclFilter, String> {
+pub(super) fn read(fields: &FilterFields<'_>) -> Result<AclFilter, String> {
     let text = |text: &Option<Str>| text.as_ref().map(|text| text.as_str().to_owned());
     Ok(AclFilter {
-        resource_type: one("resource type", asked.resource_type, ResourceType::from_code)?,
-        pattern: PatternFilter::from_code(asked.pattern_type)
-            .ok_or_else(|| unknown("pattern type", asked.pattern_type))?,
-        name: text(asked.name),
-        principal: text(asked.principal),
-        host: text(asked.host),
-        operation: one("operation", asked.operation, Operation::from_code)?,
-        permission: one("permission type", asked.permission, Permission::from_code)?,
+        resource_type: one("resource type", fields.resource_type, ResourceType::from_code)?,
+        pattern: PatternFilter::from_code(fields.pattern_type)
+            .ok_or_else(|| unknown("pattern type", fields.pattern_type))?,
+        name: text(fields.name),
+        principal: text(fields.principal),
+        host: text(fields.host),
+        operation: one("operation", fields.operation, Operation::from_code)?,
+        permission: one("permission type", fields.permission, Permission::from_code)?,
     })
 }
 

@@ -1,7 +1,7 @@
 //! The rights that requests about ACLs, passwords, quotas and delegation tokens need. Everybody who
 //! is authenticated may have tokens of their own.
 
-use super::alter_client_quotas::answer;
+use super::alter_client_quotas::entry_result;
 use super::create_delegation_token::{owner, refusal};
 use crate::broker::handlers::guards::{Guarded, Needs, Verdict, open_to_all, whole};
 use crate::broker::security::Rights;
@@ -100,7 +100,7 @@ impl Guarded for AlterClientQuotasRequest {
 
     fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
         Verdict::of(rights.cluster(AlterConfigs), || {
-            let entries = self.entries.iter().map(|entry| answer(entry, Some(DENIED.into())));
+            let entries = self.entries.iter().map(|entry| entry_result(entry, Some(DENIED.into())));
             AlterClientQuotasResponse { throttle_time_ms: 0, entries: entries.collect() }
         })
     }

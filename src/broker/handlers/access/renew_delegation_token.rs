@@ -20,8 +20,9 @@ impl Handler for RenewDelegationToken {
     ) -> Outcome<RenewDelegationTokenResponse> {
         Outcome::later(async move {
             let most = self.0.delegation.as_ref().map_or(Duration::MAX, |it| it.config.lasts);
-            let asked = u64::try_from(call.request.renew_period_ms).ok().filter(|ms| *ms > 0);
-            let lasts = asked.map_or(most, |ms| Duration::from_millis(ms).min(most));
+            let requested_ms =
+                u64::try_from(call.request.renew_period_ms).ok().filter(|ms| *ms > 0);
+            let lasts = requested_ms.map_or(most, |ms| Duration::from_millis(ms).min(most));
             let changed = self.0.change(&call.request.hmac, Some(lasts), &call.context).await;
             RenewDelegationTokenResponse {
                 error_code: changed.err().map_or(0, |code| code.code()),

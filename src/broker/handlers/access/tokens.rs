@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::constants::PATIENCE;
+use super::constants::CONTROLLER_TIMEOUT;
 use crate::broker::security::Delegation;
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{AlterAccess, Command, Reply};
@@ -36,12 +36,12 @@ impl Tokens {
         context: &RequestContext,
     ) -> Result<(String, Token), ErrorCode> {
         let is_removal = matches!(change, AlterAccess::ChangeToken { lasts: None, .. });
-        match self.link.submit(Command::AlterAccess(change), context, PATIENCE).await? {
+        match self.link.submit(Command::AlterAccess(change), context, CONTROLLER_TIMEOUT).await? {
             Reply::Token { id, token } => {
                 let expected = (!is_removal).then_some(&token);
                 let is_there =
                     |image: &crate::metadata::Image| image.access.tokens.get(&id) == expected;
-                self.link.await_image(PATIENCE, is_there).await;
+                self.link.await_image(CONTROLLER_TIMEOUT, is_there).await;
                 Ok((id, token))
             }
             Reply::Refused(refusal) => Err(refusal.code),

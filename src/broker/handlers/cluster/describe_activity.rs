@@ -63,13 +63,13 @@ impl Describe for DescribeActivity {
 
 impl DescribeActivity {
     fn partitions(&self) -> Vec<ActivityOfPartition> {
-        let told = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
+        let saturated = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
         let busy = self.activity.busy_partitions().into_iter();
         busy.map(|(name, bandwidth)| ActivityOfPartition {
             topic: name.topic.as_str().into(),
             partition: name.partition.0,
-            bytes_in: told(bandwidth.written),
-            bytes_out: told(bandwidth.read),
+            bytes_in: saturated(bandwidth.written),
+            bytes_out: saturated(bandwidth.read),
         })
         .collect()
     }
@@ -82,7 +82,7 @@ impl DescribeActivity {
             *sizes.entry(partition.topic_partition().topic.clone()).or_default() += size;
         }
         let rates: BTreeMap<_, _> = self.activity.topics().into_iter().collect();
-        let told = sizes.into_iter().map(|(topic, size)| {
+        let described = sizes.into_iter().map(|(topic, size)| {
             // A topic that was created since the last sample has no rates yet.
             let rates = rates.get(&topic).copied().unwrap_or_default();
             ActivityOfTopic {
@@ -93,6 +93,6 @@ impl DescribeActivity {
                 size_bytes: i64::try_from(size).unwrap_or(i64::MAX),
             }
         });
-        told.collect()
+        described.collect()
     }
 }

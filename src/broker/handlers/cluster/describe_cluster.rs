@@ -47,12 +47,12 @@ impl Handler for DescribeCluster {
         self: Arc<Self>,
         call: Call<DescribeClusterRequest>,
     ) -> Outcome<DescribeClusterResponse> {
-        let asked = match call.version {
+        let requested_type = match call.version {
             0 => BROKERS,
             _ => call.request.endpoint_type,
         };
-        if asked != self.endpoint_type.number() {
-            return Outcome::Now(self.mismatch(asked));
+        if requested_type != self.endpoint_type.number() {
+            return Outcome::Now(self.mismatch(requested_type));
         }
         let image = self.metadata.image();
         let active = self.controller.active_controller();
@@ -90,7 +90,7 @@ impl Handler for DescribeCluster {
         };
         Outcome::Now(DescribeClusterResponse {
             error_code: ErrorCode::None.code(),
-            endpoint_type: asked,
+            endpoint_type: requested_type,
             cluster_id: image.cluster_id.as_deref().unwrap_or_default().into(),
             controller_id,
             brokers,
@@ -105,12 +105,12 @@ impl Handler for DescribeCluster {
 }
 
 impl DescribeCluster {
-    fn mismatch(&self, asked: i8) -> DescribeClusterResponse {
-        let (error, message) = match asked {
+    fn mismatch(&self, requested_type: i8) -> DescribeClusterResponse {
+        let (error, message) = match requested_type {
             // In Kafka's words; its tools name the options.
             BROKERS | CONTROLLERS => (
                 ErrorCode::MismatchedEndpointType,
-                match asked {
+                match requested_type {
                     BROKERS => {
                         "The request was sent to an endpoint of type CONTROLLER, but we wanted an \
                          endpoint of type BROKER"
@@ -126,7 +126,7 @@ impl DescribeCluster {
         DescribeClusterResponse {
             error_code: error.code(),
             error_message: Some(message.into()),
-            endpoint_type: asked,
+            endpoint_type: requested_type,
             ..Default::default()
         }
     }

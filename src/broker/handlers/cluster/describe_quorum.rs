@@ -18,7 +18,7 @@ use crate::types::{Clock, ErrorCode, NodeId};
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// The longest wait for the leader.
-const LEADER_PATIENCE: Duration = Duration::from_secs(2);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct DescribeQuorum {
     pub controller: Arc<Controller>,
@@ -35,7 +35,7 @@ impl Handler for DescribeQuorum {
         call: Call<DescribeQuorumRequest>,
     ) -> Outcome<DescribeQuorumResponse> {
         Outcome::later(async move {
-            let deadline = self.clock.monotonic().plus(LEADER_PATIENCE);
+            let deadline = self.clock.monotonic().plus(LEADER_TIMEOUT);
             // Only the leader knows how far the others are. Without one, this node reports its own
             // view.
             let quorum = match self.controller.describe_quorum(deadline).await {
@@ -56,11 +56,12 @@ impl DescribeQuorum {
         quorum: &QuorumInfo,
     ) -> DescribeQuorumResponse {
         let topics = request.topics.iter().map(|topic| {
-            let partitions = topic.partitions.iter().map(|asked| {
-                let is_quorum = &*topic.topic_name == METADATA_TOPIC && asked.partition_index == 0;
+            let partitions = topic.partitions.iter().map(|requested| {
+                let is_quorum =
+                    &*topic.topic_name == METADATA_TOPIC && requested.partition_index == 0;
                 if !is_quorum {
                     return PartitionData {
-                        partition_index: asked.partition_index,
+                        partition_index: requested.partition_index,
                         error_code: ErrorCode::UnknownTopicOrPartition.code(),
                         ..Default::default()
                     };

@@ -26,7 +26,7 @@ use crate::protocol::messages::unregister_controller::{
 use crate::types::{DirectoryId, ErrorCode, NodeId};
 
 /// The longest wait where the request does not say one, as in Kafka.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The same for a node that may have been stopped a moment ago. A running one is refused after that.
 const STOPPED: Duration = Duration::from_secs(4);
@@ -42,16 +42,16 @@ impl QuorumChanges {
         &self,
         cluster_id: Option<&Str>,
         change: QuorumChange,
-        patience: Duration,
+        max_wait: Duration,
     ) -> Result<(), Refusal> {
         let image = self.metadata.image();
-        if let (Some(asked), Some(ours)) = (cluster_id, &image.cluster_id)
-            && **asked != **ours
+        if let (Some(requested), Some(ours)) = (cluster_id, &image.cluster_id)
+            && **requested != **ours
         {
-            let message = format!("this is cluster {ours}, not {}", &**asked);
+            let message = format!("this is cluster {ours}, not {}", &**requested);
             return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));
         }
-        self.link.change_quorum(change, patience).await
+        self.link.change_quorum(change, max_wait).await
     }
 }
 
@@ -71,8 +71,8 @@ impl Handler for AddRaftVoter {
                 directory_id: DirectoryId(request.voter_directory_id),
             };
             // The client waits for the answer no longer than this.
-            let patience = timeout(request.timeout_ms).min(PATIENCE) * 4 / 5;
-            let made = self.0.make(request.cluster_id.as_ref(), change, patience).await;
+            let max_wait = timeout(request.timeout_ms).min(CONTROLLER_TIMEOUT) * 4 / 5;
+            let made = self.0.make(request.cluster_id.as_ref(), change, max_wait).await;
             let (error_code, error_message) = code_and_message(made);
             AddRaftVoterResponse { throttle_time_ms: 0, error_code, error_message }
         })
@@ -94,7 +94,7 @@ impl Handler for RemoveRaftVoter {
                 node_id: NodeId(request.voter_id),
                 directory_id: DirectoryId(request.voter_directory_id),
             };
-            let made = self.0.make(request.cluster_id.as_ref(), change, PATIENCE).await;
+            let made = self.0.make(request.cluster_id.as_ref(), change, CONTROLLER_TIMEOUT).await;
             let (error_code, error_message) = code_and_message(made);
             RemoveRaftVoterResponse { throttle_time_ms: 0, error_code, error_message }
         })

@@ -1,5 +1,5 @@
 //! SaslHandshake (key 17), versions 0-1, and SaslAuthenticate (key 36), versions 0-2, from clients that
-//! need not sign in. Listeners with SASL answer them in `net::secure`, before any handler.
+//! need not authenticate. Listeners with SASL answer them in `net::secure`, before any handler.
 
 use std::sync::Arc;
 

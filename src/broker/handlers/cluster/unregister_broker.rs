@@ -14,7 +14,7 @@ use crate::protocol::messages::unregister_broker::{
 use crate::types::{ErrorCode, NodeId};
 
 /// The longest wait for the controller, as in Kafka.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The quorum notices within this time that a broker was stopped.
 const STOPPED: Duration = Duration::from_secs(3);
@@ -33,9 +33,11 @@ impl Handler for UnregisterBroker {
         Outcome::later(async move {
             let node_id = NodeId(call.request.broker_id);
             let command = Command::UnregisterBroker { node_id };
-            let result = match self.link.submit(command, &call.context, PATIENCE).await {
+            let result = match self.link.submit(command, &call.context, CONTROLLER_TIMEOUT).await {
                 Ok(Reply::Done) => {
-                    self.link.await_image(PATIENCE, |image| image.broker(node_id).is_none()).await;
+                    self.link
+                        .await_image(CONTROLLER_TIMEOUT, |image| image.broker(node_id).is_none())
+                        .await;
                     // The quorum need not wait for it any more. It is refused for a node that is a
                     // controller too, or still runs.
                     let forget = QuorumChange::Forget { node_id };

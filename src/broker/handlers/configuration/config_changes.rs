@@ -21,7 +21,7 @@ use crate::net::server::RequestContext;
 use crate::types::{ErrorCode, NodeId, TopicName};
 
 /// The controller's time to answer: the requests have no timeout of their own.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One resource of a request, as it came.
 pub(in crate::broker::handlers) struct ResourceChange {
@@ -65,14 +65,14 @@ impl ConfigChanges {
     /// changes by then.
     pub(in crate::broker::handlers) async fn alter(
         &self,
-        asked: Vec<ResourceChange>,
+        requested: Vec<ResourceChange>,
         validate_only: bool,
         context: &RequestContext,
     ) -> Vec<Result<(), Refusal>> {
         let mut resources = Vec::new();
         // The results so far; `None` for resources that go to the controller.
         let mut done = Vec::new();
-        for checked in self.check_all(&asked) {
+        for checked in self.check_all(&requested) {
             done.push(match checked {
                 Ok(Checked::ForController(resource, change)) => {
                     resources.push((resource, change));
@@ -93,13 +93,13 @@ impl ConfigChanges {
         results.collect()
     }
 
-    fn check_all(&self, asked: &[ResourceChange]) -> Vec<Result<Checked, Refusal>> {
+    fn check_all(&self, requested: &[ResourceChange]) -> Vec<Result<Checked, Refusal>> {
         let image = self.metadata.image();
         let mut counts: BTreeMap<(i8, &str), usize> = BTreeMap::new();
-        for one in asked {
+        for one in requested {
             *counts.entry((one.resource_type, &one.name)).or_default() += 1;
         }
-        asked
+        requested
             .iter()
             .map(|one| {
                 if counts[&(one.resource_type, one.name.as_str())] > 1 {
@@ -120,14 +120,14 @@ impl ConfigChanges {
         let all = |refusal: Refusal| vec![Err(refusal); count];
         let command =
             Command::AlterConfigs(AlterConfigs { resources: resources.clone(), validate_only });
-        match self.link.submit(command, context, PATIENCE).await {
+        match self.link.submit(command, context, CONTROLLER_TIMEOUT).await {
             Ok(Reply::AlteredConfigs(altered)) => {
                 let results: Vec<_> = altered.into_iter().map(|altered| altered.result).collect();
                 if !validate_only {
                     let done = resources.iter().zip(&results).filter(|(_, it)| it.is_ok());
                     let done: Vec<_> = done.map(|(resource, _)| resource).collect();
                     let is_there = |image: &Image| done.iter().all(|it| has_changed(image, it));
-                    self.link.await_image(PATIENCE, is_there).await;
+                    self.link.await_image(CONTROLLER_TIMEOUT, is_there).await;
                     self.live.at(&self.metadata.image());
                     // Nothing more is placed in a directory once the client knows that it is cordoned.
                     if let Some(cordons) = &self.cordons {
@@ -177,26 +177,26 @@ fn unexpected() -> Refusal {
 fn check(
     live: &LiveConfig,
     image: &Image,
-    asked: &ResourceChange,
+    requested: &ResourceChange,
     names_others: bool,
 ) -> Result<Checked, Refusal> {
     let mut names = BTreeSet::new();
-    if !asked.keys.iter().all(|(name, ..)| names.insert(name)) {
+    if !requested.keys.iter().all(|(name, ..)| names.insert(name)) {
         return Err(invalid("Error due to duplicate config keys"));
     }
     let without_value = |(_, operation, value): &&(String, i8, Option<String>)| {
         *operation != DELETE && value.is_none()
     };
     let nulls: Vec<&str> =
-        asked.keys.iter().filter(without_value).map(|(name, ..)| name.as_str()).collect();
+        requested.keys.iter().filter(without_value).map(|(name, ..)| name.as_str()).collect();
     if !nulls.is_empty() {
         return Err(invalid(format!("Null value not supported for : {}", nulls.join(", "))));
     }
-    if asked.resource_type == ConfigResource::BROKER_LOGGER {
-        return levels(live.started_with().node_id, asked);
+    if requested.resource_type == ConfigResource::BROKER_LOGGER {
+        return levels(live.started_with().node_id, requested);
     }
-    let resource = resource(live, asked, names_others)?;
-    let change = change(asked)?;
+    let resource = resource(live, requested, names_others)?;
+    let change = change(requested)?;
     if matches!(resource, ConfigResource::Broker(_) | ConfigResource::DefaultBroker) {
         check_broker(live, image, &resource, &change)?;
     }
@@ -205,11 +205,11 @@ fn check(
 
 fn resource(
     live: &LiveConfig,
-    asked: &ResourceChange,
+    requested: &ResourceChange,
     names_others: bool,
 ) -> Result<ConfigResource, Refusal> {
-    let name = asked.name.as_str();
-    match asked.resource_type {
+    let name = requested.name.as_str();
+    match requested.resource_type {
         ConfigResource::TOPIC => Ok(ConfigResource::Topic(TopicName::new(name))),
         ConfigResource::BROKER if name.is_empty() => Ok(ConfigResource::DefaultBroker),
         ConfigResource::BROKER => {
@@ -231,20 +231,20 @@ fn resource(
     }
 }
 
-fn levels(own: NodeId, asked: &ResourceChange) -> Result<Checked, Refusal> {
-    if asked.replaces {
+fn levels(own: NodeId, requested: &ResourceChange) -> Result<Checked, Refusal> {
+    if requested.replaces {
         return Err(invalid(
             "AlterConfigs is deprecated and does not support the resource type BROKER_LOGGER.",
         ));
     }
-    let name = asked.name.as_str();
+    let name = requested.name.as_str();
     let node: i32 = name
         .parse()
         .map_err(|_| invalid(format!("Node id must be an integer, but it is: {name}")))?;
     if node != own.0 {
         return Err(invalid(format!("Unexpected node id. Expected {own}, but received {name}")));
     }
-    let changes = asked.keys.iter().map(|(logger, operation, level)| {
+    let changes = requested.keys.iter().map(|(logger, operation, level)| {
         let change = match *operation {
             SET => LevelChange::Set(level.clone().unwrap_or_default()),
             DELETE => LevelChange::Delete,
@@ -257,13 +257,13 @@ fn levels(own: NodeId, asked: &ResourceChange) -> Result<Checked, Refusal> {
     Ok(Checked::Levels(changes.collect()))
 }
 
-fn change(asked: &ResourceChange) -> Result<ConfigChange, Refusal> {
+fn change(requested: &ResourceChange) -> Result<ConfigChange, Refusal> {
     let value = |value: &Option<String>| value.clone().unwrap_or_default();
-    if asked.replaces {
-        let set = asked.keys.iter().map(|(name, _, set)| (name.clone(), value(set)));
+    if requested.replaces {
+        let set = requested.keys.iter().map(|(name, _, set)| (name.clone(), value(set)));
         return Ok(ConfigChange::Replace(set.collect()));
     }
-    let operations = asked.keys.iter().map(|(name, operation, set)| {
+    let operations = requested.keys.iter().map(|(name, operation, set)| {
         let operation = match *operation {
             SET => ConfigOperation::Set(value(set)),
             DELETE => ConfigOperation::Delete,

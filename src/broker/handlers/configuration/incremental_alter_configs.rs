@@ -23,7 +23,7 @@ impl Handler for IncrementalAlterConfigs {
         call: Call<IncrementalAlterConfigsRequest>,
     ) -> Outcome<IncrementalAlterConfigsResponse> {
         let Call { context, request, .. } = call;
-        let asked = request.resources.iter().map(|resource| {
+        let requested = request.resources.iter().map(|resource| {
             let keys = resource.configs.iter().map(|config| {
                 let value = config.value.as_deref().map(str::to_owned);
                 (config.name.to_string(), config.config_operation, value)
@@ -35,9 +35,9 @@ impl Handler for IncrementalAlterConfigs {
                 replaces: false,
             }
         });
-        let asked: Vec<ResourceChange> = asked.collect();
+        let requested: Vec<ResourceChange> = requested.collect();
         Outcome::later(async move {
-            let results = self.changes.alter(asked, request.validate_only, &context).await;
+            let results = self.changes.alter(requested, request.validate_only, &context).await;
             let responses = request.resources.into_iter().zip(results).map(|(resource, result)| {
                 let (error_code, error_message) = code_and_message(result);
                 AlterConfigsResourceResponse {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::consumer_protocol::ConsumerProtocol;
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::large::{Describe, keep_first};
 use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_REQUESTED};
 use crate::coordinator::groups::Groups;
@@ -29,21 +29,23 @@ impl Handler for ConsumerGroupDescribe {
     ) -> Outcome<ConsumerGroupDescribeResponse> {
         let Call { context, version, request, .. } = call;
         if !self.protocol.is_enabled() {
-            let asked = request.group_ids.into_iter();
-            let groups = asked.map(|group| refused(group, ErrorCode::UnsupportedVersion)).collect();
+            let group_ids = request.group_ids.into_iter();
+            let groups =
+                group_ids.map(|group| refused(group, ErrorCode::UnsupportedVersion)).collect();
             return Outcome::Now(ConsumerGroupDescribeResponse { groups, ..Default::default() });
         }
         let wants_operations = request.include_authorized_operations;
         let (named, nameless): (Vec<_>, Vec<_>) =
             request.group_ids.into_iter().partition(|group| !group.is_empty());
         Outcome::in_turn(async move {
-            let described = self.groups.consumer_describe(&asker(&context, version), named);
+            let described = self.groups.consumer_describe(&caller(&context, version), named);
             let mut groups = described.await;
             let nameless = nameless.into_iter();
             groups.extend(nameless.map(|group| refused(group, ErrorCode::InvalidGroupId)));
             for group in &mut groups {
-                let told = wants_operations && group.error_code == 0;
-                group.authorized_operations = if told { GROUP_OPERATIONS } else { NOT_REQUESTED };
+                let has_operations = wants_operations && group.error_code == 0;
+                group.authorized_operations =
+                    if has_operations { GROUP_OPERATIONS } else { NOT_REQUESTED };
             }
             ConsumerGroupDescribeResponse { groups, ..Default::default() }
         })

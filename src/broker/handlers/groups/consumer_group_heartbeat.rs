@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::consumer_protocol::ConsumerProtocol;
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::coordinator::groups::Groups;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
@@ -35,9 +35,9 @@ impl Handler for ConsumerGroupHeartbeat {
             let message = "GroupId can't be empty.";
             return Outcome::Now(refused(ErrorCode::InvalidRequest, message));
         }
-        let heard = self.groups.consumer_heartbeat(asker(&context, version), request);
+        let response = self.groups.consumer_heartbeat(caller(&context, version), request);
         Outcome::later(async move {
-            heard.await.unwrap_or_else(|error| refused(error, error.message()))
+            response.await.unwrap_or_else(|error| refused(error, error.message()))
         })
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::coordinator::groups::Groups;
 use crate::protocol::messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
 
@@ -22,7 +22,7 @@ impl Handler for DeleteGroups {
     ) -> Outcome<DeleteGroupsResponse> {
         let Call { context, version, request, .. } = call;
         let names: BTreeSet<_> = request.groups_names.into_iter().collect();
-        let deleted = self.groups.delete(&asker(&context, version), names.into_iter().collect());
+        let deleted = self.groups.delete(&caller(&context, version), names.into_iter().collect());
         Outcome::later(async move {
             DeleteGroupsResponse { results: deleted.await, ..Default::default() }
         })

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::large::{Describe, keep_first};
 use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_REQUESTED};
 use crate::coordinator::groups::Groups;
@@ -24,11 +24,12 @@ impl Handler for DescribeGroups {
         let Call { context, version, request, .. } = call;
         let wants_operations = request.include_authorized_operations;
         Outcome::in_turn(async move {
-            let described = self.groups.describe(&asker(&context, version), request.groups);
+            let described = self.groups.describe(&caller(&context, version), request.groups);
             let mut groups = described.await;
             for group in &mut groups {
-                let told = wants_operations && group.error_code == 0;
-                group.authorized_operations = if told { GROUP_OPERATIONS } else { NOT_REQUESTED };
+                let has_operations = wants_operations && group.error_code == 0;
+                group.authorized_operations =
+                    if has_operations { GROUP_OPERATIONS } else { NOT_REQUESTED };
             }
             DescribeGroupsResponse { groups, ..Default::default() }
         })

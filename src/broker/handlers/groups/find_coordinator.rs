@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::election_wait::once_decided;
+use crate::broker::handlers::election_wait::once_elected;
 use crate::broker::handlers::leaders::endpoint;
 use crate::coordinator::groups::Groups;
 use crate::coordinator::transactions::Transactions;
@@ -53,15 +53,15 @@ impl Handler for FindCoordinator {
         let missing = topic(call.request.key_type)
             .filter(|topic| self.metadata.image().topic(topic).is_none());
         if missing.is_none() && !self.awaits_election(&call.request) {
-            return Outcome::Now(self.answer(&call));
+            return Outcome::Now(self.respond(&call));
         }
         Outcome::later(async move {
             if let Some(missing) = missing {
                 let topic = [TopicName::new(missing)];
                 self.auto_create.create(&topic, &call.context, CREATION_WAIT).await;
             }
-            once_decided(&*self.metadata, || self.awaits_election(&call.request)).await;
-            self.answer(&call)
+            once_elected(&*self.metadata, || self.awaits_election(&call.request)).await;
+            self.respond(&call)
         })
     }
 }
@@ -103,7 +103,7 @@ impl FindCoordinator {
         image.broker(leader).map(|broker| &**broker).ok_or(missing)
     }
 
-    fn answer(&self, call: &Call<FindCoordinatorRequest>) -> FindCoordinatorResponse {
+    fn respond(&self, call: &Call<FindCoordinatorRequest>) -> FindCoordinatorResponse {
         let Call { context, version, request, .. } = call;
         let image = self.metadata.image();
         let find = |key: &Str| {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::coordinator::groups::Groups;
 use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use crate::types::ErrorCode;
@@ -20,8 +20,8 @@ impl Handler for Heartbeat {
         if request.group_id.is_empty() {
             return Outcome::Now(refused(ErrorCode::InvalidGroupId));
         }
-        let heard = self.groups.heartbeat(asker(&context, version), request);
-        Outcome::later(async move { heard.await.unwrap_or_else(refused) })
+        let response = self.groups.heartbeat(caller(&context, version), request);
+        Outcome::later(async move { response.await.unwrap_or_else(refused) })
     }
 }
 
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_that_is_being_loaded_has_heard_its_members() {
+    fn heartbeat_succeeds_during_coordinator_load() {
         assert_eq!(refused(ErrorCode::CoordinatorLoadInProgress).error_code, 0);
         let moved = ErrorCode::NotCoordinator;
         assert_eq!(refused(moved).error_code, moved.code());

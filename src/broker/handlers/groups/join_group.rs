@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::coordinator::groups::Groups;
 use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 use crate::types::ErrorCode;
@@ -27,7 +27,7 @@ impl Handler for JoinGroup {
         if request.group_id.is_empty() {
             return Outcome::Now(refused(ErrorCode::InvalidGroupId));
         }
-        let joined = self.groups.join(asker(&context, version), request);
+        let joined = self.groups.join(caller(&context, version), request);
         Outcome::later(async move { joined.await.unwrap_or_else(refused) })
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::coordinator::groups::Groups;
 use crate::protocol::messages::leave_group::{
     LeaveGroupRequest, LeaveGroupResponse, MemberIdentity,
@@ -29,7 +29,7 @@ impl Handler for LeaveGroup {
             let member_id = request.member_id.clone();
             request.members = vec![MemberIdentity { member_id, ..Default::default() }];
         }
-        let left = self.groups.leave(asker(&context, version), request);
+        let left = self.groups.leave(caller(&context, version), request);
         Outcome::later(async move {
             let response = left.await.unwrap_or_else(refused);
             if version < BATCHED { of_one(&response) } else { response }
@@ -54,12 +54,12 @@ mod tests {
     use crate::protocol::messages::leave_group::MemberResponse;
 
     #[test]
-    fn one_members_error_is_that_of_the_whole() {
+    fn leave_group_of_one_member_reports_its_error_at_top_level() {
         let unknown = ErrorCode::UnknownMemberId.code();
-        for (top, member, told) in [(0, 0, 0), (0, unknown, unknown), (16, 0, 16)] {
+        for (top, member, expected_code) in [(0, 0, 0), (0, unknown, unknown), (16, 0, 16)] {
             let members = vec![MemberResponse { error_code: member, ..Default::default() }];
             let response = LeaveGroupResponse { error_code: top, members, ..Default::default() };
-            let expected = LeaveGroupResponse { error_code: told, ..Default::default() };
+            let expected = LeaveGroupResponse { error_code: expected_code, ..Default::default() };
             assert_eq!(of_one(&response), expected);
         }
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::ListFilter;
 use crate::coordinator::groups::Groups;
@@ -22,7 +22,7 @@ impl Handler for ListGroups {
         let Call { context, version, request, .. } = call;
         let filter = ListFilter { states: request.states_filter, types: request.types_filter };
         Outcome::in_turn(async move {
-            match self.groups.list(&asker(&context, version), &filter).await {
+            match self.groups.list(&caller(&context, version), &filter).await {
                 Ok(groups) => ListGroupsResponse { groups, ..Default::default() },
                 Err(error) => ListGroupsResponse { error_code: error.code(), ..Default::default() },
             }

@@ -7,7 +7,7 @@ use crate::net::server::RequestContext;
 use crate::types::{ErrorCode, TopicId};
 
 /// Returns the client behind a request, with its host as Kafka writes it.
-pub(crate) fn asker(context: &RequestContext, version: i16) -> Asker {
+pub(crate) fn caller(context: &RequestContext, version: i16) -> Asker {
     let id = context.client_id.as_deref().unwrap_or_default();
     let host = format!("/{}", context.peer.ip());
     Asker { client: Client { id: id.into(), host: host.into() }, version }

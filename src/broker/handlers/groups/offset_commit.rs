@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::{asker, topic};
+use crate::broker::handlers::groups::lookup::{caller, topic};
 use crate::coordinator::groups::Groups;
 use crate::metadata::{Image, MetadataSource};
 use crate::protocol::Str;
@@ -33,19 +33,19 @@ impl Handler for OffsetCommit {
         call: Call<OffsetCommitRequest>,
     ) -> Outcome<OffsetCommitResponse> {
         let Call { context, version, mut request, .. } = call;
-        let asked = std::mem::take(&mut request.topics);
-        let (known, mut results) = sort_out(&self.metadata.image(), version, &asked);
+        let requested = std::mem::take(&mut request.topics);
+        let (known, mut results) = sort_out(&self.metadata.image(), version, &requested);
         if known.is_empty() {
-            return Outcome::Now(response(&asked, &results));
+            return Outcome::Now(response(&requested, &results));
         }
         request.topics = known;
-        let committed = self.groups.commit_offsets(asker(&context, version), request);
+        let committed = self.groups.commit_offsets(caller(&context, version), request);
         Outcome::later(async move {
             match committed.await {
                 Ok(committed) => results.take(&committed),
-                Err(error) => results.refuse(&asked, error),
+                Err(error) => results.refuse(&requested, error),
             }
-            response(&asked, &results)
+            response(&requested, &results)
         })
     }
 }
@@ -77,8 +77,8 @@ impl Results {
     }
 
     /// Gives `error` to all partitions that have no result yet.
-    pub fn refuse(&mut self, asked: &[OffsetCommitRequestTopic], error: ErrorCode) {
-        for topic in asked {
+    pub fn refuse(&mut self, requested: &[OffsetCommitRequestTopic], error: ErrorCode) {
+        for topic in requested {
             for partition in &topic.partitions {
                 let id = TopicId(topic.topic_id);
                 let key = self.key(&topic.name, id, partition.partition_index);
@@ -93,11 +93,11 @@ impl Results {
 pub(in crate::broker::handlers) fn sort_out(
     image: &Image,
     version: i16,
-    asked: &[OffsetCommitRequestTopic],
+    requested: &[OffsetCommitRequestTopic],
 ) -> (Vec<OffsetCommitRequestTopic>, Results) {
     let mut results = Results { version, errors: BTreeMap::new() };
-    let mut known = Vec::with_capacity(asked.len());
-    for wanted in asked {
+    let mut known = Vec::with_capacity(requested.len());
+    for wanted in requested {
         let id = TopicId(wanted.topic_id);
         let found = match (version, id) {
             (TOPIC_IDS.., TopicId::ZERO) => Err(ErrorCode::UnknownTopicId),
@@ -131,10 +131,10 @@ pub(in crate::broker::handlers) fn sort_out(
 
 /// Returns the response, with the topics in the order of the request.
 pub(in crate::broker::handlers) fn response(
-    asked: &[OffsetCommitRequestTopic],
+    requested: &[OffsetCommitRequestTopic],
     results: &Results,
 ) -> OffsetCommitResponse {
-    let topics = asked.iter().map(|topic| {
+    let topics = requested.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| {
             let index = partition.partition_index;
             let result =
@@ -162,7 +162,7 @@ mod tests {
     use crate::broker::tests::world::{image, topic_id};
     use crate::protocol::messages::offset_commit::OffsetCommitRequestPartition;
 
-    fn asked(name: &str, id: TopicId, partitions: &[i32]) -> OffsetCommitRequestTopic {
+    fn request_topic(name: &str, id: TopicId, partitions: &[i32]) -> OffsetCommitRequestTopic {
         let partition = |index: &i32| OffsetCommitRequestPartition {
             partition_index: *index,
             ..Default::default()
@@ -180,24 +180,26 @@ mod tests {
     }
 
     #[test]
-    fn the_unknown_is_told_and_the_known_passed_on() {
+    fn offset_commit_refuses_unknown_partitions_and_passes_on_known_ones() {
         let image = image(&[("orders", &[1, 2])]);
         let unknown = ErrorCode::UnknownTopicOrPartition.code();
-        let named =
-            [asked("orders", TopicId::ZERO, &[0, 2]), asked("nowhere", TopicId::ZERO, &[0])];
+        let named = [
+            request_topic("orders", TopicId::ZERO, &[0, 2]),
+            request_topic("nowhere", TopicId::ZERO, &[0]),
+        ];
         let (known, mut results) = sort_out(&image, 9, &named);
-        assert_eq!(known, [asked("orders", topic_id(0), &[0])]);
+        assert_eq!(known, [request_topic("orders", topic_id(0), &[0])]);
         results.refuse(&named, ErrorCode::NotCoordinator);
         assert_eq!(errors(&response(&named, &results)), [16, unknown, unknown]);
 
         let elsewhere = topic_id(7);
         let by_id = [
-            asked("", topic_id(0), &[1, 5]),
-            asked("", elsewhere, &[0]),
-            asked("", TopicId::ZERO, &[0]),
+            request_topic("", topic_id(0), &[1, 5]),
+            request_topic("", elsewhere, &[0]),
+            request_topic("", TopicId::ZERO, &[0]),
         ];
         let (known, mut results) = sort_out(&image, 10, &by_id);
-        assert_eq!(known, [asked("orders", topic_id(0), &[1])]);
+        assert_eq!(known, [request_topic("orders", topic_id(0), &[1])]);
         results.take(&OffsetCommitResponse {
             topics: vec![OffsetCommitResponseTopic {
                 name: "orders".into(),

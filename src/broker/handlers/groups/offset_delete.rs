@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::coordinator::groups::Groups;
 use crate::metadata::{Image, MetadataSource};
 use crate::protocol::messages::offset_delete::{
@@ -30,7 +30,7 @@ impl Handler for OffsetDelete {
         }
         let (known, unknown) = sort_out(&self.metadata.image(), request.topics);
         request.topics = known;
-        let deleted = self.groups.delete_offsets(asker(&context, version), request);
+        let deleted = self.groups.delete_offsets(caller(&context, version), request);
         Outcome::later(async move {
             let mut response = deleted.await.unwrap_or_else(refused);
             // An error of the whole group stands alone.

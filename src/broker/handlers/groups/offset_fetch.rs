@@ -10,7 +10,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::{asker, topic};
+use crate::broker::handlers::groups::lookup::{caller, topic};
 use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::RequireStable;
 use crate::coordinator::groups::{Asker, Groups};
@@ -45,10 +45,10 @@ impl Handler for OffsetFetch {
     ) -> Outcome<OffsetFetchResponse> {
         let Call { context, version, request, .. } = call;
         let stable = RequireStable(request.require_stable);
-        let asker = asker(&context, version);
+        let caller = caller(&context, version);
         let groups = if version < BATCHED { vec![one_group(request)] } else { request.groups };
         Outcome::in_turn(async move {
-            let one = |group| self.fetch(&asker, group, stable);
+            let one = |group| self.fetch(&caller, group, stable);
             let fetched: Vec<_> = groups.into_iter().map(one).collect();
             let mut groups = join_all(fetched).await;
             if version < BATCHED {
@@ -99,51 +99,51 @@ impl Describe for OffsetFetch {
 impl OffsetFetch {
     fn fetch(
         &self,
-        asker: &Asker,
+        caller: &Asker,
         mut group: OffsetFetchRequestGroup,
         stable: RequireStable,
     ) -> impl Future<Output = OffsetFetchResponseGroup> + Send + use<> {
-        let (image, version) = (self.metadata.image(), asker.version);
+        let (image, version) = (self.metadata.image(), caller.version);
         let by_id = version >= TOPIC_IDS;
         let mut unknown = Vec::new();
         if let Some(topics) = &mut group.topics {
             name_topics(&image, by_id, topics, &mut unknown);
         }
-        let (group_id, asked) = (group.group_id.clone(), group.topics.clone());
+        let (group_id, requested) = (group.group_id.clone(), group.topics.clone());
         // Without the topic there is no coordinator yet. The client asks for one, which makes the topic.
         let has_coordinator = self.groups.partition_for(&group.group_id).is_some();
-        let fetched = self.groups.fetch_offsets(asker.clone(), group, stable);
+        let fetched = self.groups.fetch_offsets(caller.clone(), group, stable);
         async move {
-            let mut told = fetched.await.unwrap_or_else(|error| OffsetFetchResponseGroup {
+            let mut response = fetched.await.unwrap_or_else(|error| OffsetFetchResponseGroup {
                 group_id,
                 topics: Vec::new(),
                 error_code: match has_coordinator {
-                    true => in_fetchers_words(error).code(),
+                    true => error_for_client(error).code(),
                     false => ErrorCode::NotCoordinator.code(),
                 },
             });
-            if told.error_code != 0 {
+            if response.error_code != 0 {
                 if version >= TOP_ERROR {
-                    return OffsetFetchResponseGroup { topics: Vec::new(), ..told };
+                    return OffsetFetchResponseGroup { topics: Vec::new(), ..response };
                 }
                 // This version has no error for the whole answer: each partition gets it.
-                let topics = asked.unwrap_or_default().into_iter();
-                let error = ErrorCode::from_code(told.error_code);
+                let topics = requested.unwrap_or_default().into_iter();
+                let error = ErrorCode::from_code(response.error_code);
                 let error = error.unwrap_or(ErrorCode::UnknownServerError);
-                told.topics = topics.map(|topic| nothing(topic, error)).collect();
+                response.topics = topics.map(|topic| nothing(topic, error)).collect();
             }
             if by_id {
-                name_results(&image, &mut told.topics);
+                name_results(&image, &mut response.topics);
             }
-            told.topics.extend(unknown);
-            told
+            response.topics.extend(unknown);
+            response
         }
     }
 }
 
 /// Chooses errors as Kafka's coordinator does: for consumers before 3.9, COORDINATOR_NOT_AVAILABLE
 /// is fatal in this answer, but after NOT_COORDINATOR they ask again.
-fn in_fetchers_words(error: ErrorCode) -> ErrorCode {
+fn error_for_client(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::CoordinatorNotAvailable => ErrorCode::NotCoordinator,
         other => other,
@@ -176,9 +176,9 @@ fn name_topics(
 
 /// Gives the results their topics' ids, and removes deleted topics.
 fn name_results(image: &Image, topics: &mut Vec<OffsetFetchResponseTopics>) {
-    topics.retain_mut(|told| match image.topic(&told.name) {
+    topics.retain_mut(|result| match image.topic(&result.name) {
         Some(topic) => {
-            told.topic_id = topic.id.0;
+            result.topic_id = topic.id.0;
             true
         }
         None => false,
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn only_ids_must_be_known() {
+    fn offset_fetch_refuses_unknown_topic_ids_but_not_unknown_names() {
         let image = image(&[("orders", &[1])]);
         let mut unknown = Vec::new();
         let mut topics = vec![wanted("orders", TopicId::ZERO), wanted("gone", TopicId::ZERO)];
@@ -261,27 +261,27 @@ mod tests {
         assert_eq!(topics, [wanted("orders", topic_id(0))]);
         assert_eq!(unknown, [nothing(wanted("", topic_id(9)), ErrorCode::UnknownTopicId)]);
 
-        let mut told = ["orders", "gone"]
+        let mut results = ["orders", "gone"]
             .map(|name| nothing(wanted(name, TopicId::ZERO), ErrorCode::None))
             .to_vec();
-        name_results(&image, &mut told);
-        assert_eq!(told, [nothing(wanted("orders", topic_id(0)), ErrorCode::None)]);
+        name_results(&image, &mut results);
+        assert_eq!(results, [nothing(wanted("orders", topic_id(0)), ErrorCode::None)]);
     }
 
     #[test]
-    fn what_passes_is_told_so_that_every_client_asks_again() {
-        for (met, told) in [
+    fn offset_fetch_maps_coordinator_not_available_to_not_coordinator() {
+        for (met, expected) in [
             (ErrorCode::CoordinatorNotAvailable, ErrorCode::NotCoordinator),
             (ErrorCode::NotCoordinator, ErrorCode::NotCoordinator),
             (ErrorCode::CoordinatorLoadInProgress, ErrorCode::CoordinatorLoadInProgress),
             (ErrorCode::UnknownServerError, ErrorCode::UnknownServerError),
         ] {
-            assert_eq!(in_fetchers_words(met), told, "{}", met.name());
+            assert_eq!(error_for_client(met), expected, "{}", met.name());
         }
     }
 
     #[test]
-    fn an_error_stands_where_the_version_has_room_for_it() {
+    fn offset_fetch_error_is_per_partition_in_v1_and_top_level_later() {
         let error = ErrorCode::NotCoordinator;
         let group = OffsetFetchResponseGroup {
             group_id: "g".into(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::coordinator::groups::Groups;
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use crate::types::ErrorCode;
@@ -27,7 +27,7 @@ impl Handler for SyncGroup {
         if request.group_id.is_empty() {
             return Outcome::Now(refused(ErrorCode::InvalidGroupId));
         }
-        let synced = self.groups.sync(asker(&context, version), request);
+        let synced = self.groups.sync(caller(&context, version), request);
         Outcome::later(async move { synced.await.unwrap_or_else(refused) })
     }
 }
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_asks_while_the_group_is_loaded_joins_again() {
+    fn sync_group_during_coordinator_load_gets_rebalance_in_progress() {
         let again = ErrorCode::RebalanceInProgress.code();
         assert_eq!(refused(ErrorCode::CoordinatorLoadInProgress).error_code, again);
         let moved = ErrorCode::NotCoordinator;

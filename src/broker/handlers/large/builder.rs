@@ -66,7 +66,7 @@ mod tests {
     use crate::storage::ThreadOffload;
 
     #[tokio::test]
-    async fn futures_run_off_the_workers_and_one_that_waits_holds_up_no_other() {
+    async fn builder_runs_futures_off_the_workers_and_a_waiting_one_blocks_no_other() {
         let builder = Builder::new(Arc::new(ThreadOffload::start("builder", 1).unwrap()));
         let (sender, receiver) = oneshot::channel();
         let waits = async { tokio::time::timeout(Duration::from_secs(60), receiver).await };

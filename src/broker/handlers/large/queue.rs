@@ -91,7 +91,7 @@ mod tests {
     use crate::types::clock::ManualClock;
 
     #[tokio::test]
-    async fn requests_wait_only_for_those_of_their_api() {
+    async fn queued_requests_wait_only_for_those_of_their_api() {
         let clock = Arc::new(ManualClock::at(TimestampMs(0)));
         let server = Server::new(ServerLimits::default(), clock.clone());
         let queue = Queue::new(clock.clone());
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn large_requests_that_wait_are_limited() {
+    fn queue_limits_the_bytes_of_large_waiting_requests() {
         let queue = Queue::new(Arc::new(ManualClock::at(TimestampMs(0))));
         let alone = queue.enter(MAX_WAITING_BYTES + 1).unwrap();
         assert!(queue.enter(LARGE_RESPONSE_BYTES + 1).is_err());

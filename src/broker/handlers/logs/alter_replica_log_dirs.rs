@@ -47,8 +47,8 @@ impl AlterReplicaLogDirs {
             let name = TopicName::new(&topic.name);
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for &partition in &topic.partitions {
-                let place = TopicPartition::new(name.clone(), partition);
-                let result = self.replicas.alter_directory(&place, to).await;
+                let topic_partition = TopicPartition::new(name.clone(), partition);
+                let result = self.replicas.alter_directory(&topic_partition, to).await;
                 let error = result.err().unwrap_or(ErrorCode::None);
                 partitions.push(AlterReplicaLogDirPartitionResult {
                     partition_index: partition,

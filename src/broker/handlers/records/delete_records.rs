@@ -30,24 +30,26 @@ impl Handler for DeleteRecords {
         call: Call<DeleteRecordsRequest>,
     ) -> Outcome<DeleteRecordsResponse> {
         let timeout = Duration::from_millis(call.request.timeout_ms.max(0).unsigned_abs().into());
-        let (mut response, asked) = prepared(call.request);
-        let (places, asked): (Vec<_>, Vec<_>) = asked.into_iter().unzip();
-        let made = self.replicas.delete_records(asked).await;
+        let (mut response, to_delete) = prepared(call.request);
+        let (positions, to_delete): (Vec<_>, Vec<_>) = to_delete.into_iter().unzip();
+        let made = self.replicas.delete_records(to_delete).await;
         let mut waiting: Vec<Waiting> = Vec::new();
-        for (place, made) in places.into_iter().zip(made) {
+        for (position, made) in positions.into_iter().zip(made) {
             match made {
-                Ok(deletion) => waiting.push((deletion, place)),
-                Err(error) => result_at(&mut response, place).error_code = error.code(),
+                Ok(deletion) => waiting.push((deletion, position)),
+                Err(error) => result_at(&mut response, position).error_code = error.code(),
             }
         }
         if waiting.is_empty() {
             return Outcome::Now(response);
         }
         Outcome::later(async move {
-            let (deletions, places): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
+            let (deletions, positions): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
             let outcomes = self.replicas.wait_deleted(&deletions, timeout).await;
-            for ((outcome, place), deletion) in outcomes.into_iter().zip(places).zip(&deletions) {
-                let result = result_at(&mut response, place);
+            for ((outcome, position), deletion) in
+                outcomes.into_iter().zip(positions).zip(&deletions)
+            {
+                let result = result_at(&mut response, position);
                 match outcome {
                     Ok(low_watermark) => result.low_watermark = low_watermark.0,
                     Err(error) => {
@@ -61,18 +63,18 @@ impl Handler for DeleteRecords {
     }
 }
 
-/// One partition of the request, with the place of its answer.
-type PlacedDeletion = ((usize, usize), (TopicPartition, Offset));
+/// One partition of the request, with the position of its result.
+type PositionedDeletion = ((usize, usize), (TopicPartition, Offset));
 
 /// Returns the response with a place for every partition, and the deletions to make. Partitions of
 /// internal topics are refused.
-fn prepared(request: DeleteRecordsRequest) -> (DeleteRecordsResponse, Vec<PlacedDeletion>) {
+fn prepared(request: DeleteRecordsRequest) -> (DeleteRecordsResponse, Vec<PositionedDeletion>) {
     let mut response = DeleteRecordsResponse::default();
-    let mut asked = Vec::new();
-    for (topic_place, topic) in request.topics.into_iter().enumerate() {
+    let mut to_delete = Vec::new();
+    for (topic_position, topic) in request.topics.into_iter().enumerate() {
         let is_internal = topic_name::is_internal(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for (place, partition) in topic.partitions.into_iter().enumerate() {
+        for (position, partition) in topic.partitions.into_iter().enumerate() {
             let index = partition.partition_index;
             let refusal =
                 if is_internal { ErrorCode::InvalidTopicException } else { ErrorCode::None };
@@ -83,12 +85,12 @@ fn prepared(request: DeleteRecordsRequest) -> (DeleteRecordsResponse, Vec<Placed
             });
             if !is_internal {
                 let name = TopicPartition::new(&*topic.name, index);
-                asked.push(((topic_place, place), (name, Offset(partition.offset))));
+                to_delete.push(((topic_position, position), (name, Offset(partition.offset))));
             }
         }
         response.topics.push(DeleteRecordsTopicResult { name: topic.name, partitions });
     }
-    (response, asked)
+    (response, to_delete)
 }
 
 fn result_at(

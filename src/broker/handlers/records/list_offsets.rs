@@ -46,25 +46,25 @@ impl Handler for ListOffsets {
         let Call { request, version, .. } = call;
         Outcome::later(async move {
             if request.replica_id != DEBUGGING_REPLICA {
-                let places = || places(&request);
-                self.replicas.until_leading(places, Duration::MAX).await;
+                let topic_partitions = || topic_partitions(&request);
+                self.replicas.until_leading(topic_partitions, Duration::MAX).await;
             }
-            self.answer(request, version).await
+            self.respond(request, version).await
         })
     }
 }
 
-fn places(request: &ListOffsetsRequest) -> Vec<TopicPartition> {
-    let places = request.topics.iter().flat_map(|topic| {
+fn topic_partitions(request: &ListOffsetsRequest) -> Vec<TopicPartition> {
+    let topic_partitions = request.topics.iter().flat_map(|topic| {
         let name = TopicName::new(&topic.name);
         let partitions = topic.partitions.iter();
         partitions.map(move |it| TopicPartition::new(name.clone(), it.partition_index))
     });
-    places.collect()
+    topic_partitions.collect()
 }
 
 impl ListOffsets {
-    async fn answer(&self, request: ListOffsetsRequest, version: i16) -> ListOffsetsResponse {
+    async fn respond(&self, request: ListOffsetsRequest, version: i16) -> ListOffsetsResponse {
         let isolation = isolation(request.isolation_level);
         let asker = match request.replica_id {
             0.. => Asker::Replica,
@@ -86,24 +86,24 @@ impl ListOffsets {
     async fn look_up(
         &self,
         topic: &TopicName,
-        asked: &ListOffsetsPartition,
+        requested: &ListOffsetsPartition,
         asker: Asker,
         version: i16,
     ) -> ListOffsetsPartitionResponse {
-        let place = TopicPartition::new(topic.clone(), asked.partition_index);
+        let topic_partition = TopicPartition::new(topic.clone(), requested.partition_index);
         let query = ListOffset {
-            timestamp: TimestampMs(asked.timestamp),
-            current_leader_epoch: LeaderEpoch(asked.current_leader_epoch),
+            timestamp: TimestampMs(requested.timestamp),
+            current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
             asker,
         };
         let is_known =
             !SINCE.iter().any(|(special, since)| *special == query.timestamp && version < *since);
         let found = match is_known {
-            true => self.replicas.list_offset(&place, query).await,
+            true => self.replicas.list_offset(&topic_partition, query).await,
             false => Err(ErrorCode::UnsupportedVersion),
         };
-        let mut answer = ListOffsetsPartitionResponse {
-            partition_index: asked.partition_index,
+        let mut response = ListOffsetsPartitionResponse {
+            partition_index: requested.partition_index,
             error_code: ErrorCode::None.code(),
             timestamp: -1,
             offset: -1,
@@ -111,12 +111,12 @@ impl ListOffsets {
         };
         match found {
             Ok(found) => {
-                answer.timestamp = found.timestamp.0;
-                answer.offset = found.offset.0;
-                answer.leader_epoch = found.leader_epoch.0;
+                response.timestamp = found.timestamp.0;
+                response.offset = found.offset.0;
+                response.leader_epoch = found.leader_epoch.0;
             }
-            Err(error) => answer.error_code = error.code(),
+            Err(error) => response.error_code = error.code(),
         }
-        answer
+        response
     }
 }

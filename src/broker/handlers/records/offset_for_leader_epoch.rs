@@ -22,15 +22,15 @@ impl Handler for OffsetForLeaderEpoch {
         self: Arc<Self>,
         call: Call<OffsetForLeaderEpochRequest>,
     ) -> Outcome<OffsetForLeaderEpochResponse> {
-        let topics = call.request.topics.into_iter().map(|asked| {
-            let name = TopicName::new(&asked.topic);
-            let partitions = asked.partitions.into_iter().map(|partition| {
-                let place = TopicPartition::new(name.clone(), partition.partition);
+        let topics = call.request.topics.into_iter().map(|request_topic| {
+            let name = TopicName::new(&request_topic.topic);
+            let partitions = request_topic.partitions.into_iter().map(|partition| {
+                let topic_partition = TopicPartition::new(name.clone(), partition.partition);
                 let current = LeaderEpoch(partition.current_leader_epoch);
                 let requested = LeaderEpoch(partition.leader_epoch);
                 let found = self
                     .replicas
-                    .partition(&place)
+                    .partition(&topic_partition)
                     .and_then(|found| found.offset_for_leader_epoch(current, requested));
                 let (error, epoch, end) = match found {
                     Ok(end) => (ErrorCode::None, end.epoch.0, end.end_offset.0),
@@ -43,7 +43,10 @@ impl Handler for OffsetForLeaderEpoch {
                     end_offset: end,
                 }
             });
-            OffsetForLeaderTopicResult { topic: asked.topic, partitions: partitions.collect() }
+            OffsetForLeaderTopicResult {
+                topic: request_topic.topic,
+                partitions: partitions.collect(),
+            }
         });
         Outcome::Now(OffsetForLeaderEpochResponse { throttle_time_ms: 0, topics: topics.collect() })
     }

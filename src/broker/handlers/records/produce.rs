@@ -74,14 +74,14 @@ impl Handler for Produce {
             };
         }
         let timeout = Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into());
-        let asked = ProduceTerms {
+        let terms = ProduceTerms {
             acks,
             version,
             is_admin: context.client_id.as_deref() == Some(ADMIN_CLIENT),
             is_single: request.topic_data.iter().map(|it| it.partition_data.len()).sum::<usize>()
                 == 1,
         };
-        self.replicas.until_leading(|| self.places(&request, version), timeout).await;
+        self.replicas.until_leading(|| self.topic_partitions(&request, version), timeout).await;
         let origins = self.origins(&request, version).await;
         let mut waiting = Vec::new();
         let mut response = ProduceResponse::default();
@@ -89,7 +89,7 @@ impl Handler for Produce {
             let index = response.responses.len();
             response
                 .responses
-                .push(self.append_topic(topic, index, asked, &origins, &mut waiting).await);
+                .push(self.append_topic(topic, index, terms, &origins, &mut waiting).await);
         }
         if acks == 0 {
             return match first_error(&response) {
@@ -124,8 +124,8 @@ impl Produce {
             let Some(name) = self.name(topic, version) else { continue };
             batches.extend(topic.partition_data.iter().filter_map(|data| {
                 let header = BatchHeader::parse(data.records.as_ref()?).ok()?;
-                let place = TopicPartition::new(name.clone(), data.index);
-                header.is_transactional().then_some((place, header))
+                let topic_partition = TopicPartition::new(name.clone(), data.index);
+                header.is_transactional().then_some((topic_partition, header))
             }));
         }
         transactional::origins(&self.replicas, &self.enrolment, transactional_id, version, batches)
@@ -133,14 +133,15 @@ impl Produce {
     }
 
     /// Returns the requested partitions whose topics are known.
-    fn places(&self, request: &ProduceRequest, version: i16) -> Vec<TopicPartition> {
-        let mut places = Vec::new();
+    fn topic_partitions(&self, request: &ProduceRequest, version: i16) -> Vec<TopicPartition> {
+        let mut topic_partitions = Vec::new();
         for topic in &request.topic_data {
             let Some(name) = self.name(topic, version) else { continue };
             let partitions = topic.partition_data.iter();
-            places.extend(partitions.map(|data| TopicPartition::new(name.clone(), data.index)));
+            topic_partitions
+                .extend(partitions.map(|data| TopicPartition::new(name.clone(), data.index)));
         }
-        places
+        topic_partitions
     }
 
     fn name(&self, topic: &TopicProduceData, version: i16) -> Option<TopicName> {
@@ -154,33 +155,33 @@ impl Produce {
         &self,
         topic: TopicProduceData,
         topic_index: usize,
-        asked: ProduceTerms,
+        terms: ProduceTerms,
         origins: &Origins,
         waiting: &mut Vec<Waiting>,
     ) -> TopicProduceResponse {
-        let version = asked.version;
+        let version = terms.version;
         let name = self.name(&topic, version);
         let unknown = match version {
             13.. => ErrorCode::UnknownTopicId,
             _ => ErrorCode::UnknownTopicOrPartition,
         };
-        let mut response = answer_to(&topic, version);
+        let mut response = topic_response(&topic, version);
         for data in topic.partition_data {
             let index = data.index;
             let outcome = match &name {
-                Some(name) => self.append(name, topic.topic_id.into(), data, asked, origins).await,
+                Some(name) => self.append(name, topic.topic_id.into(), data, terms, origins).await,
                 None => Err(unknown.into()),
             };
-            let answer = match outcome {
+            let partition_response = match outcome {
                 Ok(appended) => {
-                    let answer = succeeded(index, &appended.1);
+                    let partition_response = succeeded(index, &appended.1);
                     let partition = response.partition_responses.len();
                     waiting.push(Waiting { topic: topic_index, partition, appended });
-                    answer
+                    partition_response
                 }
                 Err(error) => failed(index, error),
             };
-            response.partition_responses.push(answer);
+            response.partition_responses.push(partition_response);
         }
         response
     }
@@ -190,30 +191,30 @@ impl Produce {
         topic: &TopicName,
         topic_id: TopicId,
         data: PartitionProduceData,
-        asked: ProduceTerms,
+        terms: ProduceTerms,
         origins: &Origins,
     ) -> Result<(Arc<Partition>, Produced), ProduceError> {
-        if !matches!(asked.acks, -1..=1) {
+        if !matches!(terms.acks, -1..=1) {
             return Err(ErrorCode::InvalidRequiredAcks.into());
         }
-        if topic_name::is_internal(topic) && !asked.is_admin {
+        if topic_name::is_internal(topic) && !terms.is_admin {
             return Err(ErrorCode::InvalidTopicException.into());
         }
-        let place = TopicPartition::new(topic.clone(), data.index);
-        let partition = self.replicas.partition(&place)?;
+        let topic_partition = TopicPartition::new(topic.clone(), data.index);
+        let partition = self.replicas.partition(&topic_partition)?;
         // The name may have come to mean another topic since it was looked up.
-        if asked.version >= 13 && partition.topic_id() != topic_id {
+        if terms.version >= 13 && partition.topic_id() != topic_id {
             return Err(ErrorCode::UnknownTopicId.into());
         }
         let records = data.records.unwrap_or_default();
         if partition.validates_schemas() {
             self.contracts.check(topic, &records).await?;
         }
-        let origin = origins.get(&place).copied().unwrap_or(Ok(AppendOrigin::Client))?;
-        let produced = if asked.is_single {
-            partition.produce_together(records, asked.acks, origin).await?
+        let origin = origins.get(&topic_partition).copied().unwrap_or(Ok(AppendOrigin::Client))?;
+        let produced = if terms.is_single {
+            partition.produce_together(records, terms.acks, origin).await?
         } else {
-            partition.produce_as(records, asked.acks, origin)?
+            partition.produce_as(records, terms.acks, origin)?
         };
         Ok((partition, produced))
     }
@@ -224,20 +225,21 @@ impl Produce {
         waiting: Vec<Waiting>,
         timeout: Duration,
     ) {
-        let (places, appended): (Vec<_>, Vec<_>) =
+        let (positions, appended): (Vec<_>, Vec<_>) =
             waiting.into_iter().map(|w| ((w.topic, w.partition), w.appended)).unzip();
         let results = self.replicas.wait_committed(appended, timeout).await;
-        for ((topic, partition), result) in places.into_iter().zip(results) {
+        for ((topic, partition), result) in positions.into_iter().zip(results) {
             if let Err(error) = result {
-                let answer = &mut response.responses[topic].partition_responses[partition];
-                *answer = failed(answer.index, error.into());
+                let partition_response =
+                    &mut response.responses[topic].partition_responses[partition];
+                *partition_response = failed(partition_response.index, error.into());
             }
         }
     }
 }
 
 /// An answer without partitions. It waits for the acknowledgement, and must not keep the records for so long.
-fn answer_to(topic: &TopicProduceData, version: i16) -> TopicProduceResponse {
+fn topic_response(topic: &TopicProduceData, version: i16) -> TopicProduceResponse {
     TopicProduceResponse {
         name: if version >= 13 { Str::default() } else { topic.name.to_owned_copy() },
         topic_id: topic.topic_id,
@@ -258,9 +260,10 @@ fn unsupported(request: ProduceRequest) -> ProduceResponse {
 }
 
 fn first_error(response: &ProduceResponse) -> Option<ErrorCode> {
-    let answers = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-    answers
-        .map(|answer| answer.error_code)
+    let partition_responses =
+        response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    partition_responses
+        .map(|partition_response| partition_response.error_code)
         .find(|&code| code != ErrorCode::None.code())
         .map(|code| ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError))
 }
@@ -301,7 +304,7 @@ mod tests {
     use crate::protocol::{Message, Writer};
 
     #[test]
-    fn an_answer_that_waits_keeps_nothing_of_the_request() {
+    fn produce_response_keeps_no_reference_to_the_request_frame() {
         let topic = TopicProduceData { name: "t".into(), ..Default::default() };
         let request = ProduceRequest { topic_data: vec![topic], ..Default::default() };
         for version in [3, 12, 13] {
@@ -309,16 +312,16 @@ mod tests {
             request.encode(&mut writer, version).unwrap();
             let frame = writer.into_bytes();
             let read = ProduceRequest::decode_all(frame.clone(), version).unwrap();
-            let answer = answer_to(&read.topic_data[0], version);
+            let partition_response = topic_response(&read.topic_data[0], version);
             drop(read);
-            assert!(frame.is_unique(), "version {version}: {answer:?}");
+            assert!(frame.is_unique(), "version {version}: {partition_response:?}");
         }
     }
 
     /// Versions 0-2 have one form of request; the response grows by the throttle time (1) and the
     /// append time (2).
     #[test]
-    fn versions_before_batches_are_refused_partition_by_partition() {
+    fn produce_v0_to_v2_gets_unsupported_version_for_each_partition() {
         #[rustfmt::skip]
         let request: &[u8] = &[
             0, 1,                         // acks

@@ -23,14 +23,14 @@ pub(crate) struct SearchRecords {
 }
 
 /// The reason why nothing was searched.
-struct Refusal {
+struct SearchRefusal {
     code: ErrorCode,
     message: Option<String>,
 }
 
-impl From<ErrorCode> for Refusal {
-    fn from(code: ErrorCode) -> Refusal {
-        Refusal { code, message: None }
+impl From<ErrorCode> for SearchRefusal {
+    fn from(code: ErrorCode) -> SearchRefusal {
+        SearchRefusal { code, message: None }
     }
 }
 
@@ -55,13 +55,15 @@ impl SearchRecords {
     async fn search(
         &self,
         request: &SearchRecordsRequest,
-    ) -> Result<SearchRecordsResponse, Refusal> {
-        let invalid =
-            |message: String| Refusal { code: ErrorCode::InvalidRequest, message: Some(message) };
+    ) -> Result<SearchRecordsResponse, SearchRefusal> {
+        let invalid = |message: String| SearchRefusal {
+            code: ErrorCode::InvalidRequest,
+            message: Some(message),
+        };
         let search = Search::new(&query(request)?).map_err(|error| invalid(error.to_string()))?;
         let search = self.schemas.search_decoded(search);
-        let place = TopicPartition::new(&*request.topic, request.partition);
-        let partition = self.replicas.partition(&place)?;
+        let topic_partition = TopicPartition::new(&*request.topic, request.partition);
+        let partition = self.replicas.partition(&topic_partition)?;
         check_leads(&partition)?;
         let log = partition.log();
         let spec = SliceSpec {
@@ -71,7 +73,7 @@ impl SearchRecords {
             max_records: usize::try_from(request.max_matches).unwrap_or(0).max(1),
         };
         let found = self.searches.slice(Arc::clone(&log), search, spec).await;
-        let found = found.map_err(|failure| Refusal {
+        let found = found.map_err(|failure| SearchRefusal {
             code: failure.error_code(),
             message: Some(failure.to_string()),
         })?;
@@ -112,12 +114,12 @@ fn response(found: Found, is_done: bool, max_bytes: usize) -> SearchRecordsRespo
         is_done,
         scanned_bytes: number(found.scanned_bytes),
         scanned_records: number(found.scanned_records),
-        matches: matches.map(|(record, stamps)| told(record, stamps, max_bytes)).collect(),
+        matches: matches.map(|(record, stamps)| to_match(record, stamps, max_bytes)).collect(),
         ..Default::default()
     }
 }
 
-fn told(record: Record, stamps: TimestampType, max_bytes: usize) -> SearchRecordsMatch {
+fn to_match(record: Record, stamps: TimestampType, max_bytes: usize) -> SearchRecordsMatch {
     let field = |data: Option<Bytes>| SearchRecordsField {
         length: data.as_ref().map_or(0, |data| i32::try_from(data.len()).unwrap_or(i32::MAX)),
         data: data.map(|data| data.slice(..data.len().min(max_bytes))),

@@ -28,26 +28,27 @@ pub(super) async fn origins(
     let Some((_, first)) = batches.first() else { return Origins::new() };
     let producer = ProducerIdAndEpoch { id: first.producer_id, epoch: first.producer_epoch };
     let (mut origins, mut unverified) = (Origins::new(), BTreeSet::new());
-    for (place, header) in batches {
+    for (topic_partition, header) in batches {
         let own = ProducerIdAndEpoch { id: header.producer_id, epoch: header.producer_epoch };
         // Where this broker does not lead, the append says so.
-        let guard = replicas.partition(&place).and_then(|it| it.begin_verification(producer));
+        let guard =
+            replicas.partition(&topic_partition).and_then(|it| it.begin_verification(producer));
         let origin = match guard {
             _ if own != producer => Err(ErrorCode::InvalidRequest),
             Ok(guard) => {
                 if guard.is_some() {
-                    unverified.insert(place.clone());
+                    unverified.insert(topic_partition.clone());
                 }
                 Ok(AppendOrigin::Transaction(guard))
             }
             Err(error) => Err(error),
         };
-        origins.insert(place, origin);
+        origins.insert(topic_partition, origin);
     }
     if !unverified.is_empty() {
         let enrolling = Enrolling { transactional_id, producer, adds: version >= LEADER_ADDS };
-        for (place, error) in enrolment.enrol(enrolling, unverified).await {
-            origins.insert(place, Err(told(error, version)));
+        for (topic_partition, error) in enrolment.enrol(enrolling, unverified).await {
+            origins.insert(topic_partition, Err(error_for_client(error, version)));
         }
     }
     origins
@@ -55,7 +56,7 @@ pub(super) async fn origins(
 
 /// Returns the error in words after which clients do the right thing. While the coordinator does not
 /// answer, they are to send the batch again, which older ones do after NOT_ENOUGH_REPLICAS.
-fn told(error: ErrorCode, version: i16) -> ErrorCode {
+fn error_for_client(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::NotCoordinator
         | ErrorCode::CoordinatorNotAvailable
@@ -72,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_passes_is_told_so_that_every_client_sends_again() {
+    fn transactional_produce_maps_coordinator_errors_by_version() {
         use ErrorCode::*;
         for (met, version, expected) in [
             (CoordinatorNotAvailable, 13, NotEnoughReplicas),
@@ -84,7 +85,12 @@ mod tests {
             (ProducerFenced, 13, InvalidProducerEpoch),
             (InvalidProducerIdMapping, 13, InvalidProducerIdMapping),
         ] {
-            assert_eq!(told(met, version), expected, "{} in version {version}", met.name());
+            assert_eq!(
+                error_for_client(met, version),
+                expected,
+                "{} in version {version}",
+                met.name()
+            );
         }
     }
 }

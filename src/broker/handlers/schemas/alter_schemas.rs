@@ -26,7 +26,7 @@ impl Handler for AlterSchemas {
         call: Call<AlterSchemasRequest>,
     ) -> Outcome<AlterSchemasResponse> {
         Outcome::later(async move {
-            self.answer(&call).await.unwrap_or_else(|refusal| {
+            self.respond(&call).await.unwrap_or_else(|refusal| {
                 let (error_code, error_message) = code_and_message(Err(refusal));
                 AlterSchemasResponse { error_code, error_message, ..Default::default() }
             })
@@ -35,7 +35,7 @@ impl Handler for AlterSchemas {
 }
 
 impl AlterSchemas {
-    async fn answer(
+    async fn respond(
         &self,
         call: &Call<AlterSchemasRequest>,
     ) -> Result<AlterSchemasResponse, Refusal> {

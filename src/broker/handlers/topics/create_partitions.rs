@@ -26,7 +26,7 @@ impl Handler for CreatePartitions {
     ) -> Outcome<CreatePartitionsResponse> {
         let Call { context, request, .. } = call;
         let wait = timeout(request.timeout_ms);
-        let topics: Vec<NewPartitions> = request.topics.iter().map(asked).collect();
+        let topics: Vec<NewPartitions> = request.topics.iter().map(new_partitions).collect();
         let counts: Vec<(String, usize)> = topics
             .iter()
             .map(|topic| (topic.topic.clone(), usize::try_from(topic.count).unwrap_or(0)))
@@ -52,7 +52,7 @@ impl Handler for CreatePartitions {
     }
 }
 
-fn asked(topic: &CreatePartitionsTopic) -> NewPartitions {
+fn new_partitions(topic: &CreatePartitionsTopic) -> NewPartitions {
     NewPartitions {
         topic: topic.name.to_string(),
         count: topic.count,

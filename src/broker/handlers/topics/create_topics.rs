@@ -32,8 +32,9 @@ impl Handler for CreateTopics {
     ) -> Outcome<CreateTopicsResponse> {
         let Call { context, version, request, .. } = call;
         let wait = timeout(request.timeout_ms);
-        let asked = request.topics.iter().map(|topic| (topic.name.to_string(), set(topic)));
-        let asked: BTreeMap<String, ConfigMap> = asked.collect();
+        let requested_configs =
+            request.topics.iter().map(|topic| (topic.name.to_string(), set(topic)));
+        let requested_configs: BTreeMap<String, ConfigMap> = requested_configs.collect();
         let names: Vec<String> =
             request.topics.iter().map(|topic| topic.name.to_string()).collect();
         let command = Command::CreateTopics {
@@ -53,7 +54,8 @@ impl Handler for CreateTopics {
                 Err(error) => all(names, &error.into()),
             };
             let topics = results.into_iter();
-            let topics = topics.map(|result| self.result(result, &asked, version)).collect();
+            let topics =
+                topics.map(|result| self.result(result, &requested_configs, version)).collect();
             CreateTopicsResponse { throttle_time_ms: 0, topics }
         })
     }
@@ -70,12 +72,12 @@ fn all(names: Vec<String>, refusal: &Refusal) -> Vec<CreatedTopic> {
     results.map(|name| CreatedTopic { name, result: Err(refusal.clone()) }).collect()
 }
 
-fn new_topic(asked: &CreatableTopic) -> NewTopic {
+fn new_topic(topic: &CreatableTopic) -> NewTopic {
     NewTopic {
-        name: asked.name.to_string(),
-        num_partitions: asked.num_partitions,
-        replication_factor: asked.replication_factor,
-        assignments: asked
+        name: topic.name.to_string(),
+        num_partitions: topic.num_partitions,
+        replication_factor: topic.replication_factor,
+        assignments: topic
             .assignments
             .iter()
             .map(|assignment| TopicAssignment {
@@ -83,7 +85,7 @@ fn new_topic(asked: &CreatableTopic) -> NewTopic {
                 replicas: assignment.broker_ids.iter().copied().map(NodeId).collect(),
             })
             .collect(),
-        configs: asked
+        configs: topic
             .configs
             .iter()
             .map(|config| (config.name.to_string(), config.value.as_deref().map(str::to_owned)))
@@ -92,8 +94,8 @@ fn new_topic(asked: &CreatableTopic) -> NewTopic {
 }
 
 /// Returns the values that a request sets for a topic, which may not exist yet.
-fn set(asked: &CreatableTopic) -> ConfigMap {
-    let set = asked.configs.iter();
+fn set(topic: &CreatableTopic) -> ConfigMap {
+    let set = topic.configs.iter();
     let set = set.filter_map(|one| Some((one.name.to_string(), one.value.as_ref()?.to_string())));
     Arc::new(set.collect())
 }
@@ -102,7 +104,7 @@ impl CreateTopics {
     fn result(
         &self,
         created: CreatedTopic,
-        asked: &BTreeMap<String, ConfigMap>,
+        requested_configs: &BTreeMap<String, ConfigMap>,
         version: i16,
     ) -> CreatableTopicResult {
         let mut result = CreatableTopicResult {
@@ -117,7 +119,7 @@ impl CreateTopics {
                 result.num_partitions = num_partitions;
                 result.replication_factor = replication_factor;
                 if version >= 5 {
-                    result.configs = Some(self.configs(&created.name, asked));
+                    result.configs = Some(self.configs(&created.name, requested_configs));
                 }
             }
             Err(refusal) => {
@@ -131,9 +133,9 @@ impl CreateTopics {
     fn configs(
         &self,
         topic: &str,
-        asked: &BTreeMap<String, ConfigMap>,
+        requested_configs: &BTreeMap<String, ConfigMap>,
     ) -> Vec<CreatableTopicConfigs> {
-        let planned = || asked.get(topic).map(|own| self.configs.topic_with(own));
+        let planned = || requested_configs.get(topic).map(|own| self.configs.topic_with(own));
         let described = self.configs.topic(topic).or_else(planned).unwrap_or_default();
         described
             .into_iter()

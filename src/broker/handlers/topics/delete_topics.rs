@@ -26,7 +26,7 @@ impl Handler for DeleteTopics {
         call: Call<DeleteTopicsRequest>,
     ) -> Outcome<DeleteTopicsResponse> {
         let Call { context, version, request, .. } = call;
-        let topics = asked(&request, version);
+        let topics = requested_topics(&request, version);
         let wait = timeout(request.timeout_ms);
         if !self.enabled {
             let error = match version {
@@ -51,7 +51,7 @@ impl Handler for DeleteTopics {
     }
 }
 
-fn asked(request: &DeleteTopicsRequest, version: i16) -> Vec<TopicRef> {
+fn requested_topics(request: &DeleteTopicsRequest, version: i16) -> Vec<TopicRef> {
     if version < 6 {
         return request.topic_names.iter().map(|name| TopicRef::Name(name.to_string())).collect();
     }

@@ -36,7 +36,7 @@ impl Handler for DescribeTopicPartitions {
         let from = request.cursor.as_ref().map(|cursor| TopicName::new(&cursor.topic_name));
         let mut names: Vec<TopicName> = match request.topics.is_empty() {
             true => image.topics.keys().filter(|name| !is_unlisted(name)).cloned().collect(),
-            false => request.topics.iter().map(|asked| TopicName::new(&asked.name)).collect(),
+            false => request.topics.iter().map(|topic| TopicName::new(&topic.name)).collect(),
         };
         names.sort();
         names.dedup();

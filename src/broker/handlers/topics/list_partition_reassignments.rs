@@ -26,9 +26,9 @@ impl Handler for ListPartitionReassignments {
         let image = self.metadata.image();
         let ongoing = match &call.request.topics {
             None => image.topics.values().filter_map(|topic| ongoing(topic, None)).collect(),
-            Some(asked) => {
-                let asked = asked.iter();
-                let found = asked
+            Some(requested) => {
+                let requested = requested.iter();
+                let found = requested
                     .filter_map(|it| ongoing(image.topic(&it.name)?, Some(&it.partition_indexes)));
                 found.collect()
             }
@@ -50,9 +50,9 @@ impl Describe for ListPartitionReassignments {
     }
 }
 
-fn ongoing(topic: &Topic, asked: Option<&[i32]>) -> Option<OngoingTopicReassignment> {
+fn ongoing(topic: &Topic, requested: Option<&[i32]>) -> Option<OngoingTopicReassignment> {
     let partitions = topic.partitions.iter().filter(|(index, partition)| {
-        asked.is_none_or(|asked| asked.contains(&index.0))
+        requested.is_none_or(|requested| requested.contains(&index.0))
             && !(partition.adding.is_empty() && partition.removing.is_empty())
     });
     let partitions: Vec<_> = partitions

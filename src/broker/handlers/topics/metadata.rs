@@ -5,10 +5,10 @@
 //!   listed, and after an empty list has none left to ask (seen with 2.12). For it, lost brokers
 //!   stay on the list for a while.
 //! - Controller: the active one if it is a listed broker, else any, as every broker forwards.
-//! - Leaders: while one is probably dead, the answer waits for its successors. If there are none
+//! - Leaders: while one is probably dead, the response waits for its successors. If there are none
 //!   after half a second, it is LEADER_NOT_AVAILABLE.
 //! - Missing topics: they are created if both the client and `auto.create.topics.enable` allow it.
-//!   Unlike Kafka, the answer then waits for the topic, at most a second, so that a first produce
+//!   Unlike Kafka, the response then waits for the topic, at most a second, so that a first produce
 //!   need not ask again.
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use std::time::Duration;
 use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::background::lost_brokers::LostBrokers;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::election_wait::once_decided_after;
+use crate::broker::handlers::election_wait::once_elected_after;
 use crate::broker::handlers::large::{Describe, Turn, keep_first};
 use crate::broker::handlers::leaders::endpoint;
 use crate::broker::handlers::operations::{CLUSTER_OPERATIONS, NOT_REQUESTED, TOPIC_OPERATIONS};
@@ -100,15 +100,15 @@ impl Metadata {
         self.auto_create.leave_out_deleted(&image, &mut missing);
         let creates = !missing.is_empty() && self.auto_create.is_enabled();
         if !creates && !self.awaits_election(&call) {
-            return Outcome::Now(self.answer(&call));
+            return Outcome::Now(self.response_now(&call));
         }
         Outcome::in_turn(async move {
             if creates {
                 let wait = CREATION_WAIT.saturating_sub(queued).max(MIN_CREATION_WAIT);
                 self.auto_create.create(&missing, &call.context, wait).await;
             }
-            once_decided_after(queued, &*self.metadata, || self.awaits_election(&call)).await;
-            self.answer(&call)
+            once_elected_after(queued, &*self.metadata, || self.awaits_election(&call)).await;
+            self.response_now(&call)
         })
     }
 
@@ -116,10 +116,10 @@ impl Metadata {
     fn awaits_election(&self, call: &Call<MetadataRequest>) -> bool {
         let is_lost = |broker: &BrokerRegistration| self.replicas.is_suspect(broker);
         self.replicas.may_suspect_any()
-            && asks_for_one_led_by(&self.metadata.image(), &call.request, call.version, is_lost)
+            && requests_topic_led_by(&self.metadata.image(), &call.request, call.version, is_lost)
     }
 
-    fn answer(&self, call: &Call<MetadataRequest>) -> MetadataResponse {
+    fn response_now(&self, call: &Call<MetadataRequest>) -> MetadataResponse {
         let Call { context, version, request, .. } = call;
         let image = self.metadata.image();
         let listener = &context.listener;
@@ -152,7 +152,7 @@ impl Metadata {
     }
 }
 
-/// Returns the brokers that an answer of broker `this` lists, `lost` ones among them.
+/// Returns the brokers that a response of broker `this` lists, `lost` ones among them.
 pub(crate) fn brokers(
     image: &Image,
     listener: &str,
@@ -187,8 +187,8 @@ fn listed(
 /// that the controller is not asked about them each time that a client refreshes its metadata.
 fn missing_topics(image: &Image, request: &MetadataRequest, version: i16) -> Vec<TopicName> {
     let may_create = version < 4 || request.allow_auto_topic_creation;
-    let asked = request.topics.iter().flatten();
-    asked
+    let requested = request.topics.iter().flatten();
+    requested
         .filter_map(|topic| topic.name.as_ref())
         .filter(|name| may_create && why_missing(name) != ErrorCode::InvalidTopicException)
         .map(|name| TopicName::new(name))
@@ -196,11 +196,11 @@ fn missing_topics(image: &Image, request: &MetadataRequest, version: i16) -> Vec
         .collect()
 }
 
-fn operations(asked: bool, all: i32) -> i32 {
-    if asked { all } else { NOT_REQUESTED }
+fn operations(is_requested: bool, all: i32) -> i32 {
+    if is_requested { all } else { NOT_REQUESTED }
 }
 
-/// The data for an answer.
+/// The data for a response.
 struct View<'a> {
     image: &'a Image,
     listener: &'a str,
@@ -213,14 +213,14 @@ struct View<'a> {
 /// Returns the topics that the client asks about by name or id, or nothing if it asks about all.
 /// Version 0 asks about all with an empty list, later ones with a null one.
 fn named(request: &MetadataRequest, version: i16) -> Option<&[MetadataRequestTopic]> {
-    request.topics.as_deref().filter(|asked| version > 0 || !asked.is_empty())
+    request.topics.as_deref().filter(|topics| version > 0 || !topics.is_empty())
 }
 
 /// Returns the name of a topic that is asked for by name. Java clients that ask for a topic by its id
 /// send an empty name with it.
-fn name_of(asked: &MetadataRequestTopic) -> Option<&Str> {
-    let has_id = !asked.topic_id.is_nil();
-    asked.name.as_ref().filter(|name| !(has_id && name.is_empty()))
+fn name_of(topic: &MetadataRequestTopic) -> Option<&Str> {
+    let has_id = !topic.topic_id.is_nil();
+    topic.name.as_ref().filter(|name| !(has_id && name.is_empty()))
 }
 
 fn find<'a>(image: &'a Image, topic: &MetadataRequestTopic) -> Option<&'a Arc<Topic>> {
@@ -236,7 +236,7 @@ pub(crate) fn topic_bytes(topic: &Arc<Topic>) -> usize {
 }
 
 /// True if one of these brokers leads a partition that the client asks about.
-fn asks_for_one_led_by(
+fn requests_topic_led_by(
     image: &Image,
     request: &MetadataRequest,
     version: i16,
@@ -247,31 +247,31 @@ fn asks_for_one_led_by(
         leaders.filter_map(|leader| image.broker(leader)).any(|leader| such(leader))
     };
     match named(request, version) {
-        Some(asked) => asked.iter().filter_map(|topic| find(image, topic)).any(is_led),
+        Some(requested) => requested.iter().filter_map(|topic| find(image, topic)).any(is_led),
         None => image.topics.values().any(is_led),
     }
 }
 
 fn topics(view: &View<'_>, request: &MetadataRequest, version: i16) -> Vec<MetadataResponseTopic> {
-    let Some(asked) = named(request, version) else {
+    let Some(requested) = named(request, version) else {
         let topics = view.image.topics.values().filter(|topic| !is_unlisted(&topic.name));
         return topics.map(|topic| described(view, topic)).collect();
     };
     let is_by_name = |it: &MetadataRequestTopic| it.name.is_some() && it.topic_id.is_nil();
-    if version < TOPIC_IDS && !asked.iter().all(is_by_name) {
-        let refuse = |asked: &MetadataRequestTopic| {
-            missing(asked.name.as_ref(), TopicId(asked.topic_id), ErrorCode::InvalidRequest)
+    if version < TOPIC_IDS && !requested.iter().all(is_by_name) {
+        let refuse = |requested: &MetadataRequestTopic| {
+            missing(requested.name.as_ref(), TopicId(requested.topic_id), ErrorCode::InvalidRequest)
         };
-        return asked.iter().map(refuse).collect();
+        return requested.iter().map(refuse).collect();
     }
-    let found = asked.iter().map(|asked| match name_of(asked) {
+    let found = requested.iter().map(|requested| match name_of(requested) {
         Some(name) => match view.image.topic(name) {
             Some(topic) => described(view, topic),
             None => missing(Some(name), TopicId::ZERO, why_missing(name)),
         },
-        None => match view.image.topic_by_id(TopicId(asked.topic_id)) {
+        None => match view.image.topic_by_id(TopicId(requested.topic_id)) {
             Some(topic) => described(view, topic),
-            None => missing(None, TopicId(asked.topic_id), ErrorCode::UnknownTopicId),
+            None => missing(None, TopicId(requested.topic_id), ErrorCode::UnknownTopicId),
         },
     });
     found.collect()
@@ -317,7 +317,7 @@ fn partition(view: &View<'_>, id: PartitionId, found: &Partition) -> MetadataRes
         }
         _ => (ErrorCode::LeaderNotAvailable, NodeId::NONE),
     };
-    let mut told = MetadataResponsePartition {
+    let mut described = MetadataResponsePartition {
         error_code: error.code(),
         partition_index: id.0,
         leader_id: leader.0,
@@ -326,15 +326,15 @@ fn partition(view: &View<'_>, id: PartitionId, found: &Partition) -> MetadataRes
         isr_nodes: numbers(view.image.in_sync(found).0),
         offline_replicas: offline(view.image, found, reachable),
     };
-    if view.leaves_out && !told.offline_replicas.is_empty() {
-        let is_online = |node: &i32| !told.offline_replicas.contains(node);
-        told.replica_nodes.retain(is_online);
-        told.isr_nodes.retain(is_online);
+    if view.leaves_out && !described.offline_replicas.is_empty() {
+        let is_online = |node: &i32| !described.offline_replicas.contains(node);
+        described.replica_nodes.retain(is_online);
+        described.isr_nodes.retain(is_online);
         if error.is_none() {
-            told.error_code = ErrorCode::ReplicaNotAvailable.code();
+            described.error_code = ErrorCode::ReplicaNotAvailable.code();
         }
     }
-    told
+    described
 }
 
 /// Returns the replicas that cannot serve: their broker is unreachable, or their data directory
@@ -365,7 +365,7 @@ mod tests {
     use crate::metadata::topic_name::GROUP_HISTORY;
 
     #[test]
-    fn only_what_can_be_a_topic_is_created_and_only_where_that_is_allowed() {
+    fn metadata_auto_creates_only_valid_topic_names_and_only_if_allowed() {
         let topic =
             |name: &str| MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
         let request = |allow| MetadataRequest {
@@ -381,11 +381,11 @@ mod tests {
     }
 
     #[test]
-    fn only_those_wait_for_an_election_who_ask_about_the_lost_leader() {
+    fn metadata_waits_for_an_election_only_for_topics_of_the_lost_leader() {
         let image = world::image(&[("orders", &[1, 2]), ("drafts", &[2])]);
         let waits = |topics: Option<Vec<MetadataRequestTopic>>, version| {
             let request = MetadataRequest { topics, ..Default::default() };
-            asks_for_one_led_by(&image, &request, version, |broker| broker.node_id == NodeId(1))
+            requests_topic_led_by(&image, &request, version, |broker| broker.node_id == NodeId(1))
         };
         let by_name = |name: &str| {
             Some(vec![MetadataRequestTopic { name: Some(name.into()), ..Default::default() }])
@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn ottlas_own_topic_is_there_by_name_only() {
+    fn metadata_lists_the_group_history_topic_only_if_it_is_named() {
         let mut image = Image::default();
         for (id, name) in [(1, "orders"), (2, GROUP_HISTORY)] {
             let (name, topic_id) = (TopicName::new(name), TopicId(Uuid::from_u128(id)));
@@ -410,8 +410,8 @@ mod tests {
             View { image: &image, listener, is_suspect: &|_| false, operations: 0, leaves_out };
         let names = |topics: Option<Vec<MetadataRequestTopic>>| -> Vec<String> {
             let request = MetadataRequest { topics, ..Default::default() };
-            let told = super::topics(&view, &request, 13);
-            told.into_iter().map(|topic| topic.name.unwrap().to_string()).collect()
+            let listed = super::topics(&view, &request, 13);
+            listed.into_iter().map(|topic| topic.name.unwrap().to_string()).collect()
         };
         assert_eq!(names(None), ["orders"]);
         let named = MetadataRequestTopic { name: Some(GROUP_HISTORY.into()), ..Default::default() };

@@ -37,7 +37,7 @@ impl Handler for AddOffsetsToTxn {
         Outcome::later(async move {
             let error = match self.add(&call.request, &call.context).await {
                 Ok(()) => ErrorCode::None,
-                Err(error) => fencing::told(error, call.version >= FENCING),
+                Err(error) => fencing::error_for_client(error, call.version >= FENCING),
             };
             AddOffsetsToTxnResponse { error_code: error.code(), ..Default::default() }
         })

@@ -62,50 +62,52 @@ impl Handler for AddPartitionsToTxn {
 impl AddPartitionsToTxn {
     async fn results(
         &self,
-        asked: &AddPartitionsToTxnTransaction,
+        transaction: &AddPartitionsToTxnTransaction,
         version: i16,
     ) -> AddPartitionsToTxnResult {
-        let asked_for = asked.topics.iter().flat_map(places);
+        let requested = transaction.topics.iter().flat_map(topic_partitions);
         let (known, unknown): (BTreeSet<_>, BTreeSet<_>) = {
             let image = self.metadata.image();
-            asked_for.partition(|place| image.partition(place).is_some())
+            requested.partition(|topic_partition| image.partition(topic_partition).is_some())
         };
         let mut errors = BTreeMap::new();
-        if unknown.is_empty() || asked.verify_only {
-            self.ask(asked, version, known, &mut errors).await;
+        if unknown.is_empty() || transaction.verify_only {
+            self.add_or_verify(transaction, version, known, &mut errors).await;
         } else {
             // None is added unless all can be.
             errors.extend(known.into_iter().map(|it| (it, ErrorCode::OperationNotAttempted)));
         }
         errors.extend(unknown.into_iter().map(|it| (it, ErrorCode::UnknownTopicOrPartition)));
-        let result = |place: &TopicPartition| {
-            let error = errors.get(place).copied().unwrap_or(ErrorCode::None);
+        let result = |topic_partition: &TopicPartition| {
+            let error = errors.get(topic_partition).copied().unwrap_or(ErrorCode::None);
             AddPartitionsToTxnPartitionResult {
-                partition_index: place.partition.0,
+                partition_index: topic_partition.partition.0,
                 partition_error_code: error.code(),
             }
         };
-        let topics = asked.topics.iter().map(|topic| AddPartitionsToTxnTopicResult {
+        let topics = transaction.topics.iter().map(|topic| AddPartitionsToTxnTopicResult {
             name: topic.name.clone(),
-            results_by_partition: places(topic).map(|place| result(&place)).collect(),
+            results_by_partition: topic_partitions(topic)
+                .map(|topic_partition| result(&topic_partition))
+                .collect(),
         });
         AddPartitionsToTxnResult {
-            transactional_id: asked.transactional_id.clone(),
+            transactional_id: transaction.transactional_id.clone(),
             topic_results: topics.collect(),
         }
     }
 
-    async fn ask(
+    async fn add_or_verify(
         &self,
-        asked: &AddPartitionsToTxnTransaction,
+        transaction: &AddPartitionsToTxnTransaction,
         version: i16,
         partitions: BTreeSet<TopicPartition>,
         errors: &mut BTreeMap<TopicPartition, ErrorCode>,
     ) {
-        let id = &asked.transactional_id;
-        let producer = ProducerIdAndEpoch::new(asked.producer_id, asked.producer_epoch);
+        let id = &transaction.transactional_id;
+        let producer = ProducerIdAndEpoch::new(transaction.producer_id, transaction.producer_epoch);
         let all = partitions.clone();
-        let refused = if asked.verify_only {
+        let refused = if transaction.verify_only {
             let body = VerifyPartitions { producer, partitions };
             self.transactions.verify_partitions(id, body).await.map(|it| errors.extend(it))
         } else {
@@ -114,13 +116,13 @@ impl AddPartitionsToTxn {
             self.transactions.add_partitions(id, body).await
         };
         if let Err(error) = refused {
-            let error = fencing::told(error, version >= FENCING);
-            errors.extend(all.into_iter().map(|place| (place, error)));
+            let error = fencing::error_for_client(error, version >= FENCING);
+            errors.extend(all.into_iter().map(|topic_partition| (topic_partition, error)));
         }
     }
 }
 
-fn places(topic: &AddPartitionsToTxnTopic) -> impl Iterator<Item = TopicPartition> {
+fn topic_partitions(topic: &AddPartitionsToTxnTopic) -> impl Iterator<Item = TopicPartition> {
     let partitions = topic.partitions.iter();
     partitions.map(|&partition| TopicPartition::new(&*topic.name, partition))
 }

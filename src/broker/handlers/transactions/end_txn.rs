@@ -31,7 +31,9 @@ impl Handler for EndTxn {
             let Call { context, version, request, .. } = call;
             let (error, producer) = match self.end(&request, version, &context).await {
                 Ok(producer) => (ErrorCode::None, producer),
-                Err(error) => (fencing::told(error, version >= FENCING), ProducerIdAndEpoch::NONE),
+                Err(error) => {
+                    (fencing::error_for_client(error, version >= FENCING), ProducerIdAndEpoch::NONE)
+                }
             };
             EndTxnResponse {
                 throttle_time_ms: 0,

@@ -4,7 +4,7 @@ use crate::types::ErrorCode;
 
 /// Returns the error as a request of this version knows it: before PRODUCER_FENCED there was only
 /// INVALID_PRODUCER_EPOCH.
-pub(in crate::broker::handlers) fn told(error: ErrorCode, knows_fencing: bool) -> ErrorCode {
+pub(super) fn error_for_client(error: ErrorCode, knows_fencing: bool) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced if !knows_fencing => ErrorCode::InvalidProducerEpoch,
         other => other,

@@ -38,7 +38,9 @@ impl Handler for InitProducerId {
         }
         Outcome::later(async move {
             let producer = self.init(&call.request, &call.context).await;
-            response(producer.map_err(|error| fencing::told(error, call.version >= FENCING)))
+            response(
+                producer.map_err(|error| fencing::error_for_client(error, call.version >= FENCING)),
+            )
         })
     }
 }

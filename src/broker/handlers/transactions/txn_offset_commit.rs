@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::broker::handlers::groups::lookup::asker;
+use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::groups::offset_commit::{self, Results};
 use crate::broker::transactions::enrolment::{Enrolling, Enrolment};
 use crate::coordinator::groups::{Asker, Groups};
@@ -43,22 +43,22 @@ impl Handler for TxnOffsetCommit {
     ) -> Outcome<TxnOffsetCommitResponse> {
         Outcome::later(async move {
             let Call { context, version, mut request, .. } = call;
-            let asked: Vec<_> =
+            let requested: Vec<_> =
                 std::mem::take(&mut request.topics).into_iter().map(plain).collect();
             let image = self.metadata.image();
             let (known, mut results) =
-                offset_commit::sort_out(&image, plain_version(version), &asked);
+                offset_commit::sort_out(&image, plain_version(version), &requested);
             if !known.is_empty() {
-                let asker = asker(&context, *OffsetCommitRequest::VERSIONS.end());
-                match self.commit(request, version, asker, known).await {
+                let caller = caller(&context, *OffsetCommitRequest::VERSIONS.end());
+                match self.commit(request, version, caller, known).await {
                     Ok(mut committed) => {
-                        tell_old_clients(&mut committed, version);
+                        map_errors_for_old_clients(&mut committed, version);
                         results.take(&committed);
                     }
-                    Err(error) => results.refuse(&asked, error),
+                    Err(error) => results.refuse(&requested, error),
                 }
             }
-            response(&asked, &results)
+            response(&requested, &results)
         })
     }
 }
@@ -68,7 +68,7 @@ impl TxnOffsetCommit {
         &self,
         request: TxnOffsetCommitRequest,
         version: i16,
-        asker: Asker,
+        caller: Asker,
         topics: Vec<OffsetCommitRequestTopic>,
     ) -> Result<OffsetCommitResponse, ErrorCode> {
         let producer = ProducerIdAndEpoch::new(request.producer_id, request.producer_epoch);
@@ -85,7 +85,7 @@ impl TxnOffsetCommit {
             };
             let refused = self.enrolment.enrol(enrolling, BTreeSet::from([place])).await;
             if let Some(error) = refused.into_values().next() {
-                return Err(told(error, version));
+                return Err(error_for_client(error, version));
             }
         }
         let body = OffsetCommitRequest {
@@ -97,13 +97,13 @@ impl TxnOffsetCommit {
             topics,
         };
         let may_commit = move || offsets.log().is_verified(producer.id, producer.epoch, guard);
-        self.groups.commit_in_transaction(asker, body, producer, may_commit).await
+        self.groups.commit_in_transaction(caller, body, producer, may_commit).await
     }
 }
 
 /// Returns the error in words after which clients do the right thing: without an answer of the
 /// transaction's coordinator they ask again.
-fn told(error: ErrorCode, version: i16) -> ErrorCode {
+fn error_for_client(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::NotCoordinator
         | ErrorCode::CoordinatorNotAvailable
@@ -118,7 +118,7 @@ fn told(error: ErrorCode, version: i16) -> ErrorCode {
 }
 
 /// Before topic ids there was one error for every generation or epoch that is not the present one.
-fn tell_old_clients(committed: &mut OffsetCommitResponse, version: i16) {
+fn map_errors_for_old_clients(committed: &mut OffsetCommitResponse, version: i16) {
     if version >= TOPIC_IDS {
         return;
     }
@@ -150,8 +150,8 @@ fn plain(topic: TxnOffsetCommitRequestTopic) -> OffsetCommitRequestTopic {
     }
 }
 
-fn response(asked: &[OffsetCommitRequestTopic], results: &Results) -> TxnOffsetCommitResponse {
-    let topics = offset_commit::response(asked, results).topics.into_iter();
+fn response(requested: &[OffsetCommitRequestTopic], results: &Results) -> TxnOffsetCommitResponse {
+    let topics = offset_commit::response(requested, results).topics.into_iter();
     let topics = topics.map(|topic| TxnOffsetCommitResponseTopic {
         name: topic.name,
         topic_id: topic.topic_id,

@@ -258,10 +258,10 @@ fn on_the_wire(
     };
     let shown = |value: Option<String>| value.filter(|_| !is_secret).map(Into::into);
     // As in Kafka, the level of a logger has a source and no synonyms.
-    let is_told = |synonym: &ConfigSynonym| {
+    let is_reported = |synonym: &ConfigSynonym| {
         request.include_synonyms && synonym.source != ConfigSource::BrokerLogger
     };
-    let synonyms = config.synonyms.into_iter().filter(is_told);
+    let synonyms = config.synonyms.into_iter().filter(is_reported);
     DescribeConfigsResourceResult {
         name: config.name.into(),
         value: shown(config.value),

@@ -32,7 +32,7 @@ use crate::types::{
     TopicIdPartition, TopicName, TopicPartition,
 };
 
-use session::{Ask, Context, Entered, Sessions, Told, Wanted};
+use session::{Context, Entered, SentOffsets, SessionRequest, Sessions, WantedPartition};
 
 /// A consumer far behind asks for up to 50 MB, and many may catch up at once.
 const HELD_BYTES: usize = 64 << 10;
@@ -58,23 +58,23 @@ impl Handler for Fetch {
         let Call { context, version, request, rights } = call;
         let replica = replica(&request, version);
         let (wanted, unknown) = self.wanted(&request, version);
-        let asked_epoch = if version >= 7 { request.session_epoch } else { session::FINAL_EPOCH };
+        let session_epoch = if version >= 7 { request.session_epoch } else { session::FINAL_EPOCH };
         // A session must not begin or go on without a partition that the client believes to be in
         // it: the client would never ask for it again.
-        let epoch = match (unknown.is_empty(), asked_epoch) {
+        let epoch = match (unknown.is_empty(), session_epoch) {
             (true, epoch) | (false, epoch @ session::FINAL_EPOCH) => epoch,
             (false, session::INITIAL_EPOCH) => session::FINAL_EPOCH,
             (false, _) => return Outcome::Now(refused(ErrorCode::FetchSessionTopicIdError)),
         };
-        let ask = Ask {
+        let session_request = SessionRequest {
             session_id: if version >= 7 { request.session_id } else { session::NO_SESSION },
             epoch,
             is_replica: replica.is_some(),
             wanted,
             forgotten: self.forgotten(&request, version),
         };
-        let asked_at = self.clock.monotonic();
-        let entered = self.sessions.lock().enter(ask, asked_at);
+        let received_at = self.clock.monotonic();
+        let entered = self.sessions.lock().enter(session_request, received_at);
         let Entered { context: session, mut wanted, idle } = match entered {
             Ok(entered) => entered,
             Err(error) => return Outcome::Now(refused(error)),
@@ -107,13 +107,14 @@ impl Handler for Fetch {
         };
         Outcome::in_turn(async move {
             // Other long polls may have come first: the client does not wait for their sum.
-            let waited = self.clock.monotonic().since(asked_at);
+            let waited = self.clock.monotonic().since(received_at);
             spec.max_wait = spec.max_wait.saturating_sub(waited);
             if replica.is_none() {
-                let places = || wanted.iter().map(|wanted| wanted.place.clone()).collect();
+                let topic_partitions =
+                    || wanted.iter().map(|wanted| wanted.topic_partition.clone()).collect();
                 let reads_anywhere = spec.client_rack.is_some();
                 let service = if reads_anywhere { Service::Reading } else { Service::Leading };
-                self.replicas.until_in(service, places, spec.max_wait).await;
+                self.replicas.until_in(service, topic_partitions, spec.max_wait).await;
             }
             let join = |moved: &[usize]| {
                 let mut joining = self.sessions.lock().wake(session.session_id(), moved);
@@ -145,14 +146,14 @@ impl Handler for Fetch {
 }
 
 /// Tells for each partition if the client may read it. Followers need another right.
-fn allowed(rights: Option<&Rights>, is_replica: bool, wanted: &[Wanted]) -> Vec<bool> {
+fn allowed(rights: Option<&Rights>, is_replica: bool, wanted: &[WantedPartition]) -> Vec<bool> {
     let Some(rights) = rights else { return vec![true; wanted.len()] };
     if is_replica {
         return vec![rights.cluster(Operation::ClusterAction); wanted.len()];
     }
     let mut last: Option<(&TopicName, bool)> = None;
     let may = wanted.iter().map(|wanted| {
-        let topic = &wanted.place.topic;
+        let topic = &wanted.topic_partition.topic;
         match last {
             Some((known, may)) if known == topic => may,
             _ => {
@@ -189,9 +190,9 @@ fn replica(request: &FetchRequest, version: i16) -> Option<(NodeId, BrokerEpoch)
     (id >= 0).then_some((NodeId(id), BrokerEpoch(epoch)))
 }
 
-fn to_fetch(wanted: &Wanted) -> FetchPartition {
+fn to_fetch(wanted: &WantedPartition) -> FetchPartition {
     FetchPartition {
-        topic_partition: wanted.place.clone(),
+        topic_partition: wanted.topic_partition.clone(),
         topic_id: wanted.id.topic_id,
         fetch_offset: wanted.fetch_offset,
         log_start_offset: wanted.log_start_offset,
@@ -210,26 +211,30 @@ impl Fetch {
     }
 
     /// Returns the requested partitions, and apart from them those of unknown topic ids.
-    fn wanted(&self, request: &FetchRequest, version: i16) -> (Vec<Wanted>, Vec<TopicIdPartition>) {
+    fn wanted(
+        &self,
+        request: &FetchRequest,
+        version: i16,
+    ) -> (Vec<WantedPartition>, Vec<TopicIdPartition>) {
         let mut wanted = Vec::new();
         let mut unknown = Vec::new();
         for topic in &request.topics {
             let topic_id = TopicId(topic.topic_id);
             let name = self.name(&topic.topic, topic_id, version);
-            for asked in &topic.partitions {
-                let id = TopicIdPartition { topic_id, partition: PartitionId(asked.partition) };
+            for requested in &topic.partitions {
+                let id = TopicIdPartition { topic_id, partition: PartitionId(requested.partition) };
                 let Some(name) = &name else {
                     unknown.push(id);
                     continue;
                 };
-                wanted.push(Wanted {
-                    place: TopicPartition::new(name.clone(), asked.partition),
+                wanted.push(WantedPartition {
+                    topic_partition: TopicPartition::new(name.clone(), requested.partition),
                     id,
-                    fetch_offset: Offset(asked.fetch_offset),
-                    log_start_offset: Offset(asked.log_start_offset),
-                    last_fetched_epoch: LeaderEpoch(asked.last_fetched_epoch),
-                    current_leader_epoch: LeaderEpoch(asked.current_leader_epoch),
-                    max_bytes: asked.partition_max_bytes,
+                    fetch_offset: Offset(requested.fetch_offset),
+                    log_start_offset: Offset(requested.log_start_offset),
+                    last_fetched_epoch: LeaderEpoch(requested.last_fetched_epoch),
+                    current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
+                    max_bytes: requested.partition_max_bytes,
                 });
             }
         }
@@ -237,21 +242,21 @@ impl Fetch {
     }
 
     fn forgotten(&self, request: &FetchRequest, version: i16) -> Vec<TopicPartition> {
-        let mut places = Vec::new();
+        let mut topic_partitions = Vec::new();
         for topic in &request.forgotten_topics_data {
             let name = self.name(&topic.topic, TopicId(topic.topic_id), version);
             let Some(name) = name else { continue };
             let named =
                 topic.partitions.iter().map(|&index| TopicPartition::new(name.clone(), index));
-            places.extend(named);
+            topic_partitions.extend(named);
         }
-        places
+        topic_partitions
     }
 
     fn response(
         &self,
         session: Context,
-        wanted: &[Wanted],
+        wanted: &[WantedPartition],
         fetched: Vec<FetchedPartition>,
         unknown: Vec<TopicIdPartition>,
         version: i16,
@@ -259,8 +264,14 @@ impl Fetch {
         let mut response = FetchResponse { session_id: session.session_id(), ..Default::default() };
         for (wanted, fetched) in wanted.iter().zip(fetched) {
             if self.is_mentioned(session, wanted, &fetched) {
-                let data = partition_data(wanted.place.partition, fetched);
-                push(&mut response, &wanted.place.topic, wanted.id.topic_id, data, version);
+                let data = partition_data(wanted.topic_partition.partition, fetched);
+                push(
+                    &mut response,
+                    &wanted.topic_partition.topic,
+                    wanted.id.topic_id,
+                    data,
+                    version,
+                );
             }
         }
         for id in unknown {
@@ -271,29 +282,35 @@ impl Fetch {
         response
     }
 
-    /// Lets those partitions rest in which nothing is new for the reader, now that it hears of the last news.
+    /// Marks those partitions as idle in which nothing is new for the reader, now that it hears of the last news.
     fn note_idle(
         &self,
         session: Context,
         idle: &IdleWatch,
-        wanted: &[Wanted],
+        wanted: &[WantedPartition],
         fetched: &[FetchedPartition],
     ) {
         let id = session.session_id();
         let now = self.clock.monotonic();
         let found = wanted.iter().zip(fetched).filter(|(_, fetched)| fetched.is_idle);
-        for (Wanted { place, .. }, _) in found {
-            let number = self.sessions.lock().number(id, place);
-            if let (Some(number), Ok(partition)) = (number, self.replicas.partition(place))
+        for (WantedPartition { topic_partition, .. }, _) in found {
+            let number = self.sessions.lock().number(id, topic_partition);
+            if let (Some(number), Ok(partition)) =
+                (number, self.replicas.partition(topic_partition))
                 && idle.watch(number, &partition)
             {
-                self.sessions.lock().rest(id, place, now);
+                self.sessions.lock().mark_idle(id, topic_partition, now);
             }
         }
     }
 
-    fn is_mentioned(&self, session: Context, wanted: &Wanted, fetched: &FetchedPartition) -> bool {
-        let told = Told {
+    fn is_mentioned(
+        &self,
+        session: Context,
+        wanted: &WantedPartition,
+        fetched: &FetchedPartition,
+    ) -> bool {
+        let sent = SentOffsets {
             high_watermark: fetched.high_watermark,
             log_start_offset: fetched.log_start_offset,
         };
@@ -303,8 +320,9 @@ impl Fetch {
             || fetched.diverging_epoch.is_some()
             || fetched.preferred_read_replica.is_some();
         let has_records = fetched.size_bytes() > 0;
-        let note =
-            |id| self.sessions.lock().is_news(id, &wanted.place, told, has_records, must_hear);
+        let note = |id| {
+            self.sessions.lock().is_news(id, &wanted.topic_partition, sent, has_records, must_hear)
+        };
         match session {
             Context::Sessionless => true,
             Context::New(id) => {

@@ -1,5 +1,5 @@
 //! Incremental fetch sessions (KIP-227): the broker remembers which partitions a client fetches and
-//! what it was last told about each, so that requests name only changes and answers only news.
+//! what it was last sent about each, so that requests and responses name only changes.
 //!
 //! A session also knows which partitions are idle, and serves only the others. So the work for a fetch follows
 //! what has changed, not how many partitions there are.
@@ -22,9 +22,9 @@ pub(crate) const FINAL_EPOCH: i32 = -1;
 
 /// One partition of a client's fetch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct WantedPartition {
     /// By name, for versions before 13 and for the log.
-    pub place: TopicPartition,
+    pub topic_partition: TopicPartition,
     /// By id; the zero id where the client fetches by name.
     pub id: TopicIdPartition,
     /// The first offset that is wanted.
@@ -39,17 +39,17 @@ pub(crate) struct Wanted {
     pub max_bytes: i32,
 }
 
-/// The offsets that the client was last told of one partition.
+/// The offsets that the client was last sent for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Told {
+pub(crate) struct SentOffsets {
     pub high_watermark: Offset,
     pub log_start_offset: Offset,
 }
 
 #[derive(Debug)]
 struct SessionPartition {
-    wanted: Wanted,
-    told: Option<Told>,
+    wanted: WantedPartition,
+    sent: Option<SentOffsets>,
     /// Its place in the session's order.
     turn: u64,
     /// Identifies it for the watch over idle partitions.
@@ -80,16 +80,16 @@ struct Session {
 /// The session of one request, decided in phase one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Context {
-    /// No session: the request and the answer are complete.
+    /// No session: the request and the response are complete.
     Sessionless,
-    /// A session begins: the request and the answer are complete.
+    /// A session begins: the request and the response are complete.
     New(i32),
-    /// A session goes on: the request has only changes, and the answer only news.
+    /// A session goes on: the request has only changes, and the response only news.
     Incremental(i32),
 }
 
 impl Context {
-    /// Returns the session id for the answer.
+    /// Returns the session id for the response.
     pub fn session_id(self) -> i32 {
         match self {
             Context::Sessionless => NO_SESSION,
@@ -100,7 +100,7 @@ impl Context {
 
 /// The part of a fetch request that is about its session.
 #[derive(Debug)]
-pub(crate) struct Ask {
+pub(crate) struct SessionRequest {
     /// The session, or [`NO_SESSION`].
     pub session_id: i32,
     /// Counts the session's requests, or [`INITIAL_EPOCH`] or [`FINAL_EPOCH`].
@@ -108,7 +108,7 @@ pub(crate) struct Ask {
     /// True if a replica asks: its session is not evicted for a consumer's.
     pub is_replica: bool,
     /// New or changed partitions.
-    pub wanted: Vec<Wanted>,
+    pub wanted: Vec<WantedPartition>,
     /// Partitions that are no longer wanted.
     pub forgotten: Vec<TopicPartition>,
 }
@@ -118,7 +118,7 @@ pub(crate) struct Ask {
 pub(crate) struct Entered {
     pub context: Context,
     /// The partitions to serve, in their order.
-    pub wanted: Vec<Wanted>,
+    pub wanted: Vec<WantedPartition>,
     /// Watches the idle partitions, if the session lets any be idle.
     pub idle: Option<Arc<IdleWatch>>,
 }
@@ -151,37 +151,48 @@ impl Sessions {
     ///
     /// # Errors
     /// FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH: the client starts a new session.
-    pub fn enter(&mut self, ask: Ask, now: Monotonic) -> Result<Entered, ErrorCode> {
-        if ask.epoch == INITIAL_EPOCH || ask.epoch == FINAL_EPOCH {
-            self.sessions.remove(&ask.session_id);
-            let opened = if ask.epoch == FINAL_EPOCH { None } else { self.open(&ask, now) };
+    pub fn enter(
+        &mut self,
+        session_request: SessionRequest,
+        now: Monotonic,
+    ) -> Result<Entered, ErrorCode> {
+        if session_request.epoch == INITIAL_EPOCH || session_request.epoch == FINAL_EPOCH {
+            self.sessions.remove(&session_request.session_id);
+            let opened = if session_request.epoch == FINAL_EPOCH {
+                None
+            } else {
+                self.open(&session_request, now)
+            };
             let context = opened.map_or(Context::Sessionless, Context::New);
             let idle = opened.and_then(|id| self.sessions.get(&id)?.idle_watch());
-            return Ok(Entered { context, wanted: ask.wanted, idle });
+            return Ok(Entered { context, wanted: session_request.wanted, idle });
         }
-        let session = self.sessions.get_mut(&ask.session_id);
-        let session = session.filter(|session| session.is_replica == ask.is_replica);
+        let session = self.sessions.get_mut(&session_request.session_id);
+        let session = session.filter(|session| session.is_replica == session_request.is_replica);
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        if session.epoch != ask.epoch {
+        if session.epoch != session_request.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
         session.epoch = next_epoch(session.epoch);
         session.last_used = now;
-        for place in &ask.forgotten {
-            session.forget(place);
+        for topic_partition in &session_request.forgotten {
+            session.forget(topic_partition);
         }
-        for wanted in ask.wanted {
+        for wanted in session_request.wanted {
             session.put(wanted);
         }
         session.end_idleness(now);
-        let served = session.order.values().filter_map(|place| session.entries.get(place));
+        let served = session
+            .order
+            .values()
+            .filter_map(|topic_partition| session.entries.get(topic_partition));
         let wanted = served.map(|entry| entry.wanted.clone()).collect();
-        let context = Context::Incremental(ask.session_id);
+        let context = Context::Incremental(session_request.session_id);
         Ok(Entered { context, wanted, idle: session.idle_watch() })
     }
 
     /// Serves the partitions with these numbers again, as they have moved. Returns those that were idle.
-    pub fn wake(&mut self, session: i32, moved: &[usize]) -> Vec<Wanted> {
+    pub fn wake(&mut self, session: i32, moved: &[usize]) -> Vec<WantedPartition> {
         let Some(session) = self.sessions.get_mut(&session) else { return Vec::new() };
         let mut woken = Vec::new();
         for number in moved {
@@ -194,23 +205,23 @@ impl Sessions {
     }
 
     /// The number of a partition, by which a session watches it.
-    pub fn number(&self, session: i32, place: &TopicPartition) -> Option<usize> {
-        Some(self.sessions.get(&session)?.entries.get(place)?.number)
+    pub fn number(&self, session: i32, topic_partition: &TopicPartition) -> Option<usize> {
+        Some(self.sessions.get(&session)?.entries.get(topic_partition)?.number)
     }
 
     /// Notes that a partition is watched and has nothing new for the reader.
-    pub fn rest(&mut self, session: i32, place: &TopicPartition, now: Monotonic) {
+    pub fn mark_idle(&mut self, session: i32, topic_partition: &TopicPartition, now: Monotonic) {
         if let Some(session) = self.sessions.get_mut(&session) {
-            session.rest(place, now);
+            session.mark_idle(topic_partition, now);
         }
     }
 
-    fn open(&mut self, ask: &Ask, now: Monotonic) -> Option<i32> {
-        if ask.wanted.is_empty() {
+    fn open(&mut self, session_request: &SessionRequest, now: Monotonic) -> Option<i32> {
+        if session_request.wanted.is_empty() {
             return None;
         }
         if self.sessions.len() >= self.slots {
-            let evicted = self.evictable(ask, now)?;
+            let evicted = self.evictable(session_request, now)?;
             self.sessions.remove(&evicted);
         }
         while self.sessions.contains_key(&self.next_id) {
@@ -221,16 +232,16 @@ impl Sessions {
         let mut session = Session {
             epoch: next_epoch(INITIAL_EPOCH),
             last_used: now,
-            is_replica: ask.is_replica,
+            is_replica: session_request.is_replica,
             order: BTreeMap::new(),
             last_turn: 0,
             entries: BTreeMap::new(),
-            watch: Arc::new(IdleWatch::new(ask.is_replica)),
+            watch: Arc::new(IdleWatch::new(session_request.is_replica)),
             numbers: BTreeMap::new(),
             last_number: 0,
             idle: BTreeSet::new(),
         };
-        for wanted in &ask.wanted {
+        for wanted in &session_request.wanted {
             session.put(wanted.clone());
         }
         self.sessions.insert(id, session);
@@ -239,7 +250,7 @@ impl Sessions {
 
     /// Returns a session that may be evicted: one that was unused for two minutes, a consumer's for
     /// a replica, or a smaller one for a larger (KIP-227).
-    fn evictable(&self, ask: &Ask, now: Monotonic) -> Option<i32> {
+    fn evictable(&self, session_request: &SessionRequest, now: Monotonic) -> Option<i32> {
         let stale = |session: &Session| now.since(session.last_used) > EVICTABLE_AFTER;
         let oldest = self.sessions.iter().min_by_key(|(_, session)| session.last_used)?;
         if stale(oldest.1) {
@@ -250,29 +261,32 @@ impl Sessions {
             .iter()
             .filter(|(_, session)| !session.is_replica)
             .min_by_key(|(_, session)| session.entries.len())?;
-        (ask.is_replica || smallest.1.entries.len() < ask.wanted.len()).then_some(*smallest.0)
+        (session_request.is_replica || smallest.1.entries.len() < session_request.wanted.len())
+            .then_some(*smallest.0)
     }
 
-    /// True if an incremental answer has to include this partition: it has records or an error, or
-    /// its offsets have changed since the client was last told. Remembers what is told now.
+    /// True if an incremental response has to include this partition: it has records or an error, or
+    /// its offsets have changed since they were last sent. Remembers what is sent now.
     pub fn is_news(
         &mut self,
         session: i32,
-        place: &TopicPartition,
-        told: Told,
+        topic_partition: &TopicPartition,
+        sent: SentOffsets,
         has_records: bool,
         has_error: bool,
     ) -> bool {
         let Some(session) = self.sessions.get_mut(&session) else { return true };
-        let Some(entry) = session.entries.get_mut(place) else { return has_records || has_error };
-        let news = has_records || has_error || entry.told != Some(told);
-        // An error is repeated until it is gone, and the first answer after it is news too.
-        entry.told = (!has_error).then_some(told);
+        let Some(entry) = session.entries.get_mut(topic_partition) else {
+            return has_records || has_error;
+        };
+        let news = has_records || has_error || entry.sent != Some(sent);
+        // An error is repeated until it is gone, and the first response after it is news too.
+        entry.sent = (!has_error).then_some(sent);
         if has_records {
             session.last_turn += 1;
             let before = std::mem::replace(&mut entry.turn, session.last_turn);
             session.order.remove(&before);
-            session.order.insert(session.last_turn, place.clone());
+            session.order.insert(session.last_turn, topic_partition.clone());
         }
         news
     }
@@ -285,8 +299,8 @@ impl Session {
         watches.then(|| Arc::clone(&self.watch))
     }
 
-    fn forget(&mut self, place: &TopicPartition) {
-        let Some(entry) = self.entries.remove(place) else { return };
+    fn forget(&mut self, topic_partition: &TopicPartition) {
+        let Some(entry) = self.entries.remove(topic_partition) else { return };
         self.order.remove(&entry.turn);
         self.numbers.remove(&entry.number);
         self.watch.forget(entry.number);
@@ -314,24 +328,26 @@ impl Session {
     }
 
     /// Serves an idle partition again, and returns it.
-    fn wake(&mut self, number: usize) -> Option<Wanted> {
-        let place = self.numbers.get(&number)?;
-        let entry = self.entries.get_mut(place)?;
+    fn wake(&mut self, number: usize) -> Option<WantedPartition> {
+        let topic_partition = self.numbers.get(&number)?;
+        let entry = self.entries.get_mut(topic_partition)?;
         let until = entry.idle_until.take()?;
         self.idle.remove(&(until, number));
-        self.order.insert(entry.turn, place.clone());
+        self.order.insert(entry.turn, topic_partition.clone());
         Some(entry.wanted.clone())
     }
 
     fn note_moved(&mut self, number: usize) {
-        let place = self.numbers.get(&number);
-        if let Some(entry) = place.and_then(|place| self.entries.get_mut(place)) {
+        let topic_partition = self.numbers.get(&number);
+        if let Some(entry) =
+            topic_partition.and_then(|topic_partition| self.entries.get_mut(topic_partition))
+        {
             entry.has_moved = true;
         }
     }
 
-    fn rest(&mut self, place: &TopicPartition, now: Monotonic) {
-        let Some(entry) = self.entries.get_mut(place) else { return };
+    fn mark_idle(&mut self, topic_partition: &TopicPartition, now: Monotonic) {
+        let Some(entry) = self.entries.get_mut(topic_partition) else { return };
         let has_moved = std::mem::take(&mut entry.has_moved);
         if entry.idle_until.is_none() && !has_moved {
             // The times differ, so that not all partitions are served in one fetch.
@@ -343,19 +359,19 @@ impl Session {
         }
     }
 
-    fn put(&mut self, wanted: Wanted) {
-        let place = wanted.place.clone();
-        if let Some(number) = self.entries.get(&place).map(|entry| entry.number) {
+    fn put(&mut self, wanted: WantedPartition) {
+        let topic_partition = wanted.topic_partition.clone();
+        if let Some(number) = self.entries.get(&topic_partition).map(|entry| entry.number) {
             self.wake(number);
         }
-        match self.entries.get_mut(&place) {
+        match self.entries.get_mut(&topic_partition) {
             Some(entry) => {
                 // Another topic, or a reader that has reached another leader epoch: it may have
-                // dropped what it was told before.
+                // dropped what it was sent before.
                 if entry.wanted.id != wanted.id
                     || entry.wanted.current_leader_epoch != wanted.current_leader_epoch
                 {
-                    entry.told = None;
+                    entry.sent = None;
                 }
                 entry.wanted = wanted;
             }
@@ -363,17 +379,17 @@ impl Session {
                 self.last_turn += 1;
                 self.last_number += 1;
                 let (turn, number) = (self.last_turn, self.last_number);
-                self.order.insert(turn, place.clone());
-                self.numbers.insert(number, place.clone());
+                self.order.insert(turn, topic_partition.clone());
+                self.numbers.insert(number, topic_partition.clone());
                 let entry = SessionPartition {
                     wanted,
-                    told: None,
+                    sent: None,
                     turn,
                     number,
                     idle_until: None,
                     has_moved: false,
                 };
-                self.entries.insert(place, entry);
+                self.entries.insert(topic_partition, entry);
             }
         }
     }
@@ -391,9 +407,9 @@ mod tests {
     use super::*;
     use crate::types::{PartitionId, TopicId};
 
-    fn wanted(partition: i32, offset: i64) -> Wanted {
-        Wanted {
-            place: TopicPartition::new("t", partition),
+    fn wanted(partition: i32, offset: i64) -> WantedPartition {
+        WantedPartition {
+            topic_partition: TopicPartition::new("t", partition),
             id: TopicIdPartition { topic_id: TopicId::ZERO, partition: PartitionId(partition) },
             fetch_offset: Offset(offset),
             log_start_offset: Offset::UNKNOWN,
@@ -403,53 +419,59 @@ mod tests {
         }
     }
 
-    fn ask(session_id: i32, epoch: i32, wanted: Vec<Wanted>) -> Ask {
-        Ask { session_id, epoch, is_replica: false, wanted, forgotten: Vec::new() }
+    fn session_request(
+        session_id: i32,
+        epoch: i32,
+        wanted: Vec<WantedPartition>,
+    ) -> SessionRequest {
+        SessionRequest { session_id, epoch, is_replica: false, wanted, forgotten: Vec::new() }
     }
 
-    fn told(high_watermark: i64) -> Told {
-        Told { high_watermark: Offset(high_watermark), log_start_offset: Offset(0) }
+    fn sent(high_watermark: i64) -> SentOffsets {
+        SentOffsets { high_watermark: Offset(high_watermark), log_start_offset: Offset(0) }
     }
 
     #[test]
-    fn a_session_remembers_what_is_wanted_and_forgets_when_told() {
+    fn fetch_session_keeps_partitions_until_they_are_forgotten() {
         let mut sessions = Sessions::new(10, 7);
         let now = Monotonic::default();
-        let entered =
-            sessions.enter(ask(0, INITIAL_EPOCH, vec![wanted(0, 0), wanted(1, 0)]), now).unwrap();
+        let entered = sessions
+            .enter(session_request(0, INITIAL_EPOCH, vec![wanted(0, 0), wanted(1, 0)]), now)
+            .unwrap();
         assert_eq!((entered.context, entered.wanted.len()), (Context::New(7), 2));
 
-        let entered = sessions.enter(ask(7, 1, vec![wanted(1, 5)]), now).unwrap();
+        let entered = sessions.enter(session_request(7, 1, vec![wanted(1, 5)]), now).unwrap();
         assert_eq!(entered.context, Context::Incremental(7));
         assert_eq!(entered.wanted, vec![wanted(0, 0), wanted(1, 5)]);
 
-        let mut forget = ask(7, 2, vec![]);
+        let mut forget = session_request(7, 2, vec![]);
         forget.forgotten = vec![TopicPartition::new("t", 0)];
         assert_eq!(sessions.enter(forget, now).unwrap().wanted, vec![wanted(1, 5)]);
     }
 
     #[test]
-    fn wrong_ids_and_epochs_are_refused_and_a_final_epoch_ends_the_session() {
+    fn fetch_session_refuses_wrong_ids_and_epochs_and_ends_at_the_final_epoch() {
         let mut sessions = Sessions::new(10, 1);
         let now = Monotonic::default();
-        sessions.enter(ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]), now).unwrap();
-        let unknown = sessions.enter(ask(9, 1, vec![]), now).unwrap_err();
+        sessions.enter(session_request(0, INITIAL_EPOCH, vec![wanted(0, 0)]), now).unwrap();
+        let unknown = sessions.enter(session_request(9, 1, vec![]), now).unwrap_err();
         assert_eq!(unknown, ErrorCode::FetchSessionIdNotFound);
-        let early = sessions.enter(ask(1, 2, vec![]), now).unwrap_err();
+        let early = sessions.enter(session_request(1, 2, vec![]), now).unwrap_err();
         assert_eq!(early, ErrorCode::InvalidFetchSessionEpoch);
-        let entered = sessions.enter(ask(1, FINAL_EPOCH, vec![]), now).unwrap();
+        let entered = sessions.enter(session_request(1, FINAL_EPOCH, vec![]), now).unwrap();
         assert_eq!(entered.context, Context::Sessionless);
-        let ended = sessions.enter(ask(1, 1, vec![]), now).unwrap_err();
+        let ended = sessions.enter(session_request(1, 1, vec![]), now).unwrap_err();
         assert_eq!(ended, ErrorCode::FetchSessionIdNotFound);
     }
 
     #[test]
-    fn an_answer_mentions_only_news() {
+    fn incremental_fetch_response_has_only_changed_partitions() {
         let mut sessions = Sessions::new(10, 1);
-        let place = TopicPartition::new("t", 0);
-        let first = ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
+        let topic_partition = TopicPartition::new("t", 0);
+        let first = session_request(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
         sessions.enter(first, Monotonic::default()).unwrap();
-        let mut news = |hw, records, error| sessions.is_news(1, &place, told(hw), records, error);
+        let mut news =
+            |hw, records, error| sessions.is_news(1, &topic_partition, sent(hw), records, error);
         assert!(news(5, false, false), "never told before");
         assert!(!news(5, false, false), "told already");
         assert!(news(6, false, false), "the high watermark has moved");
@@ -459,10 +481,10 @@ mod tests {
     }
 
     #[test]
-    fn full_tables_make_room_for_replicas_and_after_two_minutes() {
+    fn full_fetch_session_cache_evicts_for_replicas_and_after_two_minutes() {
         let mut sessions = Sessions::new(1, 1);
         let now = Monotonic::default();
-        let full = || ask(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
+        let full = || session_request(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
         assert_eq!(sessions.enter(full(), now).unwrap().context, Context::New(1));
         assert_eq!(sessions.enter(full(), now).unwrap().context, Context::Sessionless);
         let mut replica = full();
@@ -476,25 +498,33 @@ mod tests {
     /// A replica's session 1 with partitions 0 to 2, of which 0 and 1 are idle since second 0.
     fn with_idle() -> Sessions {
         let mut sessions = Sessions::new(10, 1);
-        let mut first = ask(0, INITIAL_EPOCH, (0..3).map(|index| wanted(index, 0)).collect());
+        let mut first =
+            session_request(0, INITIAL_EPOCH, (0..3).map(|index| wanted(index, 0)).collect());
         first.is_replica = true;
         let entered = sessions.enter(first, Monotonic::default()).unwrap();
         assert!(entered.idle.is_some());
         for index in 0..2 {
-            sessions.rest(1, &TopicPartition::new("t", index), Monotonic::default());
+            sessions.mark_idle(1, &TopicPartition::new("t", index), Monotonic::default());
         }
         sessions
     }
 
-    fn served(sessions: &mut Sessions, epoch: i32, ask_for: Vec<Wanted>, second: u64) -> Vec<i32> {
+    fn served(
+        sessions: &mut Sessions,
+        epoch: i32,
+        changed: Vec<WantedPartition>,
+        second: u64,
+    ) -> Vec<i32> {
         let now = Monotonic(Duration::from_secs(second));
         let is_replica = sessions.sessions[&1].is_replica;
-        let entered = sessions.enter(Ask { is_replica, ..ask(1, epoch, ask_for) }, now).unwrap();
-        entered.wanted.iter().map(|wanted| wanted.place.partition.0).collect()
+        let entered = sessions
+            .enter(SessionRequest { is_replica, ..session_request(1, epoch, changed) }, now)
+            .unwrap();
+        entered.wanted.iter().map(|wanted| wanted.topic_partition.partition.0).collect()
     }
 
     #[test]
-    fn idle_partitions_are_served_again_when_they_move_change_or_rested_for_long() {
+    fn idle_partitions_are_served_again_when_they_move_change_or_time_out() {
         let mut sessions = with_idle();
         assert_eq!(served(&mut sessions, 1, vec![], 1), [2]);
         assert_eq!(served(&mut sessions, 2, vec![wanted(1, 5)], 1), [1, 2], "it is wanted anew");
@@ -508,8 +538,9 @@ mod tests {
     }
 
     #[test]
-    fn a_consumer_cannot_go_on_with_the_session_of_a_replica() {
-        let refused = with_idle().enter(ask(1, 1, vec![]), Monotonic::default()).unwrap_err();
+    fn consumer_cannot_use_the_fetch_session_of_a_replica() {
+        let refused =
+            with_idle().enter(session_request(1, 1, vec![]), Monotonic::default()).unwrap_err();
         assert_eq!(refused, ErrorCode::FetchSessionIdNotFound);
     }
 
@@ -517,24 +548,32 @@ mod tests {
     fn a_large_consumer_session_serves_one_of_its_idle_partitions() {
         let (mut sessions, now) = (Sessions::new(10, 1), Monotonic::default());
         let all = |count| (0..count).map(|index| wanted(index, 0)).collect();
-        assert!(sessions.enter(ask(0, INITIAL_EPOCH, all(100)), now).unwrap().idle.is_some());
-        assert!(sessions.enter(ask(0, INITIAL_EPOCH, all(3)), now).unwrap().idle.is_none());
-        (0..100).for_each(|index| sessions.rest(1, &TopicPartition::new("t", index), now));
+        assert!(
+            sessions
+                .enter(session_request(0, INITIAL_EPOCH, all(100)), now)
+                .unwrap()
+                .idle
+                .is_some()
+        );
+        assert!(
+            sessions.enter(session_request(0, INITIAL_EPOCH, all(3)), now).unwrap().idle.is_none()
+        );
+        (0..100).for_each(|index| sessions.mark_idle(1, &TopicPartition::new("t", index), now));
         assert_eq!(served(&mut sessions, 1, vec![wanted(7, 5)], 0), [7]);
-        sessions.rest(1, &TopicPartition::new("t", 7), now);
+        sessions.mark_idle(1, &TopicPartition::new("t", 7), now);
         assert_eq!(served(&mut sessions, 2, vec![], 0).len(), 1);
     }
 
     #[test]
-    fn a_partition_that_moves_while_it_is_served_does_not_rest() {
+    fn partition_that_moves_while_it_is_served_does_not_become_idle() {
         let mut sessions = with_idle();
-        let place = TopicPartition::new("t", 0);
-        let number = sessions.number(1, &place).unwrap();
+        let topic_partition = TopicPartition::new("t", 0);
+        let number = sessions.number(1, &topic_partition).unwrap();
         assert_eq!(sessions.wake(1, &[number]), [wanted(0, 0)]);
         assert_eq!(sessions.wake(1, &[number]), [], "it is served already");
-        sessions.rest(1, &place, Monotonic::default());
+        sessions.mark_idle(1, &topic_partition, Monotonic::default());
         assert_eq!(served(&mut sessions, 1, vec![], 0), [0, 2]);
-        sessions.rest(1, &place, Monotonic::default());
+        sessions.mark_idle(1, &topic_partition, Monotonic::default());
         assert_eq!(served(&mut sessions, 2, vec![], 0), [2]);
     }
 }
