@@ -44,11 +44,11 @@ fn request(changes: &[Change<'_>], validate_only: bool) -> IncrementalAlterConfi
 
 /// Changes resources, and returns the error of each.
 async fn alter(connection: &Connection, changes: &[Change<'_>]) -> Vec<(i16, String)> {
-    let answer = connection.call(&request(changes, false)).await.unwrap();
-    assert_eq!(answer.responses.len(), changes.len());
+    let response = connection.call(&request(changes, false)).await.unwrap();
+    assert_eq!(response.responses.len(), changes.len());
     let message =
         |text: &Option<crate::protocol::Str>| text.as_deref().unwrap_or_default().to_owned();
-    answer.responses.iter().map(|it| (it.error_code, message(&it.error_message))).collect()
+    response.responses.iter().map(|it| (it.error_code, message(&it.error_message))).collect()
 }
 
 /// Sets a key of one resource, which must succeed.
@@ -70,9 +70,9 @@ async fn described(
         configuration_keys: Some(vec![key.into()]),
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let answer = connection.call(&request).await.unwrap();
-    assert_eq!(answer.results[0].error_code, 0, "{name} {key}");
-    let config = &answer.results[0].configs[0];
+    let response = connection.call(&request).await.unwrap();
+    assert_eq!(response.results[0].error_code, 0, "{name} {key}");
+    let config = &response.results[0].configs[0];
     (config.value.as_deref().map(str::to_owned), config.config_source)
 }
 
@@ -85,8 +85,8 @@ async fn create(connection: &Connection, name: &str) {
     };
     let request =
         CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, ..Default::default() };
-    let answer = connection.call(&request).await.unwrap();
-    assert_eq!(answer.topics[0].error_code, 0);
+    let response = connection.call(&request).await.unwrap();
+    assert_eq!(response.topics[0].error_code, 0);
 }
 
 /// Produces one record with a value of so many bytes, and returns the error.
@@ -105,8 +105,8 @@ async fn produce(connection: &Connection, topic: &str, bytes: usize) -> ErrorCod
         ..Default::default()
     };
     loop {
-        let answer = connection.call_at(12, &request).await.unwrap();
-        let code = answer.responses[0].partition_responses[0].error_code;
+        let response = connection.call_at(12, &request).await.unwrap();
+        let code = response.responses[0].partition_responses[0].error_code;
         let code = ErrorCode::from_code(code).unwrap();
         // The replica takes its role a moment after the topic exists.
         if code != ErrorCode::NotLeaderOrFollower {
@@ -117,14 +117,14 @@ async fn produce(connection: &Connection, topic: &str, bytes: usize) -> ErrorCod
 
 /// Produces until the answer is `expected`: replicas follow the metadata a moment later.
 async fn until_produced(connection: &Connection, bytes: usize, expected: ErrorCode) {
-    let asking = async { while produce(connection, "t", bytes).await != expected {} };
+    let producing = async { while produce(connection, "t", bytes).await != expected {} };
     let patience = std::time::Duration::from_secs(60);
-    let in_time = tokio::time::timeout(patience, asking).await;
+    let in_time = tokio::time::timeout(patience, producing).await;
     in_time.unwrap_or_else(|_| panic!("waited for {bytes} bytes to be answered {expected:?}"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_cannot_be_changed_is_refused_resource_by_resource() {
+async fn incremental_alter_configs_refuses_invalid_changes_per_resource() {
     let node = Node::start().await;
     let connection = node.connect().await;
     create(&connection, "t").await;
@@ -181,10 +181,10 @@ async fn what_cannot_be_changed_is_refused_resource_by_resource() {
             "must be in the range",
         ),
     ];
-    let asked: Vec<Change<'_>> = changes.iter().map(|(change, ..)| *change).collect();
-    let answers = alter(&connection, &asked).await;
-    for ((change, code, message), (told, text)) in changes.iter().zip(&answers) {
-        assert_eq!(*told, code.code(), "{change:?}: {text}");
+    let requested: Vec<Change<'_>> = changes.iter().map(|(change, ..)| *change).collect();
+    let responses = alter(&connection, &requested).await;
+    for ((change, code, message), (error_code, text)) in changes.iter().zip(&responses) {
+        assert_eq!(*error_code, code.code(), "{change:?}: {text}");
         assert!(text.contains(message), "{change:?}: {text}");
     }
     for (key, operation, message) in [
@@ -200,8 +200,8 @@ async fn what_cannot_be_changed_is_refused_resource_by_resource() {
         ),
         ("nonsense", 2, "Unknown broker config name: nonsense"),
     ] {
-        let answers = alter(&connection, &[(BROKER, "", &[(key, operation, Some("1"))])]).await;
-        assert_eq!(answers, [(config.code(), message.to_owned())]);
+        let responses = alter(&connection, &[(BROKER, "", &[(key, operation, Some("1"))])]).await;
+        assert_eq!(responses, [(config.code(), message.to_owned())]);
     }
     let burnt =
         alter(&connection, &[(BROKER, "", &[("log.cleanup.policy", 2, Some("burn"))])]).await;
@@ -216,7 +216,7 @@ async fn what_cannot_be_changed_is_refused_resource_by_resource() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_holds_without_a_restart() {
+async fn config_change_takes_effect_without_a_restart() {
     let node = Node::start().await;
     let connection = node.connect().await;
     create(&connection, "t").await;
@@ -249,8 +249,8 @@ async fn a_change_holds_without_a_restart() {
         configs: vec![Replaced { name: "segment.ms".into(), value: Some("9".into()) }],
     };
     let replacing = AlterConfigsRequest { resources: vec![replaced], validate_only: false };
-    let answer = connection.call(&replacing).await.unwrap();
-    assert_eq!(answer.responses[0].error_code, 0);
+    let response = connection.call(&replacing).await.unwrap();
+    assert_eq!(response.responses[0].error_code, 0);
     assert_eq!(described(&connection, TOPIC, "t", "segment.ms").await, (Some("9".to_owned()), 1));
     let gone = described(&connection, TOPIC, "t", "min.insync.replicas").await;
     assert_eq!(gone, (Some("1".to_owned()), 5));
@@ -258,7 +258,7 @@ async fn a_change_holds_without_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn levels_of_loggers_are_set_beside_what_the_controller_decides() {
+async fn logger_levels_and_broker_configs_are_altered_in_one_request() {
     let node = Node::start().await;
     let connection = node.connect().await;
     let changes: &[Change<'_>] = &[
@@ -279,8 +279,8 @@ async fn levels_of_loggers_are_set_beside_what_the_controller_decides() {
 
     let invalid = ErrorCode::InvalidRequest.code();
     for (operation, says) in [(2, "APPEND operation"), (3, "SUBTRACT operation"), (9, "type 9")] {
-        let asked = [("ottla.net", operation, Some("DEBUG"))];
-        let refused = alter(&connection, &[(LOGGER, "1", &asked)]).await;
+        let keys = [("ottla.net", operation, Some("DEBUG"))];
+        let refused = alter(&connection, &[(LOGGER, "1", &keys)]).await;
         assert!(refused[0].0 == invalid && refused[0].1.contains(says), "{refused:?}");
     }
     let replaced = ReplacedResource {
@@ -289,13 +289,13 @@ async fn levels_of_loggers_are_set_beside_what_the_controller_decides() {
         configs: vec![Replaced { name: "root".into(), value: Some("WARN".into()) }],
     };
     let replacing = AlterConfigsRequest { resources: vec![replaced], validate_only: false };
-    let answer = connection.call(&replacing).await.unwrap();
-    assert_eq!(answer.responses[0].error_code, invalid, "AlterConfigs knows no loggers");
+    let refusal = connection.call(&replacing).await.unwrap();
+    assert_eq!(refusal.responses[0].error_code, invalid, "AlterConfigs knows no loggers");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn connections_are_limited_from_the_next_one_on() {
+async fn dynamic_max_connections_limits_new_connections() {
     let node = Node::start().await;
     let patience = std::time::Duration::from_secs(60);
     let connect = async |port: u16, connect_timeout: std::time::Duration| {
@@ -330,7 +330,7 @@ async fn set_own(connection: &Connection, keys: &[(&str, i8, Option<&str>)]) -> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_broker_listens_elsewhere_too_while_that_is_set() {
+async fn dynamic_listener_is_served_while_it_is_configured() {
     const BOTH: &str = "PLAINTEXT://1:9092,CONTROLLER://1:9093,OTHER://1:9094";
     let node = Node::start().await;
     let connection = node.connect().await;
@@ -351,8 +351,8 @@ async fn a_broker_listens_elsewhere_too_while_that_is_set() {
     let is_known = async {
         loop {
             if let Ok(there) = connect().await
-                && let Ok(answer) = there.call(&MetadataRequest::default()).await
-                && answer.brokers.iter().any(|broker| broker.port == 9094)
+                && let Ok(response) = there.call(&MetadataRequest::default()).await
+                && response.brokers.iter().any(|broker| broker.port == 9094)
             {
                 return there;
             }

@@ -39,12 +39,12 @@ async fn serves<F: Future<Output = i16>>(
 ) {
     let coordinator_keys = vec![key.into()];
     let find = FindCoordinatorRequest { key_type, coordinator_keys, ..Default::default() };
-    let asking = async {
+    let polling = async {
         connection.call(&find).await.unwrap();
         while ErrorCode::from_code(ask().await).unwrap().is_retriable() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    let served = tokio::time::timeout(PATIENCE, asking).await;
+    let served = tokio::time::timeout(PATIENCE, polling).await;
     served.unwrap_or_else(|_| panic!("waited for the coordinator of {key}"));
 }

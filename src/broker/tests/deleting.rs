@@ -35,8 +35,8 @@ pub(super) async fn create(connection: &Connection, name: &str, policy: &str) {
     };
     let request =
         CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
-    let answer = connection.call(&request).await.unwrap();
-    assert_eq!(answer.topics[0].error_code, 0, "{:?}", answer.topics[0].error_message);
+    let response = connection.call(&request).await.unwrap();
+    assert_eq!(response.topics[0].error_code, 0, "{:?}", response.topics[0].error_message);
 }
 
 /// Produces ten records to partition 0, once it has a leader.
@@ -81,8 +81,8 @@ pub(super) async fn delete(
         .map(|&(partition_index, offset)| DeleteRecordsPartition { partition_index, offset });
     let topic = DeleteRecordsTopic { name: topic.into(), partitions: partitions.collect() };
     let request = DeleteRecordsRequest { topics: vec![topic], timeout_ms: 10_000 };
-    let answer = connection.call(&request).await.unwrap();
-    let results = answer.topics[0].partitions.iter();
+    let response = connection.call(&request).await.unwrap();
+    let results = response.topics[0].partitions.iter();
     results.map(|result| (result.low_watermark, result.error_code)).collect()
 }
 
@@ -95,7 +95,7 @@ async fn earliest(connection: &Connection, topic: &str) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn records_are_deleted_where_that_is_allowed_and_each_partition_is_answered() {
+async fn delete_records_deletes_where_allowed_and_has_a_result_per_partition() {
     let node = Node::start().await;
     let connection = node.connect().await;
     create(&connection, "orders", "delete").await;
@@ -105,9 +105,9 @@ async fn records_are_deleted_where_that_is_allowed_and_each_partition_is_answere
 
     let unknown = ErrorCode::UnknownTopicOrPartition.code();
     let out_of_range = ErrorCode::OffsetOutOfRange.code();
-    let asked = [(0, 3), (1, 1), (7, 0), (0, -5)];
-    let answer = delete(&connection, "orders", &asked).await;
-    assert_eq!(answer, [(3, 0), (-1, out_of_range), (-1, unknown), (-1, out_of_range)]);
+    let offsets = [(0, 3), (1, 1), (7, 0), (0, -5)];
+    let response = delete(&connection, "orders", &offsets).await;
+    assert_eq!(response, [(3, 0), (-1, out_of_range), (-1, unknown), (-1, out_of_range)]);
     assert_eq!(earliest(&connection, "orders").await, 3);
     assert_eq!(delete(&connection, "orders", &[(0, -1), (1, -1)]).await, [(10, 0), (0, 0)]);
     assert_eq!(earliest(&connection, "orders").await, 10);

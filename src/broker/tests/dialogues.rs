@@ -1,4 +1,4 @@
-//! Tests a node's answers to requests over the network.
+//! Tests a node's responses to requests over the network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,13 +54,13 @@ async fn exchange(node: &Node, port: u16, sent: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unknown_versions_are_refused_and_those_of_api_versions_explained() {
+async fn unsupported_versions_close_the_connection_except_for_api_versions() {
     let node = Node::start().await;
     for port in [9092, 9093] {
         for version in [6, 99, i16::MAX, -1] {
-            let answer = exchange(&node, port, &frame(18, version)).await;
-            assert_eq!(answer[..4], 7_i32.to_be_bytes(), "{port} {version}");
-            let body = bytes::Bytes::from(answer).slice(4..);
+            let received = exchange(&node, port, &frame(18, version)).await;
+            assert_eq!(received[..4], 7_i32.to_be_bytes(), "{port} {version}");
+            let body = bytes::Bytes::from(received).slice(4..);
             let response = ApiVersionsResponse::decode_all(body, 0).unwrap();
             assert_eq!(response.error_code, ErrorCode::UnsupportedVersion.code());
             let itself = response.api_keys.iter().find(|api| api.api_key == 18).unwrap();
@@ -72,8 +72,8 @@ async fn unknown_versions_are_refused_and_those_of_api_versions_explained() {
     let no_data_on_controllers = [ApiKey::Produce, ApiKey::Fetch, ApiKey::ListOffsets];
     let no_data_on_controllers = no_data_on_controllers.map(|api| (9093, api as i16, 4));
     for (port, api, version) in alien.into_iter().chain(no_data_on_controllers) {
-        let answer = exchange(&node, port, &frame(api, version)).await;
-        assert!(answer.is_empty(), "{port} {api} {version}: {answer:?}");
+        let received = exchange(&node, port, &frame(api, version)).await;
+        assert!(received.is_empty(), "{port} {api} {version}: {received:?}");
     }
     node.stop().await;
 }
@@ -98,10 +98,10 @@ pub fn documented() -> BTreeMap<i16, (i16, i16)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_manual_lists_what_is_served() {
+async fn compatibility_md_lists_the_advertised_apis_and_versions() {
     let node = Node::start().await;
-    let answer = exchange(&node, 9092, &frame(18, 0)).await;
-    let body = bytes::Bytes::from(answer).slice(4..);
+    let received = exchange(&node, 9092, &frame(18, 0)).await;
+    let body = bytes::Bytes::from(received).slice(4..);
     let response = ApiVersionsResponse::decode_all(body, 0).unwrap();
     let served = response.api_keys.iter().map(|it| (it.api_key, (it.min_version, it.max_version)));
     assert_eq!(documented(), served.collect());
@@ -110,39 +110,39 @@ async fn the_manual_lists_what_is_served() {
 
 /// Clients look for their group's coordinator all the time, and their fetches wait behind the answer.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_waits_for_a_topic_that_cannot_be_created() {
+async fn find_coordinator_does_not_wait_if_its_topic_cannot_be_created() {
     let node = Node::start_with(seams(), "offsets.topic.replication.factor=3\n").await;
     let connection = node.connect().await;
     let coordinator_keys = vec!["readers".into()];
     let request = FindCoordinatorRequest { coordinator_keys, ..Default::default() };
-    let asking = async {
+    let calling = async {
         // Each would wait for a second.
         for _ in 0..2 * PATIENCE.as_secs() {
-            let answer = connection.call(&request).await.unwrap();
-            let code = answer.coordinators[0].error_code;
+            let response = connection.call(&request).await.unwrap();
+            let code = response.coordinators[0].error_code;
             assert_eq!(code, ErrorCode::CoordinatorNotAvailable.code());
         }
     };
-    tokio::time::timeout(PATIENCE, asking).await.expect("waited for answers that come at once");
+    tokio::time::timeout(PATIENCE, calling).await.expect("waited for answers that come at once");
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_two_producers_get_the_same_id() {
+async fn init_producer_id_never_returns_an_id_twice() {
     let node = Node::start().await;
     let connection = node.connect().await;
     let request = InitProducerIdRequest { producer_id: -1, ..Default::default() };
     let mut ids = BTreeSet::new();
     // More ids than the controller gives to a broker at a time.
     for _ in 0..1_200 {
-        let answer = connection.call(&request).await.unwrap();
-        assert_eq!((answer.error_code, answer.producer_epoch), (0, 0));
-        assert!(ids.insert(answer.producer_id), "{} twice", answer.producer_id);
+        let response = connection.call(&request).await.unwrap();
+        assert_eq!((response.error_code, response.producer_epoch), (0, 0));
+        assert!(ids.insert(response.producer_id), "{} twice", response.producer_id);
     }
     let request = InitProducerIdRequest { transactional_id: Some("".into()), ..request };
-    let answer = connection.call(&request).await.unwrap();
+    let response = connection.call(&request).await.unwrap();
     let refused = (ErrorCode::InvalidRequest.code(), -1);
-    assert_eq!((answer.error_code, answer.producer_id), refused);
+    assert_eq!((response.error_code, response.producer_id), refused);
     node.stop().await;
 }
 
@@ -152,12 +152,12 @@ fn metadata_of(name: &str, allow_auto_topic_creation: bool) -> MetadataRequest {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_that_a_crowd_asks_for_is_created_once() {
+async fn concurrent_metadata_requests_auto_create_a_topic_once() {
     let node = Node::start().await;
     let (one, other) = (node.connect().await, node.connect().await);
     let unknown = ErrorCode::UnknownTopicOrPartition.code();
-    let answer = one.call(&metadata_of("orders", false)).await.unwrap();
-    assert_eq!(answer.topics[0].error_code, unknown, "not created unasked");
+    let response = one.call(&metadata_of("orders", false)).await.unwrap();
+    assert_eq!(response.topics[0].error_code, unknown, "not created unasked");
     let wanted = metadata_of("orders", true);
     let (first, second) = tokio::join!(one.call(&wanted), other.call(&wanted));
     assert!(first.is_ok() && second.is_ok());
@@ -169,7 +169,7 @@ async fn a_topic_that_a_crowd_asks_for_is_created_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn producers_from_after_a_topic_have_larger_ids_than_all_before_it() {
+async fn producer_ids_after_a_topic_creation_exceed_all_before_it() {
     let node = Node::start().await;
     let connection = node.connect().await;
     let request = InitProducerIdRequest { producer_id: -1, ..Default::default() };
@@ -211,7 +211,7 @@ fn errors(response: &FetchResponse) -> (i16, Vec<i16>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_unknown_topic_id_is_told_at_once_and_never_enters_a_session() {
+async fn fetch_reports_an_unknown_topic_id_at_once_and_keeps_it_out_of_sessions() {
     let node = Node::start().await;
     let connection = node.connect().await;
     connection.call(&metadata_of("orders", true)).await.unwrap();
@@ -225,18 +225,18 @@ async fn an_unknown_topic_id_is_told_at_once_and_never_enters_a_session() {
     tokio::time::timeout(PATIENCE, leads).await.expect("waited for the topic's leader");
 
     // The answer comes at once, although the request would wait a minute for records.
-    let asked = fetch_of(&[known, unknown], 0, 0);
-    let asking = tokio::time::timeout(PATIENCE / 2, connection.call(&asked));
-    let answer = asking.await.expect("waited for an answer that should come at once").unwrap();
-    assert_eq!(errors(&answer), (0, vec![0, unknown_id]));
-    assert_eq!(answer.session_id, 0, "no session without it");
+    let request = fetch_of(&[known, unknown], 0, 0);
+    let calling = tokio::time::timeout(PATIENCE / 2, connection.call(&request));
+    let response = calling.await.expect("waited for an answer that should come at once").unwrap();
+    assert_eq!(errors(&response), (0, vec![0, unknown_id]));
+    assert_eq!(response.session_id, 0, "no session without it");
 
-    let mut asked = fetch_of(&[known], 0, 0);
-    asked.max_wait_ms = 0;
-    let answer = connection.call(&asked).await.unwrap();
-    assert_eq!(errors(&answer), (0, vec![0]));
-    assert_ne!(answer.session_id, 0);
-    let answer = connection.call(&fetch_of(&[unknown], answer.session_id, 1)).await.unwrap();
-    assert_eq!(errors(&answer), (ErrorCode::FetchSessionTopicIdError.code(), vec![]));
+    let mut request = fetch_of(&[known], 0, 0);
+    request.max_wait_ms = 0;
+    let response = connection.call(&request).await.unwrap();
+    assert_eq!(errors(&response), (0, vec![0]));
+    assert_ne!(response.session_id, 0);
+    let response = connection.call(&fetch_of(&[unknown], response.session_id, 1)).await.unwrap();
+    assert_eq!(errors(&response), (ErrorCode::FetchSessionTopicIdError.code(), vec![]));
     node.stop().await;
 }

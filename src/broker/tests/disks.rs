@@ -85,7 +85,7 @@ async fn cordon(connection: &Connection, value: Option<&str>) -> ErrorCode {
 
 /// Produces one record to a partition of the topic, once that has a leader, and returns the error.
 async fn produce(connection: &Connection, partition: i32) -> ErrorCode {
-    let asking = async {
+    let polling = async {
         loop {
             let error = try_produce(connection, partition).await;
             if error != ErrorCode::NotLeaderOrFollower {
@@ -94,7 +94,7 @@ async fn produce(connection: &Connection, partition: i32) -> ErrorCode {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, asking).await.expect("waited for the partition to be led")
+    tokio::time::timeout(PATIENCE, polling).await.expect("waited for the partition to be led")
 }
 
 async fn try_produce(connection: &Connection, partition: i32) -> ErrorCode {
@@ -142,16 +142,16 @@ async fn until(
     connection: &Connection,
     such: impl Fn(&[MetadataResponsePartition]) -> bool,
 ) {
-    let asking = async {
+    let polling = async {
         while !such(&registered(connection).await) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, asking).await.unwrap_or_else(|_| panic!("waited for {what}"));
+    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("waited for {what}"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_lies_where_is_described() {
+async fn describe_log_dirs_lists_the_partitions_of_each_directory() {
     let node = Node::start_on(Machine::new().seams).await;
     let connection = node.connect().await;
     create(&connection).await;
@@ -233,7 +233,7 @@ async fn one_disk_fails_and_comes_back_while_the_other_serves() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_the_clusters_metadata_the_node_stops() {
+async fn node_stops_when_the_disk_of_the_metadata_fails() {
     let machine = Machine::new();
     let node = Node::start_on(machine.seams.clone()).await;
     let connection = node.connect().await;
@@ -246,7 +246,7 @@ async fn without_the_clusters_metadata_the_node_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_disk_is_no_failure() {
+async fn full_disk_does_not_take_its_log_dir_offline() {
     let machine = Machine::new();
     let node = Node::start_on(machine.seams.clone()).await;
     let connection = node.connect().await;
@@ -269,17 +269,17 @@ async fn a_full_disk_is_no_failure() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_for_which_there_was_no_room_is_made_once_there_is() {
+async fn replica_on_a_full_disk_is_created_once_there_is_space() {
     let machine = Machine::new();
     let node = Node::start_on(machine.seams.clone()).await;
     let connection = node.connect().await;
     machine.two.set_capacity(Some(1));
     create(&connection).await;
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     for partition in 0..4 {
-        answers.push(produce(&connection, partition).await);
+        responses.push(produce(&connection, partition).await);
     }
-    assert!(answers.contains(&ErrorCode::KafkaStorageError), "{answers:?}");
+    assert!(responses.contains(&ErrorCode::KafkaStorageError), "{responses:?}");
     machine.two.set_capacity(None);
     let made = async {
         for partition in 0..4 {
@@ -293,7 +293,7 @@ async fn a_replica_for_which_there_was_no_room_is_made_once_there_is() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_that_comes_later_lies_where_it_was_said() {
+async fn alter_replica_log_dirs_applies_to_a_replica_created_later() {
     let machine = Machine::new();
     let node = Node::start_on(machine.seams.clone()).await;
     let connection = node.connect().await;
@@ -301,8 +301,8 @@ async fn a_replica_that_comes_later_lies_where_it_was_said() {
     let request = AlterReplicaLogDirsRequest {
         dirs: vec![AlterReplicaLogDir { path: "/two".into(), topics }],
     };
-    let answer = connection.call(&request).await.unwrap();
-    let mut errors = answer.results[0].partitions.iter().map(|result| result.error_code);
+    let response = connection.call(&request).await.unwrap();
+    let mut errors = response.results[0].partitions.iter().map(|result| result.error_code);
     assert!(errors.all(|error| error == ErrorCode::UnknownTopicOrPartition.code()));
     create(&connection).await;
     for partition in 0..4 {
@@ -313,7 +313,7 @@ async fn a_replica_that_comes_later_lies_where_it_was_said() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_moves_to_the_other_disk_on_request() {
+async fn alter_replica_log_dirs_moves_a_replica_to_the_other_disk() {
     let machine = Machine::new();
     let node = Node::start_on(machine.seams.clone()).await;
     let connection = node.connect().await;
@@ -325,12 +325,12 @@ async fn a_replica_moves_to_the_other_disk_on_request() {
             topics: vec![AlterReplicaLogDirTopic { name: "t".into(), partitions }],
         }],
     };
-    let answer = connection.call(&request("/two", vec![0, 7])).await.unwrap();
-    let errors = answer.results[0].partitions.iter().map(|result| result.error_code);
+    let response = connection.call(&request("/two", vec![0, 7])).await.unwrap();
+    let errors = response.results[0].partitions.iter().map(|result| result.error_code);
     let unknown = ErrorCode::UnknownTopicOrPartition.code();
     assert_eq!(errors.collect::<Vec<_>>(), [0, unknown]);
-    let answer = connection.call(&request("/three", vec![0])).await.unwrap();
-    let error = answer.results[0].partitions[0].error_code;
+    let response = connection.call(&request("/three", vec![0])).await.unwrap();
+    let error = response.results[0].partitions[0].error_code;
     assert_eq!(error, ErrorCode::LogDirNotFound.code());
     let moved = async {
         loop {
@@ -355,7 +355,7 @@ async fn a_replica_moves_to_the_other_disk_on_request() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_cordoned_disk_gets_nothing_new() {
+async fn cordoned_log_dir_gets_no_new_replicas() {
     let machine = Machine::new();
     let node = Node::start_on(machine.seams.clone()).await;
     let connection = node.connect().await;
@@ -374,8 +374,8 @@ async fn a_cordoned_disk_gets_nothing_new() {
         [("/one", ErrorCode::InvalidReplicaAssignment), ("/two", ErrorCode::None)]
     {
         let dirs = vec![AlterReplicaLogDir { path: path.into(), topics: topics() }];
-        let answer = connection.call(&AlterReplicaLogDirsRequest { dirs }).await.unwrap();
-        assert_eq!(answer.results[0].partitions[0].error_code, expected.code(), "{path}");
+        let response = connection.call(&AlterReplicaLogDirsRequest { dirs }).await.unwrap();
+        assert_eq!(response.results[0].partitions[0].error_code, expected.code(), "{path}");
     }
     assert_eq!(cordon(&connection, Some("*")).await, ErrorCode::None);
     assert_eq!(produce(&connection, 0).await, ErrorCode::None, "what is there goes on");

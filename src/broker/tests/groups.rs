@@ -1,4 +1,4 @@
-//! Tests a node's answers to the members of groups.
+//! Tests a node's responses to the members of groups.
 
 use super::coordinators::coordinates_group;
 use super::world::Node;
@@ -45,7 +45,7 @@ fn find(keys: &[&str], key_type: i8) -> FindCoordinatorRequest {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_first_question_for_a_coordinator_makes_the_topic_of_the_groups() {
+async fn first_find_coordinator_creates_the_consumer_offsets_topic() {
     let node = Node::start().await;
     let connection = node.connect().await;
     let found = connection.call(&find(&["one", "two", ""], 0)).await.unwrap();
@@ -72,7 +72,7 @@ async fn the_first_question_for_a_coordinator_makes_the_topic_of_the_groups() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_do_not_write_to_the_topic_of_the_groups() {
+async fn produce_to_the_consumer_offsets_topic_is_refused() {
     let node = Node::start().await;
     let connection = node.connect().await;
     let topic =
@@ -90,8 +90,8 @@ async fn clients_do_not_write_to_the_topic_of_the_groups() {
         }],
         ..Default::default()
     };
-    let answer = connection.call(&produce).await.unwrap();
-    let error = answer.responses[0].partition_responses[0].error_code;
+    let response = connection.call(&produce).await.unwrap();
+    let error = response.responses[0].partition_responses[0].error_code;
     assert_eq!(error, ErrorCode::InvalidTopicException.code());
     node.stop().await;
 }
@@ -125,30 +125,30 @@ async fn committed(connection: &Connection, topic_id: uuid::Uuid) -> (i16, i64) 
         ..Default::default()
     };
     let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
-    let answer = connection.call(&request).await.unwrap();
-    let group = &answer.groups[0];
+    let response = connection.call(&request).await.unwrap();
+    let group = &response.groups[0];
     assert_eq!(group.error_code, 0);
     let partition = &group.topics[0].partitions[0];
     (partition.error_code, partition.committed_offset)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_committed_is_found_again() {
+async fn offset_fetch_returns_committed_offsets() {
     let node = Node::start().await;
     let connection = node.connect().await;
     let topic_id = connection.call(&metadata_of("orders")).await.unwrap().topics[0].topic_id;
     coordinates_group(&connection, "lonely").await;
-    let answer = connection.call(&commit(topic_id, 7)).await.unwrap();
-    assert_eq!(answer.topics[0].partitions[0].error_code, 0);
+    let response = connection.call(&commit(topic_id, 7)).await.unwrap();
+    assert_eq!(response.topics[0].partitions[0].error_code, 0);
     assert_eq!(committed(&connection, topic_id).await, (0, 7));
     let unknown = uuid::Uuid::from_u128(9);
-    let answer = connection.call(&commit(unknown, 7)).await.unwrap();
+    let response = connection.call(&commit(unknown, 7)).await.unwrap();
     let error = ErrorCode::UnknownTopicId.code();
-    assert_eq!(answer.topics[0].partitions[0].error_code, error);
+    assert_eq!(response.topics[0].partitions[0].error_code, error);
     assert_eq!(committed(&connection, unknown).await, (error, -1));
     let nameless = JoinGroupRequest { protocol_type: "consumer".into(), ..Default::default() };
-    let answer = connection.call(&nameless).await.unwrap();
-    assert_eq!(answer.error_code, ErrorCode::InvalidGroupId.code());
+    let response = connection.call(&nameless).await.unwrap();
+    assert_eq!(response.error_code, ErrorCode::InvalidGroupId.code());
     node.stop().await;
 }
 
@@ -166,10 +166,10 @@ async fn join(connection: &Connection, group: &str) -> (String, i32) {
         ..Default::default()
     };
     loop {
-        let answer = connection.call(&request).await.unwrap();
-        match ErrorCode::from_code(answer.error_code).unwrap() {
-            ErrorCode::None => return (answer.member_id.to_string(), answer.generation_id),
-            ErrorCode::MemberIdRequired => request.member_id = answer.member_id,
+        let response = connection.call(&request).await.unwrap();
+        match ErrorCode::from_code(response.error_code).unwrap() {
+            ErrorCode::None => return (response.member_id.to_string(), response.generation_id),
+            ErrorCode::MemberIdRequired => request.member_id = response.member_id,
             other => panic!("{other:?}"),
         }
     }
@@ -194,8 +194,8 @@ async fn first_remembered(connection: &Connection, group: &str) -> history::Reme
             }],
             ..Default::default()
         };
-        let answer = connection.call_at(12, &request).await.unwrap();
-        let partition = answer.responses.first().and_then(|topic| topic.partitions.first());
+        let response = connection.call_at(12, &request).await.unwrap();
+        let partition = response.responses.first().and_then(|topic| topic.partitions.first());
         let bytes = partition.and_then(|partition| partition.records.clone()).unwrap_or_default();
         if let Some(batch) = batches(&bytes.held).next() {
             let record = batch.unwrap().records().unwrap().remove(0);
@@ -206,7 +206,7 @@ async fn first_remembered(connection: &Connection, group: &str) -> history::Reme
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_rebalance_is_remembered() {
+async fn rebalance_is_written_to_the_group_history_topic() {
     let node = Node::start().await;
     let connection = node.connect().await;
     let (member_id, generation_id) = join(&connection, "g").await;
@@ -232,7 +232,7 @@ async fn a_rebalance_is_remembered() {
 /// A consumer instance of the REST proxy stops waiting whenever another request comes. If that began the
 /// join anew, the other members would have to join again each time, and the group might never settle.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_join_goes_on_when_nobody_waits_for_it() {
+async fn join_group_goes_on_when_the_consumer_stops_waiting() {
     const PATIENCE: Duration = Duration::from_secs(30);
     let node = Node::start().await;
     super::deleting::create(&node.connect().await, "orders", "delete").await;

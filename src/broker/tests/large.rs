@@ -109,7 +109,7 @@ fn queued_bytes(node: &Node) -> usize {
 }
 
 #[tokio::test]
-async fn a_large_description_of_configurations_says_the_same_as_small_ones() {
+async fn large_describe_configs_response_equals_the_small_ones() {
     let node = Node::start().await;
     let connection = node.connect().await;
     for (name, retention_ms) in [("a", "1000"), ("b", "2000"), ("c", "1000")] {
@@ -178,7 +178,7 @@ async fn small_responses_do_not_wait_while_the_budget_is_full() {
 }
 
 #[tokio::test]
-async fn what_is_named_again_and_again_is_described_once() {
+async fn repeated_names_in_a_request_for_a_large_response_are_described_once() {
     let node = Node::start_with(seams(), SETTINGS).await;
     let connection = node.connect().await;
     create(&connection, "a", "1000").await;

@@ -44,7 +44,7 @@ fn of(user: &str) -> RequestContext {
 fn each_request_counts_towards_its_own_quota() {
     let rates = [(Quantity::ProducerByteRate, 1024.0), (Quantity::ConsumerByteRate, 1024.0)];
     let (limits, clock) = limits(&rates.map(|(quantity, limit)| (user("ada"), quantity, limit)));
-    for (who, api, sent, received, rests) in [
+    for (who, api, sent, received, is_throttled) in [
         ("ada", ApiKey::Produce, MIB, 0, true),
         ("ada", ApiKey::Produce, 10, MIB, false),
         ("ada", ApiKey::Fetch, 10, MIB, true),
@@ -54,23 +54,27 @@ fn each_request_counts_towards_its_own_quota() {
     ] {
         clock.advance(Duration::from_secs(60));
         let charge = limits.begin(&of(who), api, sent).unwrap();
-        let rest = charge.answered(received, charge.worked());
-        assert_eq!(!rest.is_zero(), rests, "{who} {api:?} {sent} {received}: {rest:?}");
+        let throttle_time = charge.answered(received, charge.worked());
+        assert_eq!(
+            !throttle_time.is_zero(),
+            is_throttled,
+            "{who} {api:?} {sent} {received}: {throttle_time:?}"
+        );
     }
 }
 
 #[test]
-fn time_counts_for_all_requests() {
+fn request_time_quota_counts_for_all_requests() {
     let (limits, clock) = limits(&[(user("ada"), Quantity::RequestPercentage, 1.0)]);
-    for (who, rests) in [("ada", true), ("bob", false)] {
+    for (who, is_throttled) in [("ada", true), ("bob", false)] {
         let charge = limits.begin(&of(who), ApiKey::Metadata, 0).unwrap();
         clock.advance(Duration::from_secs(1));
-        assert_eq!(!charge.worked().is_zero(), rests, "{who}");
+        assert_eq!(!charge.worked().is_zero(), is_throttled, "{who}");
     }
 }
 
 #[test]
-fn partitions_come_and_go_in_bursts_up_to_the_quota() {
+fn controller_mutation_quota_allows_a_burst_then_throttles() {
     let (limits, clock) = limits(&[(user("ada"), Quantity::ControllerMutationRate, 1.0)]);
     let begin = |who: &str| limits.begin(&of(who), ApiKey::CreateTopics, 0).unwrap();
     // As in Kafka, a burst that begins within the quota may go beyond it.
@@ -79,11 +83,11 @@ fn partitions_come_and_go_in_bursts_up_to_the_quota() {
     assert_eq!(first.answered(0, Duration::ZERO), Duration::ZERO);
     let second = begin("ada");
     assert!(!second.changes(1, true), "a client that knows the error gets it");
-    let rest = second.answered(0, Duration::ZERO);
-    assert!(!rest.is_zero());
+    let throttle_time = second.answered(0, Duration::ZERO);
+    assert!(!throttle_time.is_zero());
     let old = begin("ada");
     assert!(old.changes(1, false), "an old client only has to rest");
-    assert!(old.answered(0, Duration::ZERO) >= rest);
+    assert!(old.answered(0, Duration::ZERO) >= throttle_time);
     assert!(begin("bob").changes(1_000, true));
     clock.advance(Duration::from_secs(200));
     assert!(begin("ada").changes(1, true));
@@ -91,7 +95,7 @@ fn partitions_come_and_go_in_bursts_up_to_the_quota() {
 }
 
 #[test]
-fn nobody_is_counted_without_quotas() {
+fn no_request_is_charged_without_quotas() {
     let (limits, _) = limits(&[]);
     assert!(limits.begin(&of("ada"), ApiKey::Produce, MIB).is_none());
 }

@@ -1,5 +1,5 @@
 //! - `world`: a fixed image, and a whole node in memory
-//! - `answers`: the answers that handlers give from an image
+//! - `responses`: what handlers respond from an image
 //! - `coordinators`: waits for the coordinators of groups and transactions
 //! - `configs`: changes of the configuration while a node runs
 //! - `dialogues`: requests over the network
@@ -7,14 +7,14 @@
 //! - `deleting`: requests that delete records
 //! - `groups`: members of groups, and committed offsets
 //! - `large`: large responses, and clients that do not read them
-//! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the answers to
+//! - `limits`: which requests count towards which quota
+//! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
 //!   them in every version; `successes`: the requests that succeed only after others
 //! - `searching`: a search finds the same, wherever it is interrupted
 //! - `transactions`: transactions from their clients' side
 //! - `scrubbing`: the verification of segments, at intervals and on demand
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-mod answers;
 mod configs;
 pub(crate) mod coordinators;
 mod deleting;
@@ -24,6 +24,7 @@ mod groups;
 mod large;
 mod limits;
 pub(crate) mod requests;
+mod responses;
 mod rights;
 mod scrubbing;
 mod searching;

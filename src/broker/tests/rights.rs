@@ -57,7 +57,7 @@ pub fn rights(granted: &[Right], super_users: &[&str]) -> Rights {
 }
 
 /// Returns the errors that a request's guard puts into its answer.
-pub fn told<R: Guarded>(mut request: R, version: i16, rights: &Rights) -> BTreeSet<i16> {
+pub fn guard_errors<R: Guarded>(mut request: R, version: i16, rights: &Rights) -> BTreeSet<i16> {
     let mut response = R::Response::default();
     match request.guard(version, rights) {
         Verdict::Pass => {}
@@ -75,7 +75,7 @@ struct Row {
     api: ApiKey,
     needs: &'static [&'static [Right]],
     /// The errors without any right, with the first right of each group, and for a super user.
-    told: [BTreeSet<i16>; 3],
+    guard_errors: [BTreeSet<i16>; 3],
     expected: Option<ErrorCode>,
 }
 
@@ -90,8 +90,9 @@ impl requests::Table for Rows {
         let enough: Vec<Right> = R::NEEDS.iter().flat_map(|group| group.iter().copied()).collect();
         let clients = [rights(&[], &[]), rights(&enough, &[]), rights(&[], &[ANONYMOUS])];
         let newest = *R::VERSIONS.end();
-        let told = clients.each_ref().map(|rights| told(request(newest), newest, rights));
-        self.0.push(Row { api: R::API, needs: R::NEEDS, told, expected });
+        let guard_errors =
+            clients.each_ref().map(|rights| guard_errors(request(newest), newest, rights));
+        self.0.push(Row { api: R::API, needs: R::NEEDS, guard_errors, expected });
     }
 }
 
@@ -103,7 +104,7 @@ fn table() -> Vec<Row> {
 
 #[test]
 fn each_api_is_refused_to_those_without_its_rights_and_to_nobody_else() {
-    for Row { api, told: [nobody, enough, super_user], expected, .. } in table() {
+    for Row { api, guard_errors: [nobody, enough, super_user], expected, .. } in table() {
         let expected: BTreeSet<i16> = expected.iter().map(|code| code.code()).collect();
         assert_eq!(nobody, expected, "{api:?} without any right");
         assert_eq!(enough, BTreeSet::new(), "{api:?} with its rights");
@@ -112,7 +113,7 @@ fn each_api_is_refused_to_those_without_its_rights_and_to_nobody_else() {
 }
 
 #[test]
-fn no_api_is_forgotten() {
+fn every_served_api_has_a_row_in_the_table_of_requests() {
     let own = ApiKey::ALL.iter().filter(|api| api.is_ottlas_own()).map(|api| api.code());
     let served: BTreeSet<i16> = documented().into_keys().chain(own).collect();
     let listed: BTreeSet<i16> = table().iter().map(|row| row.api.code()).collect();
@@ -146,7 +147,7 @@ fn manual() -> String {
 }
 
 #[test]
-fn the_manual_lists_the_rights() {
+fn security_md_lists_the_rights_of_every_api() {
     let page = include_str!("../../../docs/security.md");
     let expected = manual();
     assert!(page.contains(&expected), "docs/security.md has to have this table:\n{expected}");
@@ -154,7 +155,7 @@ fn the_manual_lists_the_rights() {
 
 /// 0.2.0 stored ranges of addresses without reading them.
 #[test]
-fn a_stored_range_denies_and_one_that_is_not_valid_is_named() {
+fn stored_acl_with_an_address_range_denies_and_an_invalid_one_is_reported() {
     let mut image = (*image(&[("t", &[1])])).clone();
     for host in ["127.0.0.0/8", "10.0.0.0/99"] {
         let acl = Acl {
@@ -177,6 +178,6 @@ fn a_stored_range_denies_and_one_that_is_not_valid_is_named() {
     let from = |host: &str| authority.rights_of(ANONYMOUS.into(), host.parse().unwrap());
     assert!(!from("127.0.0.1").sees(Operation::Read, ResourceType::Topic, "t"));
     assert!(!from("::ffff:127.0.0.1").sees(Operation::Read, ResourceType::Topic, "t"));
-    let told = notices.waiting();
-    assert!(matches!(&told[..], [one] if one.contains("from 10.0.0.0/99")), "{told:?}");
+    let warnings = notices.waiting();
+    assert!(matches!(&warnings[..], [one] if one.contains("from 10.0.0.0/99")), "{warnings:?}");
 }

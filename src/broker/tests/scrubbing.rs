@@ -46,12 +46,12 @@ struct World {
 struct Restorer {
     originals: Mutex<BTreeMap<PathBuf, Vec<u8>>>,
     disk: MemoryDisk,
-    asked: Mutex<Vec<TopicPartition>>,
+    requests: Mutex<Vec<TopicPartition>>,
 }
 
 impl Mender for Restorer {
     fn mend(&self, log: Arc<Log>) -> BoxFuture<'_, Vec<SegmentMend>> {
-        self.asked.lock().push(log.topic_partition().clone());
+        self.requests.lock().push(log.topic_partition().clone());
         let mend = |base: Offset| {
             let path = log.path().join(format!("{:020}.log", base.0));
             let outcome = match self.originals.lock().get(&path) {
@@ -167,7 +167,7 @@ async fn within<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pass_reads_everything_once_at_its_pace_and_has_damage_mended() {
+async fn scrub_reads_each_segment_once_at_its_rate_and_has_damage_repaired() {
     let world = World::new();
     let directory = world.filled();
     let mender = world.restorer();
@@ -181,7 +181,7 @@ async fn a_pass_reads_everything_once_at_its_pace_and_has_damage_mended() {
     assert!(within(least, &mut pass).await.is_none(), "faster than it may be");
     let pass = within(least, &mut pass).await.expect("half as fast would do").unwrap();
     assert_eq!(pass, Pass { segments: 9, passed_over: 0, bytes, damaged: 2, mended: 1 });
-    assert_eq!(*mender.asked.lock(), [place(0), place(2)]);
+    assert_eq!(*mender.requests.lock(), [place(0), place(2)]);
 
     assert_eq!(scrubber.pass_if_due(&directory).await, None, "not due again");
     world.clock.advance(Duration::from_secs(7 * 24 * 3600));
@@ -190,7 +190,7 @@ async fn a_pass_reads_everything_once_at_its_pace_and_has_damage_mended() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_is_paused_and_resumed_while_it_runs() {
+async fn scrub_is_paused_and_resumed_by_config_changes() {
     let world = World::new();
     let directory = world.filled();
     let mender = world.restorer();
@@ -212,7 +212,7 @@ async fn it_is_paused_and_resumed_while_it_runs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_restart_it_goes_on_where_it_was() {
+async fn scrub_resumes_from_its_progress_after_a_restart() {
     let world = World::new();
     let directory = world.filled();
     let mender = world.restorer();
@@ -240,7 +240,7 @@ async fn after_a_restart_it_goes_on_where_it_was() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_goes_meanwhile_is_passed_over() {
+async fn scrub_skips_segments_that_are_deleted_meanwhile() {
     let world = World::new();
     let directory = world.filled();
     let mender = world.restorer();
@@ -260,7 +260,7 @@ async fn what_goes_meanwhile_is_passed_over() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_verification_on_demand_tells_how_far_it_is_and_what_it_found() {
+async fn verification_on_demand_reports_progress_and_findings() {
     let world = World::new();
     let directory = world.filled();
     let mender = world.restorer();
@@ -295,7 +295,7 @@ async fn a_verification_on_demand_tells_how_far_it_is_and_what_it_found() {
 }
 
 #[tokio::test]
-async fn few_verifications_wait_and_unknown_ones_are_told_so() {
+async fn verifications_are_limited_and_unknown_ids_are_refused() {
     let world = World::new();
     let directory = world.filled();
     let mender = world.restorer();
@@ -308,22 +308,22 @@ async fn few_verifications_wait_and_unknown_ones_are_told_so() {
 }
 
 #[tokio::test]
-async fn a_node_verifies_on_demand_over_an_api_that_it_does_not_advertise() {
+async fn verify_logs_is_served_but_not_advertised() {
     let node = super::world::Node::start().await;
     let connection = node.connect().await;
     assert!(!connection.versions().contains_key(&ApiKey::VerifyLogs.code()));
-    let mut told = connection.call_at(0, &VerifyLogsRequest::default()).await.unwrap();
-    let id = told.verification_id;
-    assert!(told.error_code == 0 && id >= 0, "{told:?}");
-    let asked = VerifyLogsRequest { verification_id: id, ..Default::default() };
+    let mut response = connection.call_at(0, &VerifyLogsRequest::default()).await.unwrap();
+    let id = response.verification_id;
+    assert!(response.error_code == 0 && id >= 0, "{response:?}");
+    let request = VerifyLogsRequest { verification_id: id, ..Default::default() };
     let done = async {
-        while !told.is_done {
+        while !response.is_done {
             tokio::time::sleep(Duration::from_millis(5)).await;
-            told = connection.call_at(0, &asked).await.unwrap();
+            response = connection.call_at(0, &request).await.unwrap();
         }
     };
     within(Duration::from_secs(30), done).await.expect("waited 30 s for the verification");
-    assert!(told.findings.is_empty(), "{told:?}");
+    assert!(response.findings.is_empty(), "{response:?}");
     let unknown = VerifyLogsRequest { verification_id: -7, ..Default::default() };
     let refused = connection.call_at(0, &unknown).await.unwrap();
     assert_eq!(refused.error_code, ErrorCode::InvalidRequest.code());

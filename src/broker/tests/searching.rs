@@ -84,7 +84,7 @@ async fn a_search_finds_everything_once_wherever_it_is_interrupted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_search_ends_where_nothing_is_committed() {
+async fn search_ends_at_the_high_watermark() {
     let world = World::new();
     let high_watermark = Offset(30);
     let search =

@@ -38,15 +38,15 @@ const TIMEOUT_MS: i32 = 60_000;
 
 /// Asks until the answer is what is waited for.
 async fn until<T, F: Future<Output = Option<T>>>(what: &str, ask: impl Fn() -> F) -> T {
-    let asking = async {
+    let polling = async {
         loop {
-            if let Some(answer) = ask().await {
-                return answer;
+            if let Some(response) = ask().await {
+                return response;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, asking).await.unwrap_or_else(|_| panic!("waited for {what}"))
+    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("waited for {what}"))
 }
 
 fn begin(id: &str, timeout_ms: i32) -> InitProducerIdRequest {
@@ -62,8 +62,8 @@ async fn take(connection: &Connection, id: &str, timeout_ms: i32) -> ProducerIdA
     coordinates_transactions(connection, id).await;
     let request = begin(id, timeout_ms);
     let taken = until("the end of the one before", || async {
-        let answer: InitProducerIdResponse = connection.call(&request).await.unwrap();
-        (answer.error_code == 0).then_some(answer)
+        let response: InitProducerIdResponse = connection.call(&request).await.unwrap();
+        (response.error_code == 0).then_some(response)
     });
     let taken = taken.await;
     ProducerIdAndEpoch::new(taken.producer_id, taken.producer_epoch)
@@ -91,8 +91,8 @@ fn record(id: &str, producer: ProducerIdAndEpoch, topic_id: Uuid) -> ProduceRequ
 }
 
 async fn error_of(connection: &Connection, request: &ProduceRequest) -> ErrorCode {
-    let answer = connection.call(request).await.unwrap();
-    ErrorCode::from_code(answer.responses[0].partition_responses[0].error_code).unwrap()
+    let response = connection.call(request).await.unwrap();
+    ErrorCode::from_code(response.responses[0].partition_responses[0].error_code).unwrap()
 }
 
 /// Writes a record, once the topic has a leader.
@@ -117,9 +117,9 @@ async fn end(
         producer_epoch: producer.epoch.0,
         committed,
     };
-    let answer: EndTxnResponse = connection.call_at(version, &request).await.unwrap();
-    let next = ProducerIdAndEpoch::new(answer.producer_id, answer.producer_epoch);
-    (ErrorCode::from_code(answer.error_code).unwrap(), next)
+    let response: EndTxnResponse = connection.call_at(version, &request).await.unwrap();
+    let next = ProducerIdAndEpoch::new(response.producer_id, response.producer_epoch);
+    (ErrorCode::from_code(response.error_code).unwrap(), next)
 }
 
 const READ_UNCOMMITTED: i8 = 0;
@@ -140,7 +140,7 @@ async fn log_end(connection: &Connection, topic: &str, isolation_level: i8) -> i
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_mistake_gets_kafkas_code() {
+async fn invalid_transaction_requests_get_kafkas_error_codes() {
     use ErrorCode::*;
     let node = Node::start().await;
     let connection = &node.connect().await;
@@ -157,8 +157,8 @@ async fn each_mistake_gets_kafkas_code() {
     for (timeout_ms, expected) in
         [(0, InvalidTransactionTimeout), (900_001, InvalidTransactionTimeout), (900_000, None)]
     {
-        let answer = connection.call(&begin("other", timeout_ms)).await.unwrap();
-        assert_eq!(answer.error_code, expected.code(), "a time-out of {timeout_ms} ms");
+        let response = connection.call(&begin("other", timeout_ms)).await.unwrap();
+        assert_eq!(response.error_code, expected.code(), "a time-out of {timeout_ms} ms");
     }
     for (version, id, who, expected) in [
         (5, "billing", producer, InvalidTxnState),
@@ -191,8 +191,8 @@ async fn each_mistake_gets_kafkas_code() {
     for (name, partition, expected) in
         [("orders", 9, UnknownTopicOrPartition), ("nowhere", 0, UnknownTopicOrPartition)]
     {
-        let answer = connection.call_at(3, &add(name, partition)).await.unwrap();
-        let results = answer.results_by_topic_v3_and_below.iter();
+        let response = connection.call_at(3, &add(name, partition)).await.unwrap();
+        let results = response.results_by_topic_v3_and_below.iter();
         let mut codes: Vec<i16> = results
             .flat_map(|topic| &topic.results_by_partition)
             .map(|result| result.partition_error_code)
@@ -219,8 +219,8 @@ async fn each_mistake_gets_kafkas_code() {
         (marker(other, 6), TransactionCoordinatorFenced),
     ] {
         let request = WriteTxnMarkersRequest { markers: vec![marker.clone()] };
-        let answer = connection.call(&request).await.unwrap();
-        let error = answer.markers[0].topics[0].partitions[0].error_code;
+        let response = connection.call(&request).await.unwrap();
+        let error = response.markers[0].topics[0].partitions[0].error_code;
         assert_eq!(error, expected.code(), "{marker:?}");
     }
 
@@ -247,8 +247,8 @@ async fn each_mistake_gets_kafkas_code() {
             topics: vec![topic],
             ..Default::default()
         };
-        let answer = connection.call(&request).await.unwrap();
-        let error = answer.topics[0].partitions[0].error_code;
+        let response = connection.call(&request).await.unwrap();
+        let error = response.topics[0].partitions[0].error_code;
         let expected = expected.code();
         assert_eq!(error, expected, "offsets of {who:?}, generation {generation}");
     }

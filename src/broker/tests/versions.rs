@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 
 use super::coordinators::{coordinates_group, coordinates_transactions};
 use super::requests::{self, Table};
-use super::rights::{rights, told};
+use super::rights::{guard_errors, rights};
 use super::successes;
 use super::world::{CONFIG, Node, context, seams, topic_id};
 use crate::broker::handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
@@ -67,14 +67,15 @@ impl Table for Refusals {
                 _ => expected,
             };
             let expected: BTreeSet<i16> = expected.iter().map(|code| code.code()).collect();
-            let refused = told(sent(&request(version), version), version, &rights(&[], &[]));
+            let refused =
+                guard_errors(sent(&request(version), version), version, &rights(&[], &[]));
             assert_eq!(refused, expected, "{:?} {version}", R::API);
         }
     }
 }
 
 #[test]
-fn each_version_can_say_that_access_is_denied() {
+fn every_api_version_can_report_an_authorization_failure() {
     requests::fill(&mut Refusals, topic_id(0).0);
 }
 
@@ -96,8 +97,8 @@ impl Table for Exchanges {
             let ask = move |connection: Arc<Connection>| {
                 let request = request(version);
                 async move {
-                    let answer = connection.call_at(version, &request).await;
-                    errors(&answer.map_err(|error| error.to_string())?, version)
+                    let response = connection.call_at(version, &request).await;
+                    errors(&response.map_err(|error| error.to_string())?, version)
                 }
                 .boxed()
             };
@@ -137,7 +138,7 @@ const SECURED: &str = "inter.broker.listener.name=SASL_PLAINTEXT\n\
     super.users=User:ada;User:ANONYMOUS\ndelegation.token.secret.key=key\n";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_version_is_answered() {
+async fn every_version_of_every_api_gets_a_successful_response() {
     let config = CONFIG.replace("PLAINTEXT://", "SASL_PLAINTEXT://");
     let node = Node::start_from(seams(), &format!("{config}{SECURED}")).await;
     let settings = |key: &str| {
@@ -236,7 +237,7 @@ async fn read_errors<R: Guarded<Response: Sync>>(
 }
 
 #[tokio::test]
-async fn an_answer_that_cannot_be_encoded_becomes_an_error_or_ends_the_connection() {
+async fn unencodable_response_becomes_an_error_or_closes_the_connection() {
     let unknown = Some(BTreeSet::from([ErrorCode::UnknownServerError.code()]));
     let found = FindCoordinatorResponse {
         node_id: 1,
@@ -245,8 +246,8 @@ async fn an_answer_that_cannot_be_encoded_becomes_an_error_or_ends_the_connectio
     };
     // From version 4 on there is no place for an error of the whole answer.
     for (version, expected) in [(0, &unknown), (3, &unknown), (4, &None)] {
-        let told = read_errors::<FindCoordinatorRequest>(found.clone(), version).await;
-        assert_eq!(told, *expected, "version {version}");
+        let codes = read_errors::<FindCoordinatorRequest>(found.clone(), version).await;
+        assert_eq!(codes, *expected, "version {version}");
     }
     let added = AddPartitionsToTxnResponse {
         results_by_topic_v3_and_below: vec![Default::default()],
@@ -255,7 +256,7 @@ async fn an_answer_that_cannot_be_encoded_becomes_an_error_or_ends_the_connectio
     };
     // Before version 4 the error would be left out.
     for (version, expected) in [(0, &None), (3, &None), (4, &unknown)] {
-        let told = read_errors::<AddPartitionsToTxnRequest>(added.clone(), version).await;
-        assert_eq!(told, *expected, "version {version}");
+        let codes = read_errors::<AddPartitionsToTxnRequest>(added.clone(), version).await;
+        assert_eq!(codes, *expected, "version {version}");
     }
 }

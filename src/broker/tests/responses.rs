@@ -1,4 +1,4 @@
-//! Tests the answers that handlers give from an image.
+//! Tests the responses that handlers give from an image.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,19 +40,19 @@ use crate::types::clock::SystemClock;
 use crate::types::{ErrorCode, NodeId, Offset, TimestampMs, TopicName};
 
 #[test]
-fn nobody_is_told_of_no_broker_at_all() {
-    let told = |image: &Image| -> Vec<i32> {
+fn metadata_lists_the_responding_broker_if_all_are_fenced() {
+    let listed = |image: &Image| -> Vec<i32> {
         brokers(image, "PLAINTEXT", NodeId(2), &BTreeSet::new())
             .iter()
             .map(|broker| broker.node_id)
             .collect()
     };
     let mut image = Image::clone(&image(&[]));
-    assert_eq!(told(&image), [1, 2], "3 is fenced");
+    assert_eq!(listed(&image), [1, 2], "3 is fenced");
     for node in 1..=2 {
         image.apply(&broker(node, true)).unwrap();
     }
-    assert_eq!(told(&image), [2], "all are fenced: the one that answers is there at least");
+    assert_eq!(listed(&image), [2], "all are fenced: the one that answers is there at least");
 }
 
 /// Returns the partitions of each page, up to the one without a cursor.
@@ -67,7 +67,7 @@ async fn pages(names: &[&str], limit: i32) -> Vec<Vec<String>> {
             response_partition_limit: limit,
             cursor,
         };
-        let answer = ask(&handler, request).await;
+        let response = ask(&handler, request).await;
         let of_topic = |topic: &DescribeTopicPartitionsResponseTopic| {
             let name = topic.name.clone().unwrap();
             let partition = |index: i32| format!("{name}-{index}");
@@ -77,9 +77,9 @@ async fn pages(names: &[&str], limit: i32) -> Vec<Vec<String>> {
                 .map(|found| partition(found.partition_index))
                 .collect::<Vec<_>>()
         };
-        pages.push(answer.topics.iter().flat_map(of_topic).collect::<Vec<_>>());
+        pages.push(response.topics.iter().flat_map(of_topic).collect::<Vec<_>>());
         assert!(pages.len() < 10, "it does not end: {pages:?}");
-        cursor = answer.next_cursor;
+        cursor = response.next_cursor;
         if cursor.is_none() {
             return pages;
         }
@@ -87,7 +87,7 @@ async fn pages(names: &[&str], limit: i32) -> Vec<Vec<String>> {
 }
 
 #[tokio::test]
-async fn topics_are_described_page_by_page() {
+async fn describe_topic_partitions_pages_with_a_cursor() {
     let all = ["a-0", "a-1", "a-2", "b-0", "b-1", "c-0"];
     for (names, limit, expected) in [
         (&[][..], 2000, vec![&all[..]]),
@@ -103,21 +103,21 @@ async fn topics_are_described_page_by_page() {
 }
 
 #[tokio::test]
-async fn an_unknown_topic_is_told_and_a_fenced_leader_is_none() {
+async fn describe_topic_partitions_reports_unknown_topics_and_fenced_leaders() {
     let metadata = Arc::new(Still(image(&[("a", &[3])])));
     let handler = Arc::new(DescribeTopicPartitions { metadata });
     let topics = ["a", "nowhere"].map(|name| TopicRequest { name: name.into() }).to_vec();
     let request = DescribeTopicPartitionsRequest { topics, ..Default::default() };
-    let answer = ask(&handler, request).await;
-    let partition = &answer.topics[0].partitions[0];
+    let response = ask(&handler, request).await;
+    let partition = &response.topics[0].partitions[0];
     let none = ErrorCode::LeaderNotAvailable.code();
     assert_eq!((partition.error_code, partition.leader_id), (none, -1));
     assert_eq!(partition.offline_replicas, [3]);
-    assert_eq!(answer.topics[1].error_code, ErrorCode::UnknownTopicOrPartition.code());
+    assert_eq!(response.topics[1].error_code, ErrorCode::UnknownTopicOrPartition.code());
 }
 
 #[tokio::test]
-async fn the_timeline_is_told_in_parts() {
+async fn describe_timeline_pages_and_filters_events() {
     let mut image = Image::clone(&image(&[("a", &[1]), ("b", &[1])]));
     let occasion = Occasion {
         at: TimestampMs(5),
@@ -145,23 +145,23 @@ async fn the_timeline_is_told_in_parts() {
         let topic = topic.map(Into::into);
         let request =
             DescribeTimelineRequest { before_id, after_id, limit, topic, in_bursts: false };
-        let answer = ask(&handler, request.clone()).await;
-        let ids: Vec<i64> = answer.events.iter().map(|event| event.facts.id).collect();
-        assert_eq!((ids, answer.has_more), expected, "{request:?}");
+        let response = ask(&handler, request.clone()).await;
+        let ids: Vec<i64> = response.events.iter().map(|event| event.facts.id).collect();
+        assert_eq!((ids, response.has_more), expected, "{request:?}");
     }
 }
 
 #[test]
-fn clients_with_old_metadata_are_told_where_the_leader_is() {
+fn produce_response_names_the_current_leader_from_version_10() {
     let leaders = Leaders { metadata: Arc::new(Still(image(&[("a", &[2, 3, 1])]))) };
     let moved = ErrorCode::NotLeaderOrFollower.code();
-    let answers = || [moved, moved, ErrorCode::None.code()].into_iter().zip(0..);
+    let error_codes = || [moved, moved, ErrorCode::None.code()].into_iter().zip(0..);
     for (version, named) in [(9, false), (10, true), (12, true), (13, true)] {
         let mut response = produce::ProduceResponse::default();
         response.responses.push(produce::TopicProduceResponse {
             name: if version < 13 { "a".into() } else { "".into() },
             topic_id: if version < 13 { uuid::Uuid::nil() } else { topic_id(0).0 },
-            partition_responses: answers()
+            partition_responses: error_codes()
                 .map(|(error_code, index)| produce::PartitionProduceResponse {
                     index,
                     error_code,
@@ -170,12 +170,12 @@ fn clients_with_old_metadata_are_told_where_the_leader_is() {
                 .collect(),
         });
         leaders.complete_produce(&mut response, version, "PLAINTEXT");
-        let told: Vec<i32> = response.responses[0]
+        let leader_ids: Vec<i32> = response.responses[0]
             .partition_responses
             .iter()
-            .map(|answer| answer.current_leader.leader_id)
+            .map(|partition| partition.current_leader.leader_id)
             .collect();
-        assert_eq!(told, if named { [2, 3, -1] } else { [-1; 3] }, "version {version}");
+        assert_eq!(leader_ids, if named { [2, 3, -1] } else { [-1; 3] }, "version {version}");
         // Broker 3 is fenced, so nobody is sent there.
         let nodes: Vec<i32> = response.node_endpoints.iter().map(|node| node.node_id).collect();
         assert_eq!(nodes, if named { vec![2] } else { vec![] }, "version {version}");
@@ -183,7 +183,7 @@ fn clients_with_old_metadata_are_told_where_the_leader_is() {
 }
 
 #[test]
-fn fetchers_are_told_from_version_16_on() {
+fn fetch_response_has_leader_endpoints_from_version_16() {
     let leaders = Leaders { metadata: Arc::new(Still(image(&[("a", &[2])]))) };
     for (version, listener, expected) in
         [(15, "PLAINTEXT", vec![]), (16, "PLAINTEXT", vec!["host-2"]), (16, "OTHER", vec![])]
@@ -243,7 +243,7 @@ async fn describe(resource_type: i8, name: &str, keys: &[&str]) -> DescribeConfi
 }
 
 #[tokio::test]
-async fn a_configuration_says_where_it_comes_from() {
+async fn describe_configs_reports_sources_and_synonyms() {
     type Case<'a> = (i8, &'a str, &'a str, Option<&'a str>, i8, bool, Vec<(i8, &'a str)>);
     // Type, name, key; value, source, whether it is read-only; synonyms.
     let cases: Vec<Case<'_>> = vec![
@@ -299,25 +299,25 @@ async fn a_configuration_says_where_it_comes_from() {
         assert_eq!((config.value.as_deref(), config.config_source), (value, source), "{key}");
         assert_eq!(config.read_only, read_only, "{key}");
         assert!(config.documentation.as_deref().is_some_and(|doc| doc.ends_with('.')), "{key}");
-        let told: Vec<_> =
+        let reported: Vec<_> =
             config.synonyms.iter().map(|it| (it.source, it.value.as_deref().unwrap())).collect();
-        assert_eq!(told, synonyms, "{key}");
+        assert_eq!(reported, synonyms, "{key}");
     }
 }
 
 #[tokio::test]
-async fn loggers_have_levels_and_no_synonyms() {
+async fn describe_configs_of_loggers_has_levels_and_no_synonyms() {
     let described = describe(8, "1", &["root", "openraft", "ottla.log"]).await;
-    let told = described.configs.iter().map(|config| {
+    let levels = described.configs.iter().map(|config| {
         assert!(config.synonyms.is_empty() && !config.read_only, "{config:?}");
         (&*config.name, config.value.as_deref().unwrap_or_default(), config.config_source)
     });
     let expected = [("openraft", "OFF", 6), ("ottla.log", "INFO", 6), ("root", "INFO", 6)];
-    assert_eq!(told.collect::<Vec<_>>(), expected);
+    assert_eq!(levels.collect::<Vec<_>>(), expected);
 }
 
 #[tokio::test]
-async fn what_has_no_configuration_is_refused() {
+async fn describe_configs_refuses_unknown_and_invalid_resources() {
     for (resource_type, name, error, count) in [
         (2, "nowhere", ErrorCode::UnknownTopicOrPartition, 0),
         (2, "no/name", ErrorCode::InvalidTopicException, 0),
@@ -340,7 +340,7 @@ async fn what_has_no_configuration_is_refused() {
 }
 
 #[tokio::test]
-async fn resources_are_listed_by_type_and_version_0_knows_one_type() {
+async fn list_config_resources_filters_by_type_and_v0_lists_client_metrics() {
     let metadata = configured().metadata();
     let handler = Arc::new(ListConfigResources { metadata });
     for (version, types, error, expected) in [
@@ -351,9 +351,9 @@ async fn resources_are_listed_by_type_and_version_0_knows_one_type() {
         (1, vec![2, 3], ErrorCode::UnsupportedVersion, ""),
     ] {
         let request = ListConfigResourcesRequest { resource_types: types.clone() };
-        let answer = ask_at(&handler, version, request).await;
-        assert_eq!(answer.error_code, error.code(), "{version} {types:?}");
-        let listed = answer.config_resources.iter();
+        let response = ask_at(&handler, version, request).await;
+        assert_eq!(response.error_code, error.code(), "{version} {types:?}");
+        let listed = response.config_resources.iter();
         let listed: Vec<_> =
             listed.map(|it| format!("{}:{}", it.resource_type, it.resource_name)).collect();
         assert_eq!(listed.join(" "), expected, "{version} {types:?}");
@@ -376,8 +376,9 @@ async fn api_versions_up_to_3_has_no_feature_whose_lowest_level_is_0() {
             client_software_version: "3.7.2".into(),
             ..Default::default()
         };
-        let answer = ask_at(&handler, version, request).await;
-        let lowest: Vec<i16> = answer.supported_features.iter().map(|it| it.min_version).collect();
+        let response = ask_at(&handler, version, request).await;
+        let lowest: Vec<i16> =
+            response.supported_features.iter().map(|it| it.min_version).collect();
         assert_eq!(lowest.len(), expected, "version {version}: {lowest:?}");
         assert!(version > 3 || !lowest.contains(&0), "version {version}: {lowest:?}");
     }
@@ -409,7 +410,7 @@ async fn a_closed_gate_keeps_requests_until_it_opens() {
 }
 
 #[tokio::test]
-async fn directories_of_two_clusters_are_refused_by_name() {
+async fn log_dirs_with_different_cluster_ids_are_refused_by_name() {
     let seams = seams();
     for (path, cluster_id) in [("/one", "first"), ("/two", "second")] {
         let options = LogDirectoryOptions {
@@ -439,10 +440,10 @@ async fn directories_of_two_clusters_are_refused_by_name() {
 }
 
 #[test]
-fn a_requests_timeout_is_bounded() {
-    for (asked_ms, given_ms) in
+fn request_timeout_is_clamped_between_zero_and_five_minutes() {
+    for (requested_ms, given_ms) in
         [(-1, 0), (0, 0), (1_500, 1_500), (i32::MAX, 300_000), (i32::MIN, 0)]
     {
-        assert_eq!(timeout(asked_ms), Duration::from_millis(given_ms), "{asked_ms}");
+        assert_eq!(timeout(requested_ms), Duration::from_millis(given_ms), "{requested_ms}");
     }
 }
