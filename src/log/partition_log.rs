@@ -51,7 +51,7 @@ pub(crate) struct Writer {
 pub(crate) struct Trimming;
 
 /// A log, and the leader epoch that begins at its end.
-pub(crate) type Reign = (Arc<Log>, LeaderEpoch);
+pub(crate) type NewEpoch = (Arc<Log>, LeaderEpoch);
 
 /// The state that the logs of one directory share.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ pub(crate) struct DirectoryShared {
     /// Held while logs are created.
     pub(crate) making: Mutex<()>,
     /// New leader epochs waiting to be made durable.
-    pub(crate) reigns: Arc<Gathering<Reign, Result<(), StorageError>>>,
+    pub(crate) new_epochs: Arc<Gathering<NewEpoch, Result<(), StorageError>>>,
     /// Time of the next search for stray logs.
     pub(super) next_look_for_strays: Mutex<Monotonic>,
     /// Counts the times that damage was found in the directory's logs.

@@ -49,14 +49,14 @@ impl DirectoryShared {
             is_offline: AtomicBool::new(false),
             room,
             making: Mutex::new(()),
-            reigns: Arc::default(),
+            new_epochs: Arc::default(),
             next_look_for_strays: Mutex::default(),
             damage: watch::Sender::new(0),
             trash: Mutex::new(Vec::new()),
         }
     }
 
-    pub(crate) fn tell_of_damage(&self) {
+    pub(crate) fn report_damage(&self) {
         self.damage.send_modify(|count| *count += 1);
     }
 

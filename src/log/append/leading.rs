@@ -115,8 +115,8 @@ impl Log {
         origin: AppendOrigin,
     ) -> Result<AppendInfo, AppendError> {
         let prepared = self.prepare(records, origin)?;
-        let answer = self.append_prepared(smallvec![prepared], epoch).pop();
-        answer.unwrap_or_else(|| Err(self.refused()))
+        let result = self.append_prepared(smallvec![prepared], epoch).pop();
+        result.unwrap_or_else(|| Err(self.refused()))
     }
 
     /// Validates records for [`Log::append_prepared`] to this log.
@@ -140,28 +140,28 @@ impl Log {
         epoch: LeaderEpoch,
     ) -> Round<Result<AppendInfo, AppendError>> {
         let config = self.config.load();
-        let mut answers = Round::new();
+        let mut results = Round::new();
         let mut writer = self.writer.lock();
-        while answers.len() < round.len() {
-            let rest = &mut round[answers.len()..];
+        while results.len() < round.len() {
+            let rest = &mut round[results.len()..];
             match self.append_run(&mut writer, &config, rest, epoch) {
                 Ok(Appended::Run(count)) => {
-                    answers.extend(rest[..count].iter().map(|prepared| Ok(prepared.info())));
+                    results.extend(rest[..count].iter().map(|prepared| Ok(prepared.info())));
                 }
-                Ok(Appended::Before(info)) => answers.push(Ok(info)),
+                Ok(Appended::Before(info)) => results.push(Ok(info)),
                 Err((error, count)) => {
                     let again = (1..count).map(|_| Err(self.same_again(&error)));
                     let again: Round<_> = again.collect();
-                    answers.push(Err(error));
-                    answers.extend(again);
+                    results.push(Err(error));
+                    results.extend(again);
                 }
             }
         }
         drop(writer);
-        if answers.iter().any(|answer| answer.as_ref().is_ok_and(|info| !info.duplicate)) {
+        if results.iter().any(|result| result.as_ref().is_ok_and(|info| !info.duplicate)) {
             self.flush_where_due(&config, self.log_end_offset());
         }
-        answers
+        results
     }
 
     /// Appends the first of `rest`, and as many behind it as one write can take. An error comes

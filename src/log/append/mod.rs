@@ -1,13 +1,13 @@
 //! Appends batches: one write to the page cache, then they are published. A follower's batches keep
 //! their offsets; a leader's get theirs in `leading`.
 //!
-//! - `leading`: appends as a leader; `reigns`: makes the leader epoch durable before that
+//! - `leading`: appends as a leader; `leader_epochs`: makes the leader epoch durable before that
 //! - `rolling`: decides when a segment is sealed and another begins; `extent`: the part of a segment that
 //!   batches take
 
 pub(in crate::log) mod extent;
+pub(in crate::log) mod leader_epochs;
 pub(in crate::log) mod leading;
-pub(in crate::log) mod reigns;
 pub(in crate::log) mod rolling;
 
 use std::io::IoSlice;
@@ -224,7 +224,7 @@ impl Log {
         for (header, bytes) in batches {
             let epoch = header.partition_leader_epoch;
             if latest != Some(epoch) {
-                self.note_reign(latest, header);
+                self.note_leader_epoch(latest, header);
                 latest = self.latest_epoch();
             }
             segment.publish(header);
@@ -235,7 +235,7 @@ impl Log {
     }
 
     /// Notes a batch whose leader epoch is not the latest.
-    fn note_reign(&self, latest: Option<LeaderEpoch>, header: &BatchHeader) {
+    fn note_leader_epoch(&self, latest: Option<LeaderEpoch>, header: &BatchHeader) {
         let epoch = header.partition_leader_epoch;
         if latest < Some(epoch) {
             self.epochs.write().assign(epoch, header.base_offset);

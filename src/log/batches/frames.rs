@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_are_read_in_place() {
+    fn record_frames_are_read_in_place() {
         // attributes, timestamp delta 3, offset delta 0, key "k", value null, no headers
         let with_key = record(&[0, 6, 0, 2, b'k', 1, 0]);
         // timestamp delta -1, offset delta 1, null key, empty value, header "h" with a null value
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_refused() {
+    fn damaged_record_frames_are_refused() {
         let good = record(&[0, 6, 0, 2, b'k', 1, 0]);
         let cases: Vec<(&str, Vec<u8>, i32)> = vec![
             ("nothing", vec![], 1),
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn both_ways_agree_on_every_damaged_byte() {
+    fn fast_and_slow_frame_walks_agree_on_every_damaged_byte() {
         let mut payload = Vec::new();
         // Null, empty and filled keys and values; lengths of one and of two bytes.
         for (index, (key, value)) in [

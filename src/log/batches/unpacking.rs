@@ -42,7 +42,7 @@ mod tests {
     use crate::record::Compression;
 
     #[test]
-    fn what_is_large_takes_its_turn_and_the_rest_does_not_wait_for_it() {
+    fn large_batches_decompress_one_at_a_time_and_small_ones_do_not_wait() {
         let packed = |bytes: usize| Compression::Zstd.compress(&vec![0; bytes]).unwrap();
         let (small, large) = (packed(1000), packed(UNPACKED_AT_ONCE_BYTES + 1));
         let unpacked = |packed: &[u8]| unpack(|limit| Compression::Zstd.decompress(packed, limit));
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_large_or_broken_is_refused_and_gives_its_turn_back() {
+    fn oversized_or_corrupt_decompression_is_refused_and_releases_its_turn() {
         let refused = unpack(|limit_bytes| Err::<(), _>(RecordError::TooLarge { limit_bytes }));
         let limit_bytes = MAX_UNPACKED_BYTES;
         assert_eq!(refused.unwrap_err(), RecordError::TooLarge { limit_bytes });

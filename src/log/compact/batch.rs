@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn what_becomes_of_a_batch() {
+    fn compaction_keeps_rewrites_or_drops_a_batch() {
         for codec in Compression::ALL {
             let all = [("a", 10), ("b", 11), ("c", 12), ("d", 13)];
             let later = [("a", 20), ("b", 20), ("c", 20), ("d", 20)];
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tombstone_goes_once_its_horizon_has_passed() {
+    fn tombstone_is_removed_after_its_delete_horizon() {
         let keys = [("a", 10), ("b", 11), ("c", 12), ("d", 13)];
         let first = batch(Compression::None, -1);
         let mut decision = decision(&keys, 13);
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_batch_goes_unless_it_is_needed() {
+    fn empty_batch_is_removed_unless_it_is_needed() {
         let (header, bytes) = emptied(&batch(Compression::Zstd, 8).header).unwrap();
         let empty = Batch { header, bytes: bytes.into() };
         assert_eq!(outcome(&mut decision(&[], 20), &empty, false), None);
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_lies_about_its_records_is_an_error() {
+    fn compacting_a_batch_whose_header_contradicts_its_records_fails() {
         let mut batch = batch(Compression::None, -1);
         batch.header.record_count = 3;
         let result =

@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn which_records_stay() {
+    fn compaction_rule_decides_which_records_stay() {
         let decision = decision(&[("a", 50), ("b", 7)]);
         let plain = header(0, -1, false);
         let kept = with_horizon(plain.clone(), NOW.0 + 1);
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_batch_of_a_producer_stays() {
+    fn compaction_keeps_the_last_batch_of_a_producer() {
         let mut decision = decision(&[]);
         decision.producers = BTreeMap::from([
             (ProducerId(1), LastOf::Data { last: Offset(8), looked_at: Some(Offset(4)) }),

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_vectors_of_its_authors() {
+    fn key_hash_matches_reference_vectors() {
         let key = [0x0706_0504_0302_0100, 0x0f0e_0d0c_0b0a_0908];
         let vectors: [(&[u8], [u64; 2]); 2] = [
             (&[], [0xe6a8_25ba_047f_81a3, 0x9302_55c7_1472_f66d]),

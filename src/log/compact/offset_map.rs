@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_tells_what_an_ordinary_map_tells() {
+    fn offset_map_agrees_with_an_ordinary_map() {
         for (memory_bytes, load_factor, keys) in
             [(24 * 500, 0.9, 300), (48, 0.5, 3), (1 << 16, 1.0, 900)]
         {
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn it_takes_no_more_memory_than_the_keys_need() {
+    fn offset_map_takes_no_more_memory_than_its_keys_need() {
         let map = OffsetMap::new(128 << 20, 0.9, 1_000, [1, 2]);
         assert!(map.memory_bytes() < 40_000, "{}", map.memory_bytes());
         assert!(map.most >= 1_000);

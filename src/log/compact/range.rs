@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_be_compacted() {
+    fn cleanable_range_respects_uncleanable_offset_and_compaction_lags() {
         let sealed = segments(&[10_000, 20_000, 90_000, 95_000]);
         let seconds = Duration::from_secs;
         // (first dirty, uncleanable, min lag, max lag) → (end, clean, dirty, overdue)
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_due() {
+    fn compaction_is_due_by_dirty_ratio_or_when_overdue() {
         let part = |clean_bytes, dirty_bytes, is_overdue| Cleanable {
             first_dirty: Offset(0),
             end: Offset(1),

@@ -25,7 +25,7 @@ impl LogDirectory {
         let directory = Arc::clone(self);
         let made = self
             .creations
-            .ask(&*self.shared.offload, new, move |wanted| directory.create_all(wanted))
+            .submit(&*self.shared.offload, new, move |wanted| directory.create_all(wanted))
             .await;
         made.map_err(StorageError::from)?
     }

@@ -27,20 +27,20 @@ pub(super) fn is_exhausted(space: Space) -> bool {
 pub(crate) struct Room {
     /// Read by every append.
     pub(super) is_full: AtomicBool,
-    pub(super) told: watch::Sender<bool>,
+    pub(super) fullness: watch::Sender<bool>,
     pub(super) seen: Mutex<Seen>,
 }
 
 #[derive(Debug)]
 pub(super) struct Seen {
     pub(super) space: Space,
-    pub(super) refusal: Option<Refusal>,
+    pub(super) refusal: Option<RefusedWrite>,
     pub(super) has_reserve: bool,
 }
 
 /// A refusal by the file system for lack of room.
 #[derive(Debug)]
-pub(super) struct Refusal {
+pub(super) struct RefusedWrite {
     /// Time until which it counts.
     pub(super) until: Monotonic,
     /// The room that the file system reported then.
@@ -52,7 +52,7 @@ impl Room {
         let space = Space { total_bytes: 0, available_bytes: 0 };
         Room {
             is_full: AtomicBool::new(false),
-            told: watch::Sender::new(false),
+            fullness: watch::Sender::new(false),
             seen: Mutex::new(Seen { space, refusal: None, has_reserve }),
         }
     }

@@ -196,8 +196,8 @@ fn clean_marker(broker_epoch: BrokerEpoch) -> String {
 pub fn kernel_boot_id() -> String {
     let id = if cfg!(target_os = "macos") {
         // No file has it.
-        let asked = Command::new("/usr/sbin/sysctl").args(["-n", "kern.bootsessionuuid"]).output();
-        asked.ok().and_then(|answer| String::from_utf8(answer.stdout).ok())
+        let sysctl = Command::new("/usr/sbin/sysctl").args(["-n", "kern.bootsessionuuid"]).output();
+        sysctl.ok().and_then(|output| String::from_utf8(output.stdout).ok())
     } else {
         std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
     };

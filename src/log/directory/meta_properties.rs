@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kafkas_file_is_understood() {
+    fn kafkas_meta_properties_file_is_parsed() {
         let text = "#\n#Fri Nov 20 10:00:00 UTC 2026\ncluster.id=MkU3OEVBNTcwNTJENDM2Qg\n\
                     directory.id=AAAAAAAAAAAAAAAAAAAAAQ\nnode.id=3\nversion=1\n";
         let expected = MetaProperties {

@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn all_directories_of_all_nodes_get_the_same_new_id_and_remember_the_old_one() {
+    fn new_cluster_id_is_the_same_in_all_directories_and_old_one_is_kept() {
         let disk = MemoryDisk::new();
         let one = vec![directory(&disk, "/a", Some("old")), directory(&disk, "/b", Some("old"))];
         let other = vec![directory(&disk, "/c", Some("old"))];
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_belong_together_stays_as_it_is() {
+    fn new_cluster_refuses_mismatched_or_locked_directories() {
         let disk = MemoryDisk::new();
         let (a, b) = (directory(&disk, "/a", Some("x")), directory(&disk, "/b", Some("y")));
         let free = directory(&disk, "/c", None);

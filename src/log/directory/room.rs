@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::log::directory::LogDirectory;
-use crate::log::directory::free_space::{RESERVE, Refusal, Seen, is_exhausted, kept_bytes};
+use crate::log::directory::free_space::{RESERVE, RefusedWrite, Seen, is_exhausted, kept_bytes};
 use crate::log::error::StorageError;
 use crate::log::partition_log::Log;
 use crate::log::shared::DirectoryShared;
@@ -69,7 +69,7 @@ impl DirectoryShared {
             self.release_reserve(&mut seen);
         }
         let is_short = seen.is_short(self.room.is_full(), self.clock.monotonic());
-        self.tell_room(is_short);
+        self.publish_fullness(is_short);
     }
 
     /// Notes that the disk had no room for something, so that everybody knows at once and not only
@@ -82,13 +82,13 @@ impl DirectoryShared {
         if !self.room.is_full() {
             seen.space = space;
             let until = self.clock.monotonic().plus(REFUSAL_COUNTS);
-            seen.refusal = Some(Refusal { until, available_bytes: space.available_bytes });
-            self.tell_room(true);
+            seen.refusal = Some(RefusedWrite { until, available_bytes: space.available_bytes });
+            self.publish_fullness(true);
         }
         has_made_room
     }
 
-    fn tell_room(&self, is_full: bool) {
+    fn publish_fullness(&self, is_full: bool) {
         if self.room.is_full.swap(is_full, Ordering::AcqRel) == is_full {
             return;
         }
@@ -97,7 +97,7 @@ impl DirectoryShared {
         } else {
             tracing::info!(directory = %self.path.display(), "the disk has room again");
         }
-        self.room.told.send_replace(is_full);
+        self.room.fullness.send_replace(is_full);
     }
 
     /// Returns true if there was a reserve.
@@ -151,7 +151,7 @@ impl LogDirectory {
 
     /// Tells whether records are refused for lack of room, and when that changes.
     pub fn watch_full(&self) -> watch::Receiver<bool> {
-        self.shared.room.told.subscribe()
+        self.shared.room.fullness.subscribe()
     }
 
     /// The reason why records are refused, if it is lack of room.
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_full_below_what_is_kept_and_has_room_above_twice_that() {
+    fn disk_is_full_below_kept_bytes_and_has_room_above_twice_that() {
         for (total_mb, available_mb, was_short, refused_with_mb, expected) in [
             (100_000, 33, false, None, false),
             (100_000, 31, false, None, true),
@@ -210,8 +210,10 @@ mod tests {
         ] {
             let space = Space { total_bytes: total_mb * MB, available_bytes: available_mb * MB };
             let until = Monotonic(REFUSAL_COUNTS);
-            let refusal = refused_with_mb
-                .map(|available_mb: u64| Refusal { until, available_bytes: available_mb * MB });
+            let refusal = refused_with_mb.map(|available_mb: u64| RefusedWrite {
+                until,
+                available_bytes: available_mb * MB,
+            });
             let has_refusal = refusal.is_some();
             let seen = Seen { space, refusal, has_reserve: false };
             let context = format!("{available_mb} of {total_mb} MB, {was_short}");
@@ -221,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn who_watches_hears_of_a_refused_write_at_once_and_of_room_at_the_next_look() {
+    fn disk_full_is_published_at_once_and_free_space_at_the_next_check() {
         let world = World::new();
         let (directory, log) = one_log(&world);
         let append = || log.append_as_leader(batch(10), EPOCH, AppendOrigin::Client);
@@ -231,8 +233,8 @@ mod tests {
         fill(&world);
         append().unwrap_err();
         assert!(*watching.borrow() && directory.is_full() && log.lacks_room());
-        let said = directory.shortage().unwrap().to_string();
-        assert!(said.starts_with("the disk of /data is full, with 0.0 MB left: "), "{said}");
+        let message = directory.shortage().unwrap().to_string();
+        assert!(message.starts_with("the disk of /data is full, with 0.0 MB left: "), "{message}");
         world.disk.set_capacity(None);
         directory.check_room().unwrap();
         assert!(!*watching.borrow() && !directory.is_full());
@@ -241,7 +243,7 @@ mod tests {
 
     /// KAFKA-13773: a start that failed has changed nothing.
     #[test]
-    fn a_start_without_room_leaves_the_mark_of_the_last_run() {
+    fn start_on_full_disk_keeps_the_shutdown_marker_of_the_last_run() {
         let world = World::new();
         let (directory, log) = one_log(&world);
         log.append_as_leader(batch(10), EPOCH, AppendOrigin::Client).unwrap();
@@ -259,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reserve_is_given_back_when_the_rest_is_gone_and_before_a_start() {
+    fn reserve_file_is_released_on_a_full_disk_and_before_a_start() {
         let world = World::new();
         let (directory, _) = one_log(&world);
         let reserve = Path::new("/data").join(RESERVE);

@@ -229,7 +229,7 @@ mod tests {
     use crate::types::LeaderEpoch;
 
     #[test]
-    fn a_cut_that_waits_for_the_catalog_does_not_stop_a_checkpoint_that_has_it() {
+    fn truncation_waiting_for_catalog_does_not_block_checkpoint_holding_it() {
         let world = World::new();
         let (_directory, log) = one_log(&world);
         log.append_as_leader(idempotent(7, 0, 0, 5), LeaderEpoch(1), AppendOrigin::Client).unwrap();

@@ -47,7 +47,7 @@ impl Log {
         let Some(base) = base_offset_of(&name) else { return };
         if self.has_segment(base) && self.rot.suspects.lock().insert(base) {
             tracing::error!(log = %self.topic_partition, %error, "a reader has met damage");
-            self.shared.tell_of_damage();
+            self.shared.report_damage();
         }
     }
 
@@ -70,7 +70,7 @@ impl Log {
             self.replace_findings(base, findings)
         };
         if has_news {
-            self.shared.tell_of_damage();
+            self.shared.report_damage();
         }
     }
 

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_is_small_and_covers_all() {
+    fn stored_damage_findings_fit_one_value_and_cover_all_damage() {
         for count in [1, 16, 17, 5_000] {
             let findings = found(count);
             let bytes = to_bytes(&DamagedSegment { parts: parts(&findings) });
@@ -155,7 +155,7 @@ mod tests {
 
     /// Bytes that a broker has written stay readable.
     #[test]
-    fn what_was_stored_once_is_read() {
+    fn golden_stored_damage_findings_stay_readable() {
         let segment = DamagedSegment {
             parts: vec![DamagedPart {
                 position: 1,

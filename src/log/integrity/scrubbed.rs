@@ -63,7 +63,7 @@ mod tests {
 
     /// Bytes that a broker has written stay readable.
     #[test]
-    fn what_was_stored_once_is_read() {
+    fn golden_stored_scrub_progress_stays_readable() {
         let stored = ScrubEntry {
             began: 1_700_000_000_000,
             topic: "orders".into(),

@@ -88,15 +88,15 @@ impl EpochHistory {
 
     /// The epoch that wrote `offset`, or that would write it at the log's end.
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
-        self.reign_at(offset).map(|(epoch, _)| epoch)
+        self.epoch_span_at(offset).map(|(epoch, _)| epoch)
     }
 
     /// As [`Self::epoch_at`], with the offset at which the next epoch begins.
-    pub fn reign_at(&self, offset: Offset) -> Option<(LeaderEpoch, Offset)> {
+    pub fn epoch_span_at(&self, offset: Offset) -> Option<(LeaderEpoch, Offset)> {
         let after = self.starts.partition_point(|entry| entry.start_offset <= offset);
-        let reign = self.starts.get(after.checked_sub(1)?)?;
+        let start = self.starts.get(after.checked_sub(1)?)?;
         let end = self.starts.get(after).map_or(Offset(i64::MAX), |next| next.start_offset);
-        Some((reign.epoch, end))
+        Some((start.epoch, end))
     }
 
     /// Rule `ends`: returns the largest epoch ≤ requested, and the start of the next epoch. The
@@ -188,15 +188,21 @@ mod tests {
         let mut history = history(&[(2, 10), (4, 20)]);
         assert!(!history.assign(LeaderEpoch(3), Offset(30)), "an older epoch changes nothing");
         assert!(!history.assign(LeaderEpoch(4), Offset(30)), "a known epoch keeps its start");
-        assert!(history.assign(LeaderEpoch(5), Offset(20)), "a reign without writes is replaced");
+        assert!(
+            history.assign(LeaderEpoch(5), Offset(20)),
+            "a leader epoch without writes is replaced"
+        );
         assert_eq!(history, super::tests::history(&[(2, 10), (5, 20)]));
     }
 
     #[test]
-    fn truncation_forgets_what_lies_beyond_either_end() {
+    fn epoch_history_truncation_drops_epochs_beyond_either_end() {
         let mut at_end = history(&[(2, 10), (4, 20), (7, 35)]);
         assert!(!at_end.truncate_end(Offset(36)));
-        assert!(at_end.truncate_end(Offset(35)), "a reign that begins at the end is forgotten");
+        assert!(
+            at_end.truncate_end(Offset(35)),
+            "a leader epoch that begins at the end is forgotten"
+        );
         assert_eq!(at_end, history(&[(2, 10), (4, 20)]));
 
         let mut at_start = history(&[(2, 10), (4, 20), (7, 35)]);
@@ -206,11 +212,11 @@ mod tests {
 
         let mut recovered = history(&[(2, 10), (4, 20), (7, 35)]);
         recovered.drop_beyond(Offset(20));
-        assert_eq!(recovered, history(&[(2, 10), (4, 20)]), "an empty last reign stays");
+        assert_eq!(recovered, history(&[(2, 10), (4, 20)]), "an empty last leader epoch stays");
     }
 
     #[test]
-    fn what_the_log_holds_outweighs_the_history() {
+    fn epochs_found_in_batches_override_the_epoch_history() {
         let mut history = history(&[(2, 5), (3, 10), (4, 17)]);
         history.witness(LeaderEpoch(3), Offset(12));
         assert_eq!(history, super::tests::history(&[(2, 5), (3, 10), (4, 17)]));
@@ -223,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_belongs_to_the_reign_that_covers_it() {
+    fn offset_belongs_to_the_leader_epoch_that_covers_it() {
         let history = history(&[(2, 10), (4, 20)]);
         for (offset, epoch) in [(9, None), (10, Some(2)), (19, Some(2)), (20, Some(4))] {
             assert_eq!(history.epoch_at(Offset(offset)), epoch.map(LeaderEpoch), "at {offset}");
@@ -232,7 +238,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn rule_reigns_no_sequence_of_calls_makes_a_column_go_back(
+        fn rule_reigns_no_sequence_of_calls_makes_epochs_or_offsets_go_back(
             calls in prop::collection::vec((0..4u8, 0..20i32, 0..50i64), 0..60)
         ) {
             let mut history = EpochHistory::default();

@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_ones_are_kept_and_fit_into_one_value() {
+    fn last_incidents_are_kept_and_fit_one_catalog_value() {
         let mut incidents = Incidents::default();
         assert!(!incidents.is_unstored());
         for from in 0..20 {
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_that_is_found_again_and_again_is_said_once() {
+    fn repeated_damage_is_recorded_as_one_incident() {
         let mut incidents = Incidents::default();
         let found = incident(IncidentKind::Corrupt, 3, "a flipped bit");
         let again = Incident { at: TimestampMs(1_700_000_000_009), ..found.clone() };
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn golden_what_the_catalog_keeps_is_read_for_ever() {
+    fn golden_stored_incidents_stay_readable() {
         let stored = "0000030000018bcfe56800010000000000000005000000000000000a000000000000004d0b73\
                       686f72742066696c65000000018bcfe568006300000000000000000000000000000000000000\
                       0000000000010000"

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_begins_at_or_before_what_it_looks_for() {
+    fn index_lookup_begins_at_or_before_its_target() {
         let index = index_of(300);
         for offset in [0, 5, 19, 20, 777, 2_999] {
             let batch_position = BATCH * u64::try_from(offset / 10).unwrap();
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_are_a_mebibyte_apart_and_only_grow() {
+    fn index_marks_are_a_mebibyte_apart_and_only_grow() {
         let index = index_of(500);
         let marks = index.marks(u64::MAX);
         assert_eq!(marks.len(), 4);
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncated_index_can_be_rebuilt_from_where_it_says() {
+    fn truncated_index_can_be_rebuilt_from_the_returned_position() {
         let full = index_of(100);
         let mut cut = index_of(300);
         let resume = cut.truncate(100 * BATCH);

@@ -98,7 +98,7 @@ mod tests {
     use crate::types::random::SeededRandom;
 
     #[test]
-    fn names_tell_what_is_in_a_directory() {
+    fn log_directory_names_are_parsed_by_kind() {
         let log = |topic: &str, partition| {
             Some(DirectoryName::Log(TopicPartition::new(topic, partition)))
         };

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn several_readers_keep_their_places_and_a_cut_takes_them_all() {
+    fn read_ends_are_kept_for_several_readers_and_dropped_by_truncation() {
         let ends = ReadEnds::default();
         for step in 0..10 {
             for reader in 0..4 {

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_guard_holds_for_one_epoch_until_a_marker_is_written() {
+    fn verification_guard_holds_for_one_epoch_until_a_marker_is_written() {
         let (producer, epoch, now) = (ProducerId(7), ProducerEpoch(3), TimestampMs(0));
         let mut verifications = Verifications::default();
         assert!(!verifications.holds(producer, epoch, None));

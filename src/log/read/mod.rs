@@ -206,7 +206,7 @@ impl Log {
         limit: Offset,
     ) -> Result<(usize, Offset), ReadError> {
         let mut found = BatchSpan::parse(records);
-        let mut walk = Walk { log: self, segment, floor, reign: None };
+        let mut walk = Walk { log: self, segment, floor, epoch_span: None };
         let (mut length, mut next_offset) = (0, Offset::UNKNOWN);
         let wrong = loop {
             let span = match &found {
@@ -284,7 +284,7 @@ struct Walk<'a> {
     /// The offset after the previous batch.
     floor: Offset,
     /// The leader epoch of the previous batch, and the offset at which the next epoch begins.
-    reign: Option<(LeaderEpoch, Offset)>,
+    epoch_span: Option<(LeaderEpoch, Offset)>,
 }
 
 impl Walk<'_> {
@@ -308,8 +308,8 @@ impl Walk<'_> {
             return Some(format!("the batch at offset {base} reaches into the one at {next}"));
         }
         let epoch = span.partition_leader_epoch;
-        if let Some(reign) = self.reign_at(base).filter(|reign| *reign != epoch) {
-            return Some(format!("it bears leader epoch {epoch}, written in {reign}"));
+        if let Some(expected) = self.epoch_at(base).filter(|expected| *expected != epoch) {
+            return Some(format!("it bears leader epoch {epoch}, written in {expected}"));
         }
         if !self.needs_checksum(position, span, next) {
             return None;
@@ -333,11 +333,11 @@ impl Walk<'_> {
     }
 
     #[inline]
-    fn reign_at(&mut self, base: Offset) -> Option<LeaderEpoch> {
+    fn epoch_at(&mut self, base: Offset) -> Option<LeaderEpoch> {
         let at = base.max(self.log.log_start_offset());
-        if self.reign.is_none_or(|(_, end)| at >= end) {
-            self.reign = self.log.epochs.read().reign_at(at);
+        if self.epoch_span.is_none_or(|(_, end)| at >= end) {
+            self.epoch_span = self.log.epochs.read().epoch_span_at(at);
         }
-        self.reign.map(|(epoch, _)| epoch)
+        self.epoch_span.map(|(epoch, _)| epoch)
     }
 }

@@ -79,8 +79,12 @@ impl Log {
         if mode == ReadMode::Cached && available.min(max_bytes as u64) > MAX_CACHED_READ_BYTES {
             return Err(ReadError::WouldBlock);
         }
-        let mut walk =
-            Walk { log: self, segment: &segment, floor: first.header.base_offset, reign: None };
+        let mut walk = Walk {
+            log: self,
+            segment: &segment,
+            floor: first.header.base_offset,
+            epoch_span: None,
+        };
         let length = walk.pass_over(mode, position, limit, max_bytes)?;
         if length == 0 {
             return Ok(None);

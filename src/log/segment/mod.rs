@@ -560,7 +560,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sync_says_nothing_of_what_is_written_behind_a_cut() {
+    fn segment_sync_does_not_cover_writes_after_a_truncation() {
         let path = Path::new("/segment");
         let file = MemoryDisk::new().open(path, OpenMode::Create).unwrap();
         let file = Arc::new(CutMeanwhile { file, segment: OnceLock::new() });
@@ -576,7 +576,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_segment_is_stored_again() {
+    fn truncated_segment_is_stored_in_the_catalog_again() {
         let path = Path::new("/segment");
         let file = MemoryDisk::new().open(path, OpenMode::Create).unwrap();
         let segment = Arc::new(Segment::over(file, path.to_owned(), Offset::ZERO));

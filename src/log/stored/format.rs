@@ -262,7 +262,7 @@ mod tests {
 
     /// Values that a release has written must stay readable for ever.
     #[test]
-    fn what_compaction_stores() {
+    fn golden_pending_swap_and_compacted_offset_bytes() {
         let bytes = [0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 0];
         let swap = PendingSwap { next_offset: 258 };
         assert_eq!((to_bytes(&swap), from_bytes(&bytes)), (bytes.to_vec(), Ok(swap)));

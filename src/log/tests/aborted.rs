@@ -77,7 +77,7 @@ fn stored_count(world: &World) -> usize {
 }
 
 #[test]
-fn readers_are_told_the_aborted_transactions_among_their_records_wherever_these_are_kept() {
+fn reads_list_aborted_transactions_from_memory_and_from_the_catalog() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     let mut all = write_transactions(&log, 1_200, 1);

@@ -5,7 +5,7 @@ use crate::log::{AppendError, AppendOrigin, TopicConfig};
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
 
 #[test]
-fn offsets_and_epochs_are_the_brokers_to_give() {
+fn leader_append_assigns_offsets_and_leader_epochs() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     for (count, base, next) in [(3, 0, 3), (1, 3, 4), (10, 4, 14)] {
@@ -21,7 +21,7 @@ fn offsets_and_epochs_are_the_brokers_to_give() {
 }
 
 #[test]
-fn a_follower_keeps_offsets_and_epochs() {
+fn follower_append_keeps_offsets_and_leader_epochs() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     let first = batch_at(Offset(0), LeaderEpoch(1), 2);
@@ -42,7 +42,7 @@ fn a_follower_keeps_offsets_and_epochs() {
 }
 
 #[test]
-fn an_empty_log_begins_with_a_batch_around_its_start() {
+fn empty_log_accepts_a_batch_that_spans_its_log_start() {
     for crash in [None, Some(1), Some(2), Some(3)] {
         let world = World::new();
         let (directory, log) = one_log(&world);

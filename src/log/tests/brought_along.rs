@@ -49,7 +49,7 @@ fn only_stray_logs_of_this_cluster_are_removed() {
 }
 
 #[test]
-fn a_log_that_comes_to_this_cluster_is_its_own_from_then_on() {
+fn log_assigned_in_this_cluster_is_owned_by_it_from_then_on() {
     let world = World::new();
     let directory = world.open();
     let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
@@ -109,7 +109,7 @@ fn logs_of_earlier_releases_belong_to_the_cluster_of_their_directory() {
 }
 
 #[test]
-fn a_log_that_was_put_into_a_directory_is_nobodys() {
+fn log_copied_into_a_directory_has_no_owner() {
     let now = LogOwner { cluster_id: "ours".into(), metadata_offset: Offset(9) };
     let world = World::new();
     let directory = world.open();
@@ -141,7 +141,7 @@ fn a_directory_of_another_cluster_is_refused_before_anything_changes() {
 }
 
 #[test]
-fn what_kafka_or_an_earlier_release_left_stays_as_it_is() {
+fn directories_left_by_kafka_or_earlier_releases_are_untouched() {
     let world = World::new();
     drop(world.open());
     let world = world.kill();
@@ -170,7 +170,7 @@ fn what_kafka_or_an_earlier_release_left_stays_as_it_is() {
 }
 
 #[test]
-fn a_log_of_kafkas_in_the_place_of_a_known_one_is_set_aside_for_good() {
+fn kafka_log_in_place_of_a_known_log_is_set_aside_permanently() {
     let world = World::new();
     one_log(&world).0.checkpoint_blocking().unwrap();
     let world = world.kill();

@@ -96,7 +96,7 @@ fn write(world: &World, log: &Log, records: &[(&str, Option<&str>)]) {
 }
 
 #[test]
-fn of_each_key_the_last_value_stays_at_its_offset() {
+fn compaction_keeps_last_value_of_each_key_at_its_offset() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     write(&world, &log, &[("a", Some("1")), ("b", Some("2")), ("a", Some("3")), ("c", Some("4"))]);
@@ -125,7 +125,7 @@ fn of_each_key_the_last_value_stays_at_its_offset() {
 }
 
 #[test]
-fn a_tombstone_stays_until_its_horizon() {
+fn tombstone_stays_until_its_delete_horizon() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     let more = |key| {
@@ -146,7 +146,7 @@ fn a_tombstone_stays_until_its_horizon() {
 }
 
 #[test]
-fn what_is_not_committed_or_too_young_is_not_touched() {
+fn compaction_skips_uncommitted_and_too_young_records() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     write(&world, &log, &[("a", Some("1")), ("a", Some("2"))]);
@@ -187,7 +187,7 @@ fn max_compaction_lag_seals_the_active_segment() {
 }
 
 #[test]
-fn a_map_that_is_full_ends_the_pass_and_the_next_goes_on() {
+fn full_offset_map_ends_compaction_pass_and_the_next_continues() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     for round in 0..3 {
@@ -212,7 +212,7 @@ fn a_map_that_is_full_ends_the_pass_and_the_next_goes_on() {
 }
 
 #[test]
-fn a_batch_keeps_its_codec_and_one_that_loses_nothing_its_bytes() {
+fn compacted_batch_keeps_its_codec_and_unchanged_batch_its_bytes() {
     for codec in Compression::ALL {
         let world = World::new();
         let (directory, log) = compacted_log(&world);
@@ -286,7 +286,7 @@ fn last_sequences(states: Vec<(ProducerId, ProducerState)>) -> BTreeMap<Producer
 }
 
 #[test]
-fn a_pass_that_fails_or_is_dropped_leaves_a_whole_log() {
+fn failed_or_dropped_compaction_pass_leaves_a_whole_log() {
     for nth in 1..60 {
         let world = World::new();
         let (directory, log) = compacted_log(&world);
@@ -314,7 +314,7 @@ fn a_pass_that_fails_or_is_dropped_leaves_a_whole_log() {
 }
 
 #[test]
-fn a_cut_lowers_what_counts_as_compacted() {
+fn truncation_lowers_the_compacted_offset() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     write(&world, &log, &[("a", Some("1")), ("b", Some("2")), ("a", Some("3"))]);
@@ -335,7 +335,7 @@ fn a_cut_lowers_what_counts_as_compacted() {
 }
 
 #[test]
-fn time_is_found_beside_batches_without_records() {
+fn timestamp_lookup_works_beside_empty_batches() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     // Segments of one batch each, which do not become one.
@@ -359,7 +359,7 @@ fn time_is_found_beside_batches_without_records() {
 /// open. If the marker is not committed it may yet be cut off, and the transaction end otherwise:
 /// until then the older values must stay.
 #[test]
-fn what_a_transaction_replaced_stays_until_its_marker_is_committed() {
+fn value_replaced_in_a_transaction_stays_until_its_marker_is_committed() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     let (id, epoch, now) = (ProducerId(5), ProducerEpoch(0), world.clock.wall());
@@ -393,7 +393,7 @@ fn what_a_transaction_replaced_stays_until_its_marker_is_committed() {
 }
 
 #[test]
-fn damage_stops_a_pass_and_is_told_to_whoever_mends() {
+fn damage_stops_a_compaction_pass_and_is_reported_for_mending() {
     let world = World::new();
     let (directory, log) = compacted_log(&world);
     write(&world, &log, &[("a", Some("1")), ("b", Some("2"))]);

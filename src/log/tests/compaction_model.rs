@@ -354,7 +354,7 @@ impl Run {
 }
 
 #[test]
-fn readers_find_the_last_value_of_each_key_whoever_compacted_when() {
+fn compaction_model_check_readers_find_the_last_value_of_each_key() {
     let wanted = |name| std::env::var(name).ok().and_then(|number| number.parse::<u64>().ok());
     let seeds = match wanted("OTTLA_LOG_SEED") {
         Some(seed) => seed..=seed,

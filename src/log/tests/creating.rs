@@ -26,7 +26,7 @@ fn create(directory: &LogDirectory) -> Vec<Result<Arc<Log>, CreateError>> {
 }
 
 #[test]
-fn what_was_flushed_to_new_logs_survives_a_power_loss_before_the_first_checkpoint() {
+fn flushed_records_of_new_logs_survive_power_loss_before_first_checkpoint() {
     for seed in 0..200 {
         let world = World::new();
         let directory = world.open();
@@ -47,7 +47,7 @@ fn what_was_flushed_to_new_logs_survives_a_power_loss_before_the_first_checkpoin
 }
 
 #[test]
-fn producers_from_before_the_topic_may_go_on_anywhere_and_younger_ones_begin_at_0() {
+fn producers_older_than_topic_start_at_any_sequence_and_newer_ones_at_0() {
     let mut world = World::new();
     let older_producers = Some(ProducerId(1_999));
     let new = NewLog { older_producers, ..new_log(0) };
@@ -68,7 +68,7 @@ fn producers_from_before_the_topic_may_go_on_anywhere_and_younger_ones_begin_at_
 }
 
 #[test]
-fn whatever_fails_and_whenever_the_power_goes_a_log_is_whole_or_was_refused() {
+fn log_creation_is_whole_or_refused_under_faults_and_power_loss() {
     for (seed, nth) in (0..).zip(1..) {
         let world = World::new();
         let directory = world.open();
@@ -99,7 +99,7 @@ fn whatever_fails_and_whenever_the_power_goes_a_log_is_whole_or_was_refused() {
 }
 
 #[test]
-fn a_log_that_is_asked_for_twice_is_made_once() {
+fn log_requested_twice_is_created_once() {
     let world = World::new();
     let directory = world.open();
     let made = directory.create_all(vec![new_log(0), new_log(0)]);
@@ -113,7 +113,7 @@ fn a_log_that_is_asked_for_twice_is_made_once() {
 
 /// On macOS the new log would push the other one out of its place.
 #[test]
-fn a_log_whose_name_differs_only_in_case_leaves_the_other_where_it_is() {
+fn log_name_differing_only_in_case_leaves_the_other_log_alone() {
     for ignores_case in [true, false] {
         let world = World::new();
         world.disk.set_ignores_case(ignores_case);
@@ -135,14 +135,14 @@ fn a_log_whose_name_differs_only_in_case_leaves_the_other_where_it_is() {
 }
 
 #[tokio::test]
-async fn logs_and_reigns_that_come_at_once_are_there_when_they_are_answered() {
+async fn concurrently_created_logs_and_leader_epochs_are_durable_on_return() {
     let world = World::new();
     let directory = world.open();
     let made = (0..LOGS).map(|index| directory.create_together(new_log(index)));
     let logs: Vec<Arc<Log>> =
         futures::future::join_all(made).await.into_iter().map(Result::unwrap).collect();
-    let reigns = logs.iter().map(|log| log.assign_epoch(LeaderEpoch(5)));
-    for begun in futures::future::join_all(reigns).await {
+    let new_epochs = logs.iter().map(|log| log.assign_epoch(LeaderEpoch(5)));
+    for begun in futures::future::join_all(new_epochs).await {
         begun.unwrap();
     }
     let reopened = world.crash(3).open();

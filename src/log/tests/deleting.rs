@@ -63,7 +63,7 @@ fn use_and_restart(world: &World, directory: &LogDirectory, crash: Option<u64>, 
 }
 
 #[test]
-fn a_deletion_that_fails_or_crashes_at_any_step_leaves_nothing_for_the_next_log() {
+fn log_deletion_failing_at_any_step_leaves_nothing_for_the_next_log() {
     for nth in 0..STEPS {
         for crash in [None, Some(nth), Some(nth + 100)] {
             let case = format!("call {nth} fails, then {crash:?}");
@@ -115,7 +115,7 @@ fn a_catalog_that_fails_while_a_log_is_deleted_takes_the_directory_offline() {
 }
 
 #[test]
-fn a_topic_made_again_while_the_machine_was_down_begins_empty() {
+fn topic_recreated_while_the_machine_was_down_begins_empty() {
     for crash in [None, Some(3), Some(4), Some(5)] {
         let world = World::new();
         let (directory, _log) = old_log(&world);
@@ -130,7 +130,7 @@ fn a_topic_made_again_while_the_machine_was_down_begins_empty() {
 }
 
 #[test]
-fn what_stands_in_a_new_logs_place_is_set_aside() {
+fn existing_directory_of_a_new_logs_name_is_set_aside() {
     let world = World::new();
     let (directory, log) = old_log(&world);
     // Simulates a deletion that came no further than the catalog.
@@ -143,7 +143,7 @@ fn what_stands_in_a_new_logs_place_is_set_aside() {
 }
 
 #[test]
-fn a_deleted_logs_files_go_after_their_delay_or_with_the_process() {
+fn deleted_logs_files_are_removed_after_their_delay_or_with_the_process() {
     let delay = TopicConfig::default().file_delete_delay;
     for restart in [false, true] {
         let world = World::new();
@@ -168,7 +168,7 @@ fn a_deleted_logs_files_go_after_their_delay_or_with_the_process() {
 }
 
 #[test]
-fn many_logs_go_together_and_one_that_cannot_does_not_keep_the_others() {
+fn logs_are_deleted_together_and_one_failure_does_not_keep_the_others() {
     // The renames are successive calls of the disk.
     for (nth, left) in [(None, 0), (Some(1), 1), (Some(2), 1)] {
         let world = World::new();

@@ -52,7 +52,7 @@ fn a_failed_sync_is_never_taken_for_a_success() {
 
 /// Otherwise the replica that was to be created there would never be, and nobody would know.
 #[test]
-fn a_disk_that_fails_while_logs_are_made_or_set_aside_takes_the_directory_offline() {
+fn disk_failure_in_creating_or_setting_aside_logs_takes_directory_offline() {
     for nth in 1.. {
         let world = World::new();
         let (directory, _) = one_log(&world);
@@ -99,7 +99,7 @@ fn a_full_disk_refuses_writes_serves_reads_and_recovers() {
 
 /// Work that makes room, or needs next to none, is not refused.
 #[test]
-fn a_full_disk_lets_old_records_go_reigns_begin_and_the_metadata_grow() {
+fn full_disk_allows_deletion_new_leader_epochs_and_metadata_appends() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     let append = |log: &Log| log.append_as_leader(batch(10), EPOCH, AppendOrigin::Client);
@@ -160,7 +160,7 @@ fn a_log_that_was_deleted_stays_deleted() {
 /// After a failed sync the pages count as clean: the next process reads them, but its syncs do not
 /// write them.
 #[test]
-fn what_a_failed_sync_left_is_on_the_device_once_the_next_process_has_synced_it() {
+fn records_of_a_failed_sync_are_durable_once_the_next_process_has_synced() {
     for (case, half_a_batch) in [("whole batches", false), ("the last one is cut off", true)] {
         for seed in 0..4 {
             let world = World::new();
@@ -194,7 +194,7 @@ fn what_a_failed_sync_left_is_on_the_device_once_the_next_process_has_synced_it(
 
 /// Only data that the catalog does not know is rewritten, and only where that may be needed.
 #[test]
-fn only_what_may_be_in_memory_alone_is_written_once_more() {
+fn recovery_rewrites_only_bytes_that_may_be_in_the_page_cache_alone() {
     type Next = fn(&World) -> World;
     let nexts: [(&str, bool, Next, u64); 4] = [
         ("killed", false, World::kill, 1),

@@ -16,7 +16,7 @@ fn open(world: &World) -> Arc<LogDirectory> {
 }
 
 #[test]
-fn too_many_open_files_are_no_failed_disk() {
+fn too_many_open_files_is_not_a_disk_failure() {
     for seed in 0..10 {
         let world = World::new();
         let directory = open(&world);
@@ -51,7 +51,7 @@ fn too_many_open_files_are_no_failed_disk() {
 }
 
 #[test]
-fn of_two_syncs_neither_relies_on_the_other() {
+fn flush_does_not_rely_on_the_sync_of_an_unfinished_checkpoint() {
     for seed in 0..50 {
         let world = World::new();
         let (_directory, log) = one_log(&world);

@@ -90,7 +90,7 @@ async fn until(what: &str, done: impl Fn() -> bool) {
 }
 
 #[tokio::test]
-async fn all_who_wait_while_a_sync_runs_share_the_next_one() {
+async fn flushes_that_wait_during_a_sync_share_the_next_one() {
     const PRODUCERS: usize = 64;
     let world = World::new();
     let (_directory, log, syncs) = watched(&world, 2);
@@ -201,7 +201,7 @@ impl crate::storage::Offload for Stopped {
 }
 
 #[tokio::test]
-async fn nobody_waits_for_a_sync_that_nobody_will_make() {
+async fn flush_fails_if_its_job_cannot_be_run() {
     let world = World::new();
     let environment =
         crate::log::LogEnvironment { offload: Arc::new(Stopped), ..world.environment() };
@@ -214,7 +214,7 @@ async fn nobody_waits_for_a_sync_that_nobody_will_make() {
 }
 
 #[tokio::test]
-async fn a_sync_that_fails_is_told_to_all_who_wait() {
+async fn failed_sync_fails_all_waiting_flushes() {
     let world = World::new();
     let (directory, log, syncs) = watched(&world, 1);
     syncs.hold(true);

@@ -164,7 +164,7 @@ impl Run {
 }
 
 #[test]
-fn whatever_happens_only_what_may_be_forgotten_is() {
+fn random_histories_forget_only_what_may_be_forgotten() {
     let wanted = std::env::var("OTTLA_LOG_SEED").ok().and_then(|seed| seed.parse::<u64>().ok());
     for seed in wanted.map_or(0..=60, |seed| seed..=seed) {
         let outcome = catch_unwind(AssertUnwindSafe(|| {

@@ -58,7 +58,7 @@ fn mend(damaged: &Damaged) -> Result<(), MendError> {
 }
 
 #[test]
-fn it_is_mended_where_nothing_fails() {
+fn damaged_segment_is_mended_if_nothing_fails() {
     let world = World::new();
     let damaged = damaged(&world);
     mend(&damaged).unwrap();
@@ -68,7 +68,7 @@ fn it_is_mended_where_nothing_fails() {
 }
 
 #[test]
-fn whatever_fails_it_is_damaged_as_before_or_mended() {
+fn failed_mending_leaves_segment_damaged_as_before_or_mended() {
     let mut mended = 0;
     for nth in 1.. {
         let world = World::new();
@@ -102,7 +102,7 @@ fn whatever_fails_it_is_damaged_as_before_or_mended() {
 }
 
 #[test]
-fn what_is_not_committed_or_not_checkpointed_waits() {
+fn mending_waits_for_commit_and_checkpoint() {
     let world = World::new();
     let damaged = damaged(&world);
     damaged.log.set_high_watermark(damaged.base);

@@ -372,7 +372,7 @@ fn read_entries(log: &Log) -> Vec<Entry> {
 }
 
 #[test]
-fn whatever_happens_the_log_is_what_it_must_be() {
+fn log_matches_its_model_under_random_operations_and_faults() {
     let wanted = |name| std::env::var(name).ok().and_then(|number| number.parse::<u64>().ok());
     let seeds = match wanted("OTTLA_LOG_SEED") {
         Some(seed) => seed..=seed,

@@ -104,7 +104,7 @@ fn all_of(log: &Log) -> impl PartialEq + std::fmt::Debug + use<> {
 }
 
 #[test]
-fn a_log_moves_with_all_that_is_known_of_it() {
+fn log_moves_to_another_directory_with_all_its_state() {
     let machine = Machine::new();
     let (open, log) = machine.open().with_log();
     let future = open.future(&log);
@@ -126,7 +126,7 @@ fn a_log_moves_with_all_that_is_known_of_it() {
 }
 
 #[test]
-fn what_the_source_cuts_off_the_copy_cuts_off_too() {
+fn future_log_follows_truncation_of_its_source() {
     let (open, log) = Machine::new().open().with_log();
     let future = open.future(&log);
     let copy = || while future.copy_from(&log, 1_000).unwrap() > 0 {};
@@ -155,7 +155,7 @@ fn what_the_source_cuts_off_the_copy_cuts_off_too() {
 /// Records that are deleted while the copy is being made, or is made in part, stay deleted after
 /// the move, whether a request or retention deleted them.
 #[test]
-fn what_is_deleted_during_a_move_does_not_come_back() {
+fn records_deleted_during_a_move_do_not_come_back() {
     for copied_bytes in [0, 2_000, 100_000] {
         for start in [Some(1), Some(43), Some(120), None] {
             let about = format!("{copied_bytes} bytes copied, then deleted before {start:?}");
@@ -203,7 +203,7 @@ fn transactional(log: &Log, id: i64, sequence: i32) {
 /// the transaction; the copy does not. No pass of the cleaner begins while the copy is made, or it
 /// would remove tombstones that are still to be copied.
 #[test]
-fn a_copy_of_what_the_cleaner_has_removed_since_hides_what_was_hidden() {
+fn moved_log_still_hides_aborted_records_that_its_source_compacted_away() {
     let machine = Machine::new();
     let open = machine.open();
     let log = open.from.create(&orders(), TOPIC_ID, compacted()).unwrap();
@@ -246,7 +246,7 @@ fn a_copy_of_what_the_cleaner_has_removed_since_hides_what_was_hidden() {
 /// The cleaner, retention, mending and flushes may still hold a log that has moved away: they are
 /// refused, do not take its old directory offline, and store nothing in its catalog.
 #[test]
-fn who_still_holds_a_log_that_has_moved_does_no_harm() {
+fn stale_handle_of_a_moved_log_does_no_harm() {
     let machine = Machine::new();
     let open = machine.open();
     let log = open.from.create(&orders(), TOPIC_ID, compacted()).unwrap();
@@ -308,7 +308,7 @@ fn names_cleaned(machine: &Machine, log: &Log) -> bool {
 }
 
 #[test]
-fn a_future_log_is_taken_up_again_or_given_up() {
+fn future_log_is_resumed_or_discarded() {
     let machine = Machine::new();
     let (open, log) = machine.open().with_log();
     open.future(&log).copy_from(&log, 1_000).unwrap();
@@ -331,7 +331,7 @@ fn a_future_log_is_taken_up_again_or_given_up() {
 }
 
 #[test]
-fn a_future_log_is_refused_where_the_log_lies_and_where_its_name_cannot_be_marked() {
+fn future_log_is_refused_in_the_logs_own_directory_or_with_too_long_a_name() {
     let (open, _log) = Machine::new().open().with_log();
     let make = |directory: &LogDirectory, name: &TopicPartition| {
         directory.create_future_blocking(name, TOPIC_ID, TopicConfig::default(), Offset::ZERO)
@@ -410,7 +410,7 @@ fn a_move_that_fails_anywhere_leaves_one_whole_log() {
 }
 
 #[test]
-fn a_log_that_was_about_to_move_is_not_trusted_while_nobody_knows_whether_it_did() {
+fn log_about_to_move_is_not_trusted_while_the_outcome_is_unknown() {
     let machine = Machine::new();
     let (open, log) = machine.open().with_log();
     log.set_moving_to(Some(open.to.directory_id())).unwrap();

@@ -6,7 +6,7 @@ use crate::record::HEADER_BYTES;
 use crate::types::{Offset, TimestampMs, Unread};
 
 #[test]
-fn limits_are_kept_but_for_the_first_batch() {
+fn read_keeps_its_limits_except_for_the_first_batch() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     for _ in 0..4 {
@@ -69,7 +69,7 @@ fn contents(mut unread: Unread, step: usize) -> std::io::Result<Vec<u8>> {
 }
 
 #[test]
-fn what_is_found_is_what_a_read_returns() {
+fn find_locates_the_same_bytes_that_read_returns() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     log.set_config(TopicConfig { segment_bytes: 1 << 20, ..TopicConfig::default() });
@@ -97,7 +97,7 @@ fn what_is_found_is_what_a_read_returns() {
 }
 
 #[test]
-fn nothing_is_sent_of_what_was_truncated_meanwhile() {
+fn records_truncated_after_they_were_found_are_not_sent() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
@@ -124,7 +124,7 @@ fn reading_goes_on_across_segments() {
 }
 
 #[test]
-fn records_are_found_by_time() {
+fn records_are_found_by_timestamp() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     log.set_config(small_segments());

@@ -89,7 +89,7 @@ fn check_after(world: &World, new: &[i64], must_be_new: bool, lost_catalog: bool
 }
 
 #[test]
-fn a_replacement_takes_the_place_of_the_segments() {
+fn replacement_file_replaces_its_segments() {
     let world = World::new();
     let (directory, log) = many_segments(&world);
     let (expected, before) = (expected(&log), log.segment_count());
@@ -110,7 +110,7 @@ fn a_replacement_takes_the_place_of_the_segments() {
 }
 
 #[test]
-fn whatever_call_the_machine_dies_at_the_log_is_the_old_segments_or_the_new_one() {
+fn crash_at_any_step_of_replacement_leaves_old_segments_or_the_new_one() {
     let mut nth = 1;
     loop {
         let mut survived = false;
@@ -148,7 +148,7 @@ fn check_after_again(world: &World, case: &str) {
 }
 
 #[test]
-fn a_catalog_that_fails_poisons_the_log_and_the_next_opening_finds_out() {
+fn catalog_failure_in_replacement_poisons_log_and_next_opening_settles_it() {
     for case in 0..3 {
         for seed in 0..6 {
             let world = World::new();
@@ -170,7 +170,7 @@ fn a_catalog_that_fails_poisons_the_log_and_the_next_opening_finds_out() {
 }
 
 #[test]
-fn an_opening_that_dies_while_it_finishes_is_finished_by_the_next() {
+fn swap_interrupted_during_opening_is_finished_by_the_next_opening() {
     for nth in 1..40 {
         let world = World::new();
         let (_directory, log) = many_segments(&world);
@@ -186,7 +186,7 @@ fn an_opening_that_dies_while_it_finishes_is_finished_by_the_next() {
 }
 
 #[test]
-fn what_fails_before_the_file_is_complete_changes_nothing() {
+fn failure_before_the_replacement_file_is_complete_changes_nothing() {
     for case in 0..4 {
         let world = World::new();
         let (directory, log) = many_segments(&world);
@@ -208,7 +208,7 @@ fn what_fails_before_the_file_is_complete_changes_nothing() {
 }
 
 #[test]
-fn segments_that_are_not_what_they_were_are_not_replaced() {
+fn segments_that_changed_meanwhile_are_not_replaced() {
     type Change = fn(&Arc<LogDirectory>, &Arc<Log>);
     let changes: [(&str, Change); 5] = [
         ("cut", |_, log| log.truncate_to_blocking(Offset(80)).unwrap()),
@@ -231,7 +231,7 @@ fn segments_that_are_not_what_they_were_are_not_replaced() {
 }
 
 #[test]
-fn what_does_not_cover_the_same_offsets_is_refused() {
+fn replacement_that_covers_other_offsets_is_refused() {
     let world = World::new();
     let (_directory, log) = many_segments(&world);
     let sealed = log.sealed_segments();
@@ -255,7 +255,7 @@ fn what_does_not_cover_the_same_offsets_is_refused() {
 }
 
 #[test]
-fn a_log_that_is_cut_in_a_gap_ends_where_its_last_batch_ends() {
+fn log_truncated_in_an_offset_gap_ends_at_its_last_batch() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     log.set_config(TopicConfig { segment_bytes: 1_500, ..TopicConfig::default() });

@@ -16,7 +16,7 @@ fn segment_path(log: &Log, base: i64) -> PathBuf {
 }
 
 #[test]
-fn the_active_segment_has_room_and_a_sealed_one_gives_it_back() {
+fn active_segment_is_preallocated_and_sealed_one_releases_the_space() {
     let world = World::new();
     let directory = world.open();
     let config = TopicConfig { preallocate: true, segment_bytes: 10_000, ..TopicConfig::default() };
@@ -45,7 +45,7 @@ fn the_active_segment_has_room_and_a_sealed_one_gives_it_back() {
 }
 
 #[test]
-fn a_disk_without_so_much_room_is_no_obstacle() {
+fn append_succeeds_without_room_to_preallocate() {
     let world = World::new();
     world.disk.set_capacity(Some(100_000));
     let directory = world.open();

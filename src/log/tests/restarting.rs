@@ -9,7 +9,7 @@ use crate::storage::{CatalogError, Disk};
 use crate::types::{BrokerEpoch, LeaderEpoch, Offset};
 
 #[test]
-fn what_a_checkpoint_covered_survives_a_crash() {
+fn checkpointed_state_survives_a_crash() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     log.set_config(small_segments());
@@ -269,7 +269,7 @@ fn rule_unclean_every_state_of_the_markers_counts_as_it_should() {
 }
 
 #[test]
-fn rule_unclean_a_directory_of_another_id_has_not_died_here() {
+fn rule_unclean_directory_with_catalog_of_another_id_is_refused() {
     let world = World::new();
     checkpointed_log(&world, 1);
     // The files of one directory get the identity of another, as in a copy with a new
@@ -284,7 +284,7 @@ fn rule_unclean_a_directory_of_another_id_has_not_died_here() {
 }
 
 #[test]
-fn what_was_flushed_before_the_first_checkpoint_is_not_a_strangers() {
+fn log_flushed_before_first_checkpoint_keeps_its_topic_id_and_records() {
     for seed in 0..20 {
         let world = World::new();
         let (_directory, log) = one_log(&world);

@@ -88,7 +88,7 @@ fn records_without_timestamps_are_as_old_as_their_segment() {
 }
 
 #[test]
-fn jitter_seals_earlier_each_segment_at_its_own_time() {
+fn segment_jitter_ms_rolls_each_segment_earlier_by_its_own_amount() {
     let world = World::new();
     let directory = world.open();
     let mut ages = BTreeSet::new();
@@ -146,7 +146,7 @@ fn retention_by_time_looks_at_the_youngest_record_of_each_segment() {
 }
 
 #[test]
-fn retention_by_bytes_keeps_at_least_so_many() {
+fn retention_bytes_keeps_at_least_that_many_bytes() {
     let world = World::new();
     let log = aged(&world, 9, &config());
     let size = log.size_bytes();
@@ -168,7 +168,7 @@ fn retention_by_bytes_keeps_at_least_so_many() {
 }
 
 #[test]
-fn only_what_is_committed_and_may_be_deleted_goes() {
+fn retention_deletes_only_committed_segments_under_delete_policy() {
     let world = World::new();
     let keep_nothing =
         TopicConfig { retention_bytes: Some(0), retention_ms: Some(Duration::ZERO), ..config() };
@@ -188,7 +188,7 @@ fn only_what_is_committed_and_may_be_deleted_goes() {
 }
 
 #[test]
-fn removed_files_stay_for_their_delay_and_no_longer_than_the_process() {
+fn removed_files_stay_for_file_delete_delay_ms_and_not_beyond_the_process() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     let delay = Duration::from_secs(60);

@@ -9,19 +9,19 @@ use crate::storage::Operation;
 use crate::types::random::SeededRandom;
 use crate::types::{ErrorCode, LeaderEpoch, Offset, Random};
 
-type Answer = Result<AppendInfo, ErrorCode>;
+type AppendResult = Result<AppendInfo, ErrorCode>;
 
 fn prepare(log: &Log, records: bytes::Bytes) -> Prepared {
     log.prepare(records, AppendOrigin::Client).unwrap()
 }
 
-fn together(log: &Log, batches: &[bytes::Bytes], epoch: LeaderEpoch) -> Vec<Answer> {
+fn together(log: &Log, batches: &[bytes::Bytes], epoch: LeaderEpoch) -> Vec<AppendResult> {
     let round: Round<Prepared> = batches.iter().map(|it| prepare(log, it.clone())).collect();
     let answers = log.append_prepared(round, epoch).into_iter();
     answers.map(|answer| answer.map_err(|error| error.error_code())).collect()
 }
 
-fn one_by_one(log: &Log, batches: &[bytes::Bytes], epoch: LeaderEpoch) -> Vec<Answer> {
+fn one_by_one(log: &Log, batches: &[bytes::Bytes], epoch: LeaderEpoch) -> Vec<AppendResult> {
     let append = |batch: &bytes::Bytes| {
         let answer = log.append_as_leader(batch.clone(), epoch, AppendOrigin::Client);
         answer.map_err(|error| error.error_code())
@@ -96,7 +96,7 @@ fn batches_appended_together_take_one_write() {
 }
 
 #[test]
-fn a_failed_write_fails_all_that_it_would_have_taken_and_those_behind() {
+fn failed_write_fails_its_batches_and_those_behind_them() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     log.append_as_leader(batch(2), EPOCH, AppendOrigin::Client).unwrap();
@@ -127,7 +127,7 @@ fn a_full_disk_fails_a_write_and_leaves_nothing_of_it() {
 }
 
 #[test]
-fn what_was_prepared_before_the_log_was_cut_or_closed_finds_it_so() {
+fn prepared_append_sees_a_later_truncation_or_close() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     together(&log, &[batch(3), idempotent(7, 0, 0, 3)], EPOCH);
@@ -158,8 +158,8 @@ async fn tasks_that_append_at_the_same_time_keep_each_producers_order() {
             let mut next = Offset::ZERO;
             for sequence in 0..BATCHES {
                 let prepared = prepare(&log, idempotent(producer, 0, sequence, 1));
-                let asked = rounds.ask(prepared, |round| log.append_prepared(round, EPOCH));
-                let info = asked.await.unwrap().unwrap();
+                let appending = rounds.ask(prepared, |round| log.append_prepared(round, EPOCH));
+                let info = appending.await.unwrap().unwrap();
                 assert!(info.base_offset >= next && !info.duplicate);
                 next = info.next_offset;
                 tokio::task::yield_now().await;

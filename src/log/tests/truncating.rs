@@ -10,7 +10,7 @@ use crate::storage::{Disk, OpenMode};
 use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 #[test]
-fn rule_cuts_truncation_goes_where_it_is_told_and_not_to_the_high_watermark() {
+fn rule_cuts_truncation_goes_to_the_given_offset_not_the_high_watermark() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     for epoch in 1..5 {
@@ -46,7 +46,7 @@ fn rule_divergence_a_full_truncation_moves_the_high_watermark_too() {
 /// Producers are read from the log again, and a bit in it has flipped: a batch of records claims to
 /// be a transaction marker, and its checksum is wrong.
 #[test]
-fn a_rotten_batch_is_no_reason_not_to_cut() {
+fn truncation_succeeds_despite_a_corrupt_batch() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     for sequence in 0..12 {
@@ -138,7 +138,7 @@ fn open_transactions_hold_the_last_stable_offset_back() {
 }
 
 #[test]
-fn a_reign_that_wrote_nothing_here_gives_way_to_the_leaders_records() {
+fn leader_epoch_without_local_records_gives_way_to_the_leaders_records() {
     let world = World::new();
     let (directory, log) = one_log(&world);
     let follow = |base: i64, epoch| {

@@ -32,7 +32,7 @@ fn at_time(timestamps: &[i64]) -> Bytes {
 }
 
 #[test]
-fn every_codec_passes_and_damage_does_not() {
+fn validation_accepts_every_codec_and_refuses_damage() {
     let config = TopicConfig::default();
     for codec in Compression::ALL {
         let batch = fill(BatchBuilder::new(Offset::ZERO).compression(codec), 20);
@@ -44,7 +44,7 @@ fn every_codec_passes_and_damage_does_not() {
 }
 
 #[test]
-fn a_header_that_lies_is_refused() {
+fn inconsistent_batch_header_is_refused() {
     let config = TopicConfig::default();
     let good = batch(3);
     let mut flipped = BytesMut::from(&good[..]);
@@ -79,7 +79,7 @@ fn a_header_that_lies_is_refused() {
 }
 
 #[test]
-fn a_topics_limits_are_kept() {
+fn validation_enforces_the_topics_limits() {
     let small = TopicConfig { max_message_bytes: 100, ..TopicConfig::default() };
     assert_eq!(check(&batch(3), &small).unwrap_err().code, ErrorCode::MessageTooLarge);
     let segment = TopicConfig { segment_bytes: 100, ..TopicConfig::default() };
@@ -126,7 +126,7 @@ fn odd_but_good() -> Bytes {
 
 /// Every look-up, search, recompression and consumer reads a stored batch from then on.
 #[test]
-fn what_producers_may_store_can_be_read_for_ever() {
+fn every_batch_that_passes_validation_can_be_decoded() {
     let config = TopicConfig {
         timestamp_before_max: None,
         timestamp_after_max: None,
@@ -157,7 +157,7 @@ fn what_producers_may_store_can_be_read_for_ever() {
 }
 
 #[test]
-fn a_header_whose_name_is_no_text_stands_in_nobodys_way() {
+fn record_header_with_non_utf8_name_is_stored_and_read() {
     for compression in [None, Some(Compression::Zstd)] {
         let world = World::new();
         let (_directory, log) = one_log(&world);
@@ -176,7 +176,7 @@ fn a_header_whose_name_is_no_text_stands_in_nobodys_way() {
 }
 
 #[test]
-fn the_broker_writes_what_is_its_own() {
+fn broker_sets_log_append_time_and_max_timestamp() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     let lying = changed(&at_time(&[5, 9]), 35, &START.0.to_be_bytes());
@@ -196,7 +196,7 @@ fn the_broker_writes_what_is_its_own() {
 }
 
 #[test]
-fn a_topics_codec_is_what_is_stored_at_its_level_and_nothing_else_changes() {
+fn compression_type_recompresses_at_its_level_and_changes_nothing_else() {
     let sent = |codec: Compression| {
         let builder = BatchBuilder::new(Offset::ZERO).compression(codec);
         fill(builder.producer(ProducerId(3), ProducerEpoch(0), 0), 20)
@@ -232,7 +232,7 @@ fn a_topics_codec_is_what_is_stored_at_its_level_and_nothing_else_changes() {
 }
 
 #[test]
-fn a_level_is_a_bargain_of_size_for_time() {
+fn higher_compression_level_gives_smaller_batches() {
     let text: String = (0..4_000).map(|i| format!("{} ", i * i % 977)).collect();
     for (codec, low, high) in
         [(Compression::Gzip, 1, 9), (Compression::Lz4, 9, 12), (Compression::Zstd, -100, 19)]
@@ -245,7 +245,7 @@ fn a_level_is_a_bargain_of_size_for_time() {
 }
 
 #[test]
-fn a_batch_that_grows_too_large_when_it_is_stored_is_refused() {
+fn batch_too_large_after_recompression_is_refused() {
     let mut builder = BatchBuilder::new(Offset::ZERO).compression(Compression::Zstd);
     builder.push(START, Some(b"key"), Some(&[b'v'; 5_000]), &[]).unwrap();
     let small = builder.build().unwrap();

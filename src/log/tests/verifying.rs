@@ -48,7 +48,7 @@ fn several_segments(world: &World) -> (Arc<crate::log::LogDirectory>, Arc<Log>) 
 }
 
 #[test]
-fn nothing_sound_is_found() {
+fn verification_finds_nothing_in_sound_segments() {
     let world = World::new();
     let (_directory, log) = several_segments(&world);
     for base in log.segments_to_verify() {
@@ -60,7 +60,7 @@ fn nothing_sound_is_found() {
 }
 
 #[test]
-fn every_bit_of_every_segment_is_watched() {
+fn verification_finds_every_flipped_bit() {
     let world = World::new();
     let (_directory, log) = several_segments(&world);
     for base in log.segments_to_verify() {
@@ -82,7 +82,7 @@ fn every_bit_of_every_segment_is_watched() {
 }
 
 #[test]
-fn damage_in_one_batch_is_damage_of_that_batch() {
+fn verification_confines_damage_to_its_batch() {
     let world = World::new();
     let (_directory, log) = several_segments(&world);
     let base = log.segments_to_verify()[1];
@@ -138,7 +138,7 @@ fn zeros_lost_tails_and_foreign_bytes_are_found() {
 }
 
 #[test]
-fn a_damaged_length_costs_no_more_than_up_to_the_next_mark() {
+fn damaged_batch_length_costs_no_more_than_up_to_the_next_index_mark() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     let large = || {
@@ -159,7 +159,7 @@ fn a_damaged_length_costs_no_more_than_up_to_the_next_mark() {
 }
 
 #[test]
-fn seeds_of_damage() {
+fn verification_finds_every_byte_of_random_damage() {
     for seed in 0..60 {
         let world = World::new();
         let (_directory, log) = several_segments(&world);
@@ -188,7 +188,7 @@ fn seeds_of_damage() {
 }
 
 #[test]
-fn where_offsets_are_missing_the_batch_that_lies_is_found_out() {
+fn verification_blames_the_right_batch_in_a_log_with_offset_gaps() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     log.set_config(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
@@ -207,7 +207,7 @@ fn where_offsets_are_missing_the_batch_that_lies_is_found_out() {
 }
 
 #[test]
-fn damage_that_is_known_is_not_read_and_the_rest_is() {
+fn known_damage_is_not_read_and_other_batches_are() {
     let world = World::new();
     let (directory, log) = several_segments(&world);
     let mut notices = directory.watch_damage();
@@ -256,7 +256,7 @@ fn known_damage_is_not_served_after_a_restart_either() {
 }
 
 #[test]
-fn what_is_cut_or_removed_meanwhile_is_not_judged() {
+fn verification_ignores_segments_truncated_or_removed_meanwhile() {
     let world = World::new();
     let (_directory, log) = several_segments(&world);
     let bases = log.segments_to_verify();

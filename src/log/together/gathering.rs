@@ -41,13 +41,13 @@ impl<Q: Send + 'static, A: Send + 'static> Gathering<Q, A> {
     ///
     /// # Errors
     /// The job was dropped, or panicked.
-    pub(crate) async fn ask(
+    pub(crate) async fn submit(
         self: &Arc<Self>,
         offload: &dyn Offload,
         request: Q,
         serve: impl FnMut(Vec<Q>) -> Vec<A> + Send + 'static,
     ) -> Result<A, OffloadError> {
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         let begins = {
             let mut state = self.state.lock();
             state.waiting.push((request, sender));
@@ -57,7 +57,7 @@ impl<Q: Send + 'static, A: Send + 'static> Gathering<Q, A> {
             let serving = Serving { gathering: Arc::clone(self), has_ended: false };
             offload.run(Box::new(move || serving.run(serve)));
         }
-        answer.await.map_err(|_| OffloadError::Stopped)
+        response.await.map_err(|_| OffloadError::Stopped)
     }
 }
 
@@ -71,15 +71,15 @@ struct Serving<Q, A> {
 impl<Q, A> Serving<Q, A> {
     fn run(mut self, mut serve: impl FnMut(Vec<Q>) -> Vec<A>) {
         while let Some((requests, senders)) = self.next_round() {
-            let Ok(answers) = catch_unwind(AssertUnwindSafe(|| serve(requests))) else {
+            let Ok(responses) = catch_unwind(AssertUnwindSafe(|| serve(requests))) else {
                 // The callers get an error, as their senders are dropped. The next round is served
                 // all the same.
                 tracing::error!("a round of requests has panicked");
                 continue;
             };
-            for (sender, answer) in senders.into_iter().zip(answers) {
+            for (sender, response) in senders.into_iter().zip(responses) {
                 // A caller that is gone needs no answer.
-                let _ = sender.send(answer);
+                let _ = sender.send(response);
             }
         }
     }
@@ -120,26 +120,26 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_comes_while_a_round_is_served_shares_the_next() {
+    async fn requests_that_come_during_a_round_share_the_next() {
         let offload = ThreadOffload::start("gathering", 1).unwrap();
         let gathering: Arc<Gathering<u32, (u32, usize)>> = Arc::default();
         let (release, released) = mpsc::channel::<()>();
         offload.run(Box::new(move || released.recv().unwrap_or_default()));
-        let asked = (1..=5).map(|request| gathering.ask(&offload, request, doubled));
-        let mut asked = std::pin::pin!(futures::future::join_all(asked));
+        let pending = (1..=5).map(|request| gathering.submit(&offload, request, doubled));
+        let mut pending = std::pin::pin!(futures::future::join_all(pending));
         // Polled once, all of them wait for the one thread.
-        assert!(futures::poll!(&mut asked).is_pending());
+        assert!(futures::poll!(&mut pending).is_pending());
         release.send(()).unwrap();
-        let answers: Vec<_> = asked.await.into_iter().map(Result::unwrap).collect();
-        assert_eq!(answers, [2, 4, 6, 8, 10].map(|answer| (answer, 5)));
+        let responses: Vec<_> = pending.await.into_iter().map(Result::unwrap).collect();
+        assert_eq!(responses, [2, 4, 6, 8, 10].map(|response| (response, 5)));
     }
 
     #[tokio::test]
-    async fn each_is_served_even_if_it_comes_alone() {
+    async fn gathering_serves_a_lone_request() {
         let gathering: Arc<Gathering<u32, (u32, usize)>> = Arc::default();
         for request in 0..3 {
-            let answer = gathering.ask(&InlineOffload, request, doubled).await;
-            assert_eq!(answer, Ok((request * 2, 1)));
+            let response = gathering.submit(&InlineOffload, request, doubled).await;
+            assert_eq!(response, Ok((request * 2, 1)));
         }
     }
 
@@ -154,15 +154,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_job_that_is_dropped_leaves_nobody_waiting_and_the_next_begins_anew() {
+    async fn dropped_job_fails_its_requests_and_the_next_begins_anew() {
         let gathering: Arc<Gathering<u32, (u32, usize)>> = Arc::default();
-        let answer = gathering.ask(&ShuttingDown, 1, doubled).await;
-        assert_eq!(answer, Err(OffloadError::Stopped));
-        assert_eq!(gathering.ask(&InlineOffload, 2, doubled).await, Ok((4, 1)));
+        let response = gathering.submit(&ShuttingDown, 1, doubled).await;
+        assert_eq!(response, Err(OffloadError::Stopped));
+        assert_eq!(gathering.submit(&InlineOffload, 2, doubled).await, Ok((4, 1)));
     }
 
     #[tokio::test]
-    async fn a_job_that_panics_leaves_nobody_waiting() {
+    async fn panicking_job_fails_its_requests() {
         let offload = ThreadOffload::start("gathering", 1).unwrap();
         let gathering: Arc<Gathering<u32, (u32, usize)>> = Arc::default();
         // The job that has panicked may serve the next request too.
@@ -170,7 +170,7 @@ mod tests {
             assert_ne!(requests, [1], "on demand");
             doubled(requests)
         };
-        assert_eq!(gathering.ask(&offload, 1, serve).await, Err(OffloadError::Stopped));
-        assert_eq!(gathering.ask(&offload, 2, serve).await, Ok((4, 1)));
+        assert_eq!(gathering.submit(&offload, 1, serve).await, Err(OffloadError::Stopped));
+        assert_eq!(gathering.submit(&offload, 2, serve).await, Ok((4, 1)));
     }
 }

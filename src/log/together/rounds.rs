@@ -30,7 +30,7 @@ pub struct Rounds<Q, A> {
 
 struct State<Q, A> {
     /// In the order in which they came; never more than there are tasks that ask.
-    waiting: VecDeque<(Q, oneshot::Sender<Told<Q, A>>)>,
+    waiting: VecDeque<(Q, oneshot::Sender<Notice<Q, A>>)>,
     /// True while a task serves, or was told to.
     is_served: bool,
     crowded: u32,
@@ -38,8 +38,8 @@ struct State<Q, A> {
 }
 
 /// The message to a waiting task.
-enum Told<Q, A> {
-    Answer(A),
+enum Notice<Q, A> {
+    Response(A),
     /// The task must serve the next round, which begins with these requests; its own is the last of
     /// them.
     Serve(Round<Q>),
@@ -47,7 +47,7 @@ enum Told<Q, A> {
 
 enum Entered<Q, A> {
     First { request: Q, lets_others: bool },
-    Behind(oneshot::Receiver<Told<Q, A>>),
+    Behind(oneshot::Receiver<Notice<Q, A>>),
 }
 
 impl<Q, A> Default for Rounds<Q, A> {
@@ -83,11 +83,11 @@ impl<Q, A> Rounds<Q, A> {
                     tokio::task::yield_now().await;
                 }
             }
-            Entered::Behind(told) => {
-                turn.held = Held::Place(told);
-                match turn.told().await? {
-                    Told::Answer(answer) => return Ok(answer),
-                    Told::Serve(round) => turn.held = Held::Round(round),
+            Entered::Behind(notice) => {
+                turn.held = Held::Queued(notice);
+                match turn.next_notice().await? {
+                    Notice::Response(response) => return Ok(response),
+                    Notice::Serve(round) => turn.held = Held::Round(round),
                 }
             }
         }
@@ -103,9 +103,9 @@ impl<Q, A> Rounds<Q, A> {
             return Entered::First { request, lets_others };
         }
         state.crowded = ROUNDS_OF_A_CROWD;
-        let (sender, told) = oneshot::channel();
+        let (sender, notice) = oneshot::channel();
         state.waiting.push_back((request, sender));
-        Entered::Behind(told)
+        Entered::Behind(notice)
     }
 
     /// Tells the first waiting task to serve. Requests whose tasks are gone are returned if no task
@@ -120,11 +120,11 @@ impl<Q, A> Rounds<Q, A> {
             };
             drop(state);
             round.push(request);
-            match next.send(Told::Serve(round)) {
+            match next.send(Notice::Serve(round)) {
                 Ok(()) => return Round::new(),
                 // The task is gone.
-                Err(Told::Serve(back)) => round = back,
-                Err(Told::Answer(_)) => return Round::new(),
+                Err(Notice::Serve(back)) => round = back,
+                Err(Notice::Response(_)) => return Round::new(),
             }
         }
     }
@@ -134,7 +134,7 @@ impl<Q, A> Rounds<Q, A> {
 enum Held<Q, A> {
     Nothing,
     /// The request waits with others; its task may be told to serve.
-    Place(oneshot::Receiver<Told<Q, A>>),
+    Queued(oneshot::Receiver<Notice<Q, A>>),
     /// The task must serve a round that begins with these; its own request is the last of them.
     Round(Round<Q>),
     /// The task is serving.
@@ -148,9 +148,9 @@ struct Turn<'a, Q, A, F: Fn(Round<Q>) -> Round<A>> {
 }
 
 impl<Q, A, F: Fn(Round<Q>) -> Round<A>> Turn<'_, Q, A, F> {
-    async fn told(&mut self) -> Result<Told<Q, A>, Unserved> {
+    async fn next_notice(&mut self) -> Result<Notice<Q, A>, Unserved> {
         match &mut self.held {
-            Held::Place(told) => told.await.map_err(|_| Unserved),
+            Held::Queued(notice) => notice.await.map_err(|_| Unserved),
             Held::Nothing | Held::Round(_) | Held::Serving => Err(Unserved),
         }
     }
@@ -170,12 +170,12 @@ impl<Q, A, F: Fn(Round<Q>) -> Round<A>> Turn<'_, Q, A, F> {
                 round.push(request);
                 senders.push(sender);
             }
-            let mut answers = (self.serve)(round).into_iter();
-            let mut of_held = answers.by_ref().take(held);
+            let mut responses = (self.serve)(round).into_iter();
+            let mut of_held = responses.by_ref().take(held);
             own = own.or(of_held.by_ref().last());
-            for (sender, answer) in senders.into_iter().zip(answers) {
+            for (sender, response) in senders.into_iter().zip(responses) {
                 // A task that is gone needs no answer.
-                let _ = sender.send(Told::Answer(answer));
+                let _ = sender.send(Notice::Response(response));
             }
             round = self.rounds.pass_on();
         }
@@ -188,9 +188,9 @@ impl<Q, A, F: Fn(Round<Q>) -> Round<A>> Drop for Turn<'_, Q, A, F> {
     fn drop(&mut self) {
         match std::mem::replace(&mut self.held, Held::Nothing) {
             Held::Nothing => {}
-            Held::Place(mut told) => {
-                told.close();
-                if let Ok(Told::Serve(round)) = told.try_recv() {
+            Held::Queued(mut notice) => {
+                notice.close();
+                if let Ok(Notice::Serve(round)) = notice.try_recv() {
                     self.held = Held::Round(round);
                     self.serve_held();
                 }
@@ -236,28 +236,28 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_that_comes_alone_is_served_at_once() {
+    async fn lone_request_is_served_at_once() {
         let rounds = Numbers::default();
         for request in 1..PROBED {
-            let answer = poll!(Box::pin(rounds.ask(request, doubled)));
-            assert_eq!(answer, Poll::Ready(Ok((request * 2, 1))));
+            let response = poll!(Box::pin(rounds.ask(request, doubled)));
+            assert_eq!(response, Poll::Ready(Ok((request * 2, 1))));
         }
         assert_eq!(poll!(Box::pin(rounds.ask(0, doubled))), Poll::Pending, "it looks for others");
         assert_eq!(rounds.ask(7, doubled).await, Ok((14, 1)));
     }
 
     #[tokio::test]
-    async fn where_requests_meet_they_share_a_round_in_their_order() {
+    async fn concurrent_requests_share_a_round_in_order() {
         let rounds = crowded();
-        let asked = (1..=5).map(|request| rounds.ask(request, doubled));
-        let answers = futures::future::join_all(asked).await;
-        let answers: Vec<_> = answers.into_iter().map(Result::unwrap).collect();
-        assert_eq!(answers, [2, 4, 6, 8, 10].map(|answer| (answer, 5)));
+        let pending = (1..=5).map(|request| rounds.ask(request, doubled));
+        let responses = futures::future::join_all(pending).await;
+        let responses: Vec<_> = responses.into_iter().map(Result::unwrap).collect();
+        assert_eq!(responses, [2, 4, 6, 8, 10].map(|response| (response, 5)));
         assert_eq!(rounds.state.lock().crowded, ROUNDS_OF_A_CROWD, "it goes on so");
     }
 
     #[tokio::test]
-    async fn whoever_is_dropped_has_his_request_served_and_leaves_nobody_waiting() {
+    async fn dropped_request_is_still_served_and_blocks_no_other() {
         for dropped in [0, 1, 2] {
             let rounds = crowded();
             let served = RefCell::new(Vec::new());
@@ -265,30 +265,30 @@ mod tests {
                 served.borrow_mut().extend(round.iter().copied());
                 doubled(round)
             };
-            let mut asked: Vec<_> =
+            let mut pending: Vec<_> =
                 (0..3).map(|request| Box::pin(rounds.ask(request, serve))).collect();
-            for one in &mut asked {
+            for one in &mut pending {
                 assert!(poll!(one).is_pending());
             }
-            drop(asked.remove(dropped));
-            futures::future::join_all(asked).await.into_iter().for_each(|it| _ = it.unwrap());
+            drop(pending.remove(dropped));
+            futures::future::join_all(pending).await.into_iter().for_each(|it| _ = it.unwrap());
             assert_eq!(*served.borrow(), [0, 1, 2], "{dropped} was dropped");
             assert!(!rounds.state.lock().is_served);
         }
     }
 
-    type Asking<'a> = Pin<Box<dyn Future<Output = Result<(u32, usize), Unserved>> + 'a>>;
+    type PendingRequest<'a> = Pin<Box<dyn Future<Output = Result<(u32, usize), Unserved>> + 'a>>;
 
     /// While the first is served, two more come; the first of them is told to serve the next round,
     /// before or after it is dropped.
     #[tokio::test]
-    async fn the_next_round_is_served_by_one_who_waits_even_if_he_is_gone() {
+    async fn next_round_is_served_even_if_its_waiting_task_was_dropped() {
         for (when, expected) in [("never", (6, 2)), ("before", (6, 2)), ("after", (6, 2))] {
             let rounds = Numbers::default();
-            let later: RefCell<Vec<Asking<'_>>> = RefCell::default();
+            let later: RefCell<Vec<PendingRequest<'_>>> = RefCell::default();
             let first = rounds.ask(1, |round| {
                 for request in [2, 3] {
-                    let mut next: Asking<'_> = Box::pin(rounds.ask(request, doubled));
+                    let mut next: PendingRequest<'_> = Box::pin(rounds.ask(request, doubled));
                     assert!(next.as_mut().now_or_never().is_none(), "it waits");
                     later.borrow_mut().push(next);
                 }
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_round_that_panics_leaves_nobody_waiting() {
+    async fn panicking_round_leaves_no_request_waiting() {
         let rounds = crowded();
         let serve = |round: Round<u32>| {
             assert_ne!(round[0], 1, "on demand");

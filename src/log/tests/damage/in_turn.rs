@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::inflict::{Appended, REGISTERED, Scene, inflict};
 use super::judge::{judge, read_out};
-use super::table::{Damage, Outcome, Place, When, seeds};
+use super::table::{Damage, DamageSite, Outcome, When, seeds};
 use crate::log::tests::world::*;
 use crate::log::{AppendOrigin, Log, LogDirectory, PreviousRun, StorageError};
 use crate::record::batches;
@@ -60,7 +60,7 @@ fn append(
 }
 
 #[test]
-fn whatever_fails_in_a_life_nothing_that_was_appended_is_lost() {
+fn disk_failure_at_any_step_loses_no_appended_record() {
     for operation in [Operation::Grow, Operation::Write, Operation::Sync] {
         let world = World::new();
         live(&world, &mut Account::default()).unwrap();
@@ -85,7 +85,7 @@ fn whatever_fails_in_a_life_nothing_that_was_appended_is_lost() {
 }
 
 #[test]
-fn whatever_the_catalog_refuses_in_a_life_nothing_that_was_appended_is_lost() {
+fn catalog_failure_at_any_step_loses_no_appended_record() {
     for (what, fail) in [
         ("apply", MemoryCatalog::fail_apply as fn(&MemoryCatalog, u64)),
         ("flush", MemoryCatalog::fail_flush),
@@ -154,25 +154,25 @@ fn check_after(world: World, account: &Account, power: bool) {
 }
 
 #[test]
-fn however_an_opening_is_interrupted_the_next_one_ends_as_the_table_says() {
+fn opening_after_an_interrupted_one_ends_as_the_damage_table_says() {
     use Outcome::*;
     let cells = [
         (None, When::Killed, Unharmed),
         (None, When::Closed, Unharmed),
-        (Some((Damage::Missing, Place::Sealed)), When::Killed, CutAndUnclean),
-        (Some((Damage::Missing, Place::Sealed)), When::Closed, CutAndUnclean),
-        (Some((Damage::TruncatedTail, Place::ActiveBelow)), When::Closed, CutAndUnclean),
-        (Some((Damage::BitFlip, Place::ActiveAbove)), When::Killed, CutAndUnclean),
-        (Some((Damage::Duplicate, Place::Sealed)), When::Killed, Mended),
-        (Some((Damage::Missing, Place::Catalog)), When::Closed, Distrusted),
-        (Some((Damage::Missing, Place::PartitionMetadata)), When::Closed, Mended),
+        (Some((Damage::Missing, DamageSite::Sealed)), When::Killed, CutAndUnclean),
+        (Some((Damage::Missing, DamageSite::Sealed)), When::Closed, CutAndUnclean),
+        (Some((Damage::TruncatedTail, DamageSite::ActiveBelow)), When::Closed, CutAndUnclean),
+        (Some((Damage::BitFlip, DamageSite::ActiveAbove)), When::Killed, CutAndUnclean),
+        (Some((Damage::Duplicate, DamageSite::Sealed)), When::Killed, Mended),
+        (Some((Damage::Missing, DamageSite::Catalog)), When::Closed, Distrusted),
+        (Some((Damage::Missing, DamageSite::PartitionMetadata)), When::Closed, Mended),
     ];
     for (damage, when, outcome) in cells {
         for seed in seeds(0) {
             let scene = || {
                 let mut scene = Scene::play(when, seed);
-                if let Some((damage, place)) = damage {
-                    inflict(&mut scene, damage, place);
+                if let Some((damage, site)) = damage {
+                    inflict(&mut scene, damage, site);
                 }
                 scene
             };

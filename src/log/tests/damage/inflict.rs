@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use super::table::{Damage, Place, When};
+use super::table::{Damage, DamageSite, When};
 use crate::log::segment::file_name;
 use crate::log::tests::world::*;
 use crate::log::{AppendOrigin, Log, LogDirectory, LogEnvironment, OpenError, TopicConfig};
@@ -186,20 +186,22 @@ fn files(log: &Log) -> Vec<File> {
     segments.iter().map(file).collect()
 }
 
-pub fn inflict(scene: &mut Scene, damage: Damage, place: Place) {
+pub fn inflict(scene: &mut Scene, damage: Damage, site: DamageSite) {
     if damage == Damage::ReadOnly {
         scene.world.disk.set_read_only(true);
         scene.undo = Some(Box::new(|world| world.disk.set_read_only(false)));
         return;
     }
-    match place {
-        Place::Sealed | Place::ActiveBelow | Place::ActiveAbove => {
-            damage_segment(scene, damage, place);
+    match site {
+        DamageSite::Sealed | DamageSite::ActiveBelow | DamageSite::ActiveAbove => {
+            damage_segment(scene, damage, site);
         }
-        Place::Catalog => damage_catalog(scene, damage),
-        Place::MetaProperties => damage_file(scene, damage, "/data/meta.properties"),
-        Place::PartitionMetadata => damage_file(scene, damage, "/data/orders-0/partition.metadata"),
-        Place::Marker => {
+        DamageSite::Catalog => damage_catalog(scene, damage),
+        DamageSite::MetaProperties => damage_file(scene, damage, "/data/meta.properties"),
+        DamageSite::PartitionMetadata => {
+            damage_file(scene, damage, "/data/orders-0/partition.metadata")
+        }
+        DamageSite::Marker => {
             let markers = ["/data/.ottla_running", "/data/.kafka_cleanshutdown"];
             let is_there = |path: &&&str| scene.world.disk.exists(Path::new(path));
             let path = *markers.iter().find(is_there).expect("a marker");
@@ -253,28 +255,28 @@ fn make_unreadable(scene: &mut Scene, path: &Path) {
     scene.undo = Some(Box::new(move |world| world.disk.set_unreadable(&path, false)));
 }
 
-fn damage_segment(scene: &mut Scene, damage: Damage, place: Place) {
+fn damage_segment(scene: &mut Scene, damage: Damage, site: DamageSite) {
     let sealed = scene.random.random_range(0..scene.files.len() - 1);
-    let file = match place {
-        Place::Sealed => scene.files[sealed].clone(),
+    let file = match site {
+        DamageSite::Sealed => scene.files[sealed].clone(),
         _ => scene.files.last().unwrap().clone(),
     };
     if matches!(damage, Damage::ExtraFile | Damage::Duplicate) {
-        return add_segment(scene, damage, place, &file);
+        return add_segment(scene, damage, site, &file);
     }
     let bounds = scene.batches_of(&file);
     let inside: Vec<(u64, u64)> = bounds
         .iter()
         .copied()
-        .filter(|&(start, end)| match place {
-            Place::ActiveBelow => end <= scene.durable_bytes,
-            Place::ActiveAbove => start >= scene.durable_bytes,
+        .filter(|&(start, end)| match site {
+            DamageSite::ActiveBelow => end <= scene.durable_bytes,
+            DamageSite::ActiveAbove => start >= scene.durable_bytes,
             _ => true,
         })
         .collect();
     let (from, to) = (inside[0].0, inside[inside.len() - 1].1);
     // Damage to the very last batch may look like an interrupted write.
-    let before_last = if place == Place::ActiveAbove { inside[inside.len() - 1].0 } else { to };
+    let before_last = if site == DamageSite::ActiveAbove { inside[inside.len() - 1].0 } else { to };
     let at = scene.random.random_range(from..before_last);
     match damage {
         Damage::BitFlip => {
@@ -295,7 +297,7 @@ fn damage_segment(scene: &mut Scene, damage: Damage, place: Place) {
         Damage::TornBatch => {
             let (start, end) = inside[inside.len() - 1];
             let half = (start + end) / 2;
-            let cut = place == Place::ActiveAbove && scene.random.random();
+            let cut = site == DamageSite::ActiveAbove && scene.random.random();
             scene.change(&file.path, |content| match cut {
                 true => content.truncate(half as usize),
                 false => content[half as usize..end as usize].fill(0),
@@ -308,11 +310,11 @@ fn damage_segment(scene: &mut Scene, damage: Damage, place: Place) {
 }
 
 /// Adds a file with the name of a segment that does not exist.
-fn add_segment(scene: &mut Scene, damage: Damage, place: Place, file: &File) {
-    let base = match (damage, place) {
-        (Damage::ExtraFile, Place::ActiveAbove) => scene.log_end().plus(5),
-        (_, Place::ActiveAbove) => scene.recovery_point.plus(1),
-        (_, Place::ActiveBelow) => scene.recovery_point.plus(-1),
+fn add_segment(scene: &mut Scene, damage: Damage, site: DamageSite, file: &File) {
+    let base = match (damage, site) {
+        (Damage::ExtraFile, DamageSite::ActiveAbove) => scene.log_end().plus(5),
+        (_, DamageSite::ActiveAbove) => scene.recovery_point.plus(1),
+        (_, DamageSite::ActiveBelow) => scene.recovery_point.plus(-1),
         _ => Offset(scene.random.random_range(file.base.0 + 1..file.next.0)),
     };
     let content = match damage {

@@ -41,9 +41,9 @@ pub fn read_out(log: &Log, appended: &[Appended], step: usize) -> ReadOut {
             }
             Err(error) => {
                 out.errors.push(error);
-                let Some(place) = place_of(next) else { break };
-                out.refused.push(place);
-                next = appended[place].next;
+                let Some(site) = place_of(next) else { break };
+                out.refused.push(site);
+                next = appended[site].next;
             }
         }
     }
@@ -82,7 +82,7 @@ fn judge_running(scene: &mut Scene, outcome: Outcome) {
         Outcome::LeftToChecksum => assert!(out.refused.len() + out.bad_checksums > 0, "unseen"),
         other => panic!("{other:?} is nothing for a directory that is open"),
     }
-    check_told(&log, &out);
+    check_reported(&log, &out);
     let appended = log.append_as_leader(batch(2), LeaderEpoch(99), AppendOrigin::Client).is_ok()
         && directory.checkpoint_blocking().is_ok();
     assert_eq!(appended, outcome != Outcome::Offline, "appending");
@@ -104,8 +104,9 @@ fn judge_running(scene: &mut Scene, outcome: Outcome) {
         let out = read_out(&log, &scene.appended, step(scene));
         assert_eq!(out.bad_checksums, 0, "what lay on the disk is verified");
         let all = log.log_end_offset() >= scene.log_end() && out.refused.is_empty();
-        let told = !is_intact(&directory) || !log.incidents().is_empty() || !out.errors.is_empty();
-        assert!(all || told, "lost, and nobody knows: {:?}", log.recovery());
+        let is_reported =
+            !is_intact(&directory) || !log.incidents().is_empty() || !out.errors.is_empty();
+        assert!(all || is_reported, "lost, and nobody knows: {:?}", log.recovery());
     }
 }
 
@@ -117,12 +118,17 @@ pub fn judge_whatever(scene: &Scene) {
     let out = read_out(&log, &scene.appended, step(scene));
     assert_eq!(out.bad_checksums, 0, "what lay on the disk is verified");
     let all = log.log_end_offset() == scene.log_end() && log.log_start_offset() == Offset(0);
-    let told = !is_intact(&directory) || !log.incidents().is_empty() || !out.errors.is_empty();
-    assert!(all && out.refused.is_empty() || told, "lost, and nobody knows: {:?}", log.recovery());
+    let is_reported =
+        !is_intact(&directory) || !log.incidents().is_empty() || !out.errors.is_empty();
+    assert!(
+        all && out.refused.is_empty() || is_reported,
+        "lost, and nobody knows: {:?}",
+        log.recovery()
+    );
 }
 
 /// Checks that damage which a reader met is kept.
-fn check_told(log: &Log, out: &ReadOut) {
+fn check_reported(log: &Log, out: &ReadOut) {
     let is_corrupt = |error: &ReadError| matches!(error, ReadError::Corrupt { .. });
     if out.errors.iter().any(is_corrupt) {
         assert!(!log.incidents().is_empty(), "{out:?}");
@@ -154,10 +160,10 @@ fn judge_opening(scene: &mut Scene, outcome: Outcome) {
     let out = read_out(&log, &scene.appended, step(scene));
     let (log_end, recovery) = (log.log_end_offset(), log.recovery());
     assert_eq!(out.bad_checksums, 0, "what lay on the disk is verified");
-    check_told(&log, &out);
+    check_reported(&log, &out);
     let (intact, is_all) = (is_intact(&directory), log_end == scene.log_end());
-    let told = !log.incidents().is_empty() || scene.interrupted;
-    let cut = told && log_end <= scene.log_end();
+    let is_reported = !log.incidents().is_empty() || scene.interrupted;
+    let cut = is_reported && log_end <= scene.log_end();
     match outcome {
         Outcome::Unharmed | Outcome::Mended => assert!(intact && is_all, "{recovery:?}"),
         Outcome::Distrusted => assert!(!intact && is_all),

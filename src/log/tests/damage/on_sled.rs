@@ -110,7 +110,7 @@ fn harm(root: &Path, harm: Harm, random: &mut StdRng) {
 }
 
 #[test]
-fn whatever_becomes_of_a_real_catalog_no_record_is_lost_for_it() {
+fn damaged_sled_catalog_loses_no_record() {
     use Harm::*;
     for damage in
         [Deleted, EmptiedDatabase, DatabaseGone, Truncated, BitFlips, ZeroedPages, Garbage]

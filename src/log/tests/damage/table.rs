@@ -32,7 +32,7 @@ pub enum Damage {
 
 /// The damaged part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum DamageSite {
     /// A segment that is no longer written to.
     Sealed,
     /// The active segment, below the recovery point.
@@ -91,11 +91,11 @@ pub enum Outcome {
 }
 
 use Damage::*;
+use DamageSite::*;
 use Outcome::*;
-use Place::*;
 
 /// Kind and place; then the outcomes while running, after a kill, and after a clean stop.
-pub const TABLE: &[(Damage, Place, [Outcome; 3])] = &[
+pub const TABLE: &[(Damage, DamageSite, [Outcome; 3])] = &[
     (BitFlip, Sealed, [LeftToChecksum, Withheld, Withheld]),
     (BitFlip, ActiveBelow, [LeftToChecksum, Withheld, Withheld]),
     (BitFlip, ActiveAbove, [LeftToChecksum, CutAndUnclean, Senseless]),
@@ -182,10 +182,10 @@ pub fn seeds(default: u64) -> std::ops::RangeInclusive<u64> {
 }
 
 #[test]
-fn every_cell_ends_as_the_table_says() {
+fn every_damage_ends_as_the_damage_table_says() {
     let mut cells = 0;
     let mut wrong = Vec::new();
-    for (damage, place, outcomes) in TABLE {
+    for (damage, site, outcomes) in TABLE {
         for (when, outcome) in [When::Running, When::Killed, When::Closed].iter().zip(outcomes) {
             if *outcome == Senseless {
                 continue;
@@ -194,12 +194,12 @@ fn every_cell_ends_as_the_table_says() {
             for seed in seeds(8) {
                 let cell = AssertUnwindSafe(|| {
                     let mut scene = Scene::play(*when, seed);
-                    inflict(&mut scene, *damage, *place);
+                    inflict(&mut scene, *damage, *site);
                     judge(scene, *outcome);
                 });
                 if catch_unwind(cell).is_err() {
                     wrong.push(format!(
-                        "{damage:?} × {place:?} × {when:?}: {outcome:?}, seed {seed}"
+                        "{damage:?} × {site:?} × {when:?}: {outcome:?}, seed {seed}"
                     ));
                     break;
                 }
@@ -211,15 +211,15 @@ fn every_cell_ends_as_the_table_says() {
 }
 
 #[test]
-fn the_table_has_a_line_for_everything() {
+fn damage_table_has_a_row_for_every_damage_and_site() {
     let damages =
         [BitFlip, ZeroedPage, TruncatedTail, TornBatch, Missing, ExtraFile, Duplicate, Unreadable];
-    let places =
+    let sites =
         [Sealed, ActiveBelow, ActiveAbove, Catalog, MetaProperties, PartitionMetadata, Marker];
     for damage in damages {
-        for place in places {
-            let lines = TABLE.iter().filter(|(d, p, _)| (*d, *p) == (damage, place)).count();
-            assert_eq!(lines, 1, "{damage:?} × {place:?}");
+        for site in sites {
+            let lines = TABLE.iter().filter(|(d, p, _)| (*d, *p) == (damage, site)).count();
+            assert_eq!(lines, 1, "{damage:?} × {site:?}");
         }
     }
 }
@@ -231,20 +231,20 @@ fn two_damages_at_once_are_not_silent_either() {
     for seed in seeds(200) {
         let (when, column) = if random.random() { (When::Killed, 1) } else { (When::Closed, 2) };
         let mut pick = || loop {
-            let (damage, place, outcomes) = cells[random.random_range(0..cells.len())];
+            let (damage, site, outcomes) = cells[random.random_range(0..cells.len())];
             if outcomes[column] != Senseless {
-                return (*damage, *place);
+                return (*damage, *site);
             }
         };
         let (first, mut second) = (pick(), pick());
-        let is_active = |place| matches!(place, ActiveBelow | ActiveAbove);
+        let is_active = |site| matches!(site, ActiveBelow | ActiveAbove);
         while second.1 == first.1 || (is_active(first.1) && is_active(second.1)) {
             second = pick();
         }
         let pair = AssertUnwindSafe(|| {
             let mut scene = Scene::play(when, seed);
-            for (damage, place) in [first, second] {
-                inflict(&mut scene, damage, place);
+            for (damage, site) in [first, second] {
+                inflict(&mut scene, damage, site);
             }
             judge_whatever(&scene);
         });

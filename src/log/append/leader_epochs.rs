@@ -1,11 +1,11 @@
-//! Makes the start of a leader epoch (a reign) durable before its first append (rule `reigns`).
+//! Makes the start of a leader epoch durable before its first append (rule `reigns`).
 //! Many that start at the same time share one flush of the catalog.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::log::error::StorageError;
-use crate::log::partition_log::{Log, Reign};
+use crate::log::partition_log::{Log, NewEpoch};
 use crate::log::stored;
 use crate::types::LeaderEpoch;
 
@@ -14,8 +14,8 @@ impl Log {
     /// effect unless `epoch` is above the latest. Epochs that begin at the same time in one
     /// directory are made durable together, off the async workers.
     pub async fn assign_epoch(self: &Arc<Self>, epoch: LeaderEpoch) -> Result<(), StorageError> {
-        let reign = (Arc::clone(self), epoch);
-        self.shared.reigns.ask(&*self.shared.offload, reign, begin_all).await?
+        let new_epoch = (Arc::clone(self), epoch);
+        self.shared.new_epochs.submit(&*self.shared.offload, new_epoch, begin_all).await?
     }
 
     /// As [`Log::assign_epoch`], on the caller's thread.
@@ -32,17 +32,18 @@ impl Log {
 }
 
 /// Begins leader epochs in logs of one directory. Returns a result for each, in their order.
-fn begin_all(reigns: Vec<Reign>) -> Vec<Result<(), StorageError>> {
+fn begin_all(new_epochs: Vec<NewEpoch>) -> Vec<Result<(), StorageError>> {
     let begun: Vec<Result<(), StorageError>> =
-        reigns.iter().map(|(log, epoch)| log.begin(*epoch)).collect();
+        new_epochs.iter().map(|(log, epoch)| log.begin(*epoch)).collect();
     let is_new =
         |log: &Log, epoch: LeaderEpoch| log.ends.durable_epoch.load(Ordering::Acquire) < epoch.0;
-    let unstored: Vec<bool> = reigns
+    let unstored: Vec<bool> = new_epochs
         .iter()
         .zip(&begun)
         .map(|((log, epoch), begun)| begun.is_ok() && is_new(log, *epoch))
         .collect();
-    let to_store = || reigns.iter().zip(&unstored).filter_map(|(reign, it)| it.then_some(reign));
+    let to_store =
+        || new_epochs.iter().zip(&unstored).filter_map(|(new_epoch, it)| it.then_some(new_epoch));
     let Some((first, _)) = to_store().next() else { return begun };
     let stored = first.shared.gate.durably(|batch| {
         // Nothing is stored for a closed log.
@@ -51,7 +52,7 @@ fn begin_all(reigns: Vec<Reign>) -> Vec<Result<(), StorageError>> {
             stored::put_epochs(batch, log);
         }
     });
-    let outcome = |((log, epoch), (begun, unstored)): (&Reign, (_, &bool))| match &stored {
+    let outcome = |((log, epoch), (begun, unstored)): (&NewEpoch, (_, &bool))| match &stored {
         Ok(()) if *unstored => {
             log.ends.durable_epoch.fetch_max(epoch.0, Ordering::AcqRel);
             Ok(())
@@ -59,5 +60,5 @@ fn begin_all(reigns: Vec<Reign>) -> Vec<Result<(), StorageError>> {
         Err(error) if *unstored => Err(log.poison_always(StorageError::Catalog(error.clone()))),
         Ok(()) | Err(_) => begun,
     };
-    reigns.iter().zip(begun.into_iter().zip(&unstored)).map(outcome).collect()
+    new_epochs.iter().zip(begun.into_iter().zip(&unstored)).map(outcome).collect()
 }
