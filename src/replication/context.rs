@@ -16,12 +16,12 @@ use crate::types::{Clock, NodeId};
 
 /// The brokers, as the partitions need them.
 #[derive(Debug, Default)]
-pub(super) struct World {
+pub(super) struct Brokers {
     pub(super) standings: Standings,
     pub(super) racks: BTreeMap<NodeId, String>,
 }
 
-impl World {
+impl Brokers {
     pub(super) fn of(image: &Image) -> Self {
         let standing = |broker: &BrokerRegistration| BrokerStanding {
             broker_epoch: broker.broker_epoch,
@@ -44,7 +44,7 @@ pub(super) struct NodeContext {
     pub(super) options: ReplicaOptions,
     pub(super) host: Arc<dyn ReplicaHost>,
     pub(super) clock: Arc<dyn Clock>,
-    pub(super) world: ArcSwap<World>,
+    pub(super) brokers: ArcSwap<Brokers>,
     pub(super) suspects: Suspects,
     pub(super) traffic: Traffic,
     pub(super) throttle: Throttle,
@@ -52,7 +52,7 @@ pub(super) struct NodeContext {
 
 impl NodeContext {
     /// The time until more throttled bytes may go that way.
-    pub(super) fn rest(&self, side: Side) -> Option<Duration> {
+    pub(super) fn throttle_time(&self, side: Side) -> Option<Duration> {
         self.throttle.of(side).wait(self.host.replication_rate(side), self.clock.monotonic())
     }
 

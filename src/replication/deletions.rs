@@ -34,7 +34,7 @@ impl Deletion {
     fn outcome(&self) -> Option<Result<Offset, ErrorCode>> {
         match self.partition.low_watermark() {
             Ok(low_watermark) if low_watermark < self.offset => None,
-            told => Some(told),
+            finished => Some(finished),
         }
     }
 
@@ -49,9 +49,9 @@ impl Replicas {
     /// Does not wait for followers. The results are in the order given.
     pub async fn delete_records(
         &self,
-        asked: Vec<(TopicPartition, Offset)>,
+        offsets: Vec<(TopicPartition, Offset)>,
     ) -> Vec<Result<Deletion, ErrorCode>> {
-        let deletions = asked.into_iter().map(|(name, offset)| async move {
+        let deletions = offsets.into_iter().map(|(name, offset)| async move {
             let partition = self.partition(&name)?;
             let offset = partition.delete_records(offset).await?;
             let low_watermark = partition.low_watermark()?;

@@ -67,8 +67,8 @@ impl Replicas {
             let (space, logs) = (None, Vec::new());
             return DirectoryDescription { path, is_offline: true, is_cordoned, space, logs };
         }
-        let asked = Arc::clone(directory);
-        let space = match offload(&*self.offload, move || asked.space()).await {
+        let measured = Arc::clone(directory);
+        let space = match offload(&*self.offload, move || measured.space()).await {
             Ok(Ok(space)) => Some(space),
             Ok(Err(_)) | Err(_) => None,
         };

@@ -1,5 +1,5 @@
-//! Comparisons of leader epochs, for both sides of replication: is a request from our reign, and
-//! where do two logs diverge (rules `ends`, `cuts` and `divergence`).
+//! Comparisons of leader epochs, for both sides of replication: is a request from our leader epoch,
+//! and where do two logs diverge (rules `ends`, `cuts` and `divergence`).
 
 pub use crate::log::EpochEnd;
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_of_another_reign_is_told_so() {
+    fn other_leader_epoch_is_fenced_or_unknown() {
         let ours = LeaderEpoch(5);
         assert_eq!(check_leader_epoch(LeaderEpoch::NONE, ours), Ok(()));
         assert_eq!(check_leader_epoch(LeaderEpoch(5), ours), Ok(()));

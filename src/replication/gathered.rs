@@ -66,7 +66,7 @@ impl FetchSpec {
 struct Part {
     wanted: FetchPartition,
     found: Result<Arc<Partition>, ErrorCode>,
-    answer: FetchedPartition,
+    response: FetchedPartition,
     /// What counts towards `min_bytes`. It includes records that have come since the answer was read.
     ready_bytes: usize,
     /// The offset after these records.
@@ -87,8 +87,8 @@ impl Part {
     fn is_urgent(&self, is_follower: bool) -> bool {
         // DeleteRecords may wait for a follower that still has records which its leader has dropped.
         let theirs = self.wanted.log_start_offset;
-        self.answer.is_urgent()
-            || (is_follower && theirs != Offset::UNKNOWN && theirs < self.answer.log_start_offset)
+        self.response.is_urgent()
+            || (is_follower && theirs != Offset::UNKNOWN && theirs < self.response.log_start_offset)
     }
 }
 
@@ -128,11 +128,11 @@ impl<'a> Gathered<'a> {
         wanted: FetchPartition,
         found: Result<Arc<Partition>, ErrorCode>,
     ) {
-        let answer = FetchedPartition::failed(ErrorCode::None, None);
+        let response = FetchedPartition::failed(ErrorCode::None, None);
         self.parts.push(Part {
             wanted,
             found,
-            answer,
+            response,
             ready_bytes: 0,
             counted_to: Offset::UNKNOWN,
         });
@@ -156,7 +156,7 @@ impl<'a> Gathered<'a> {
     /// Looks again at a partition that may have moved.
     pub(super) async fn refresh(&mut self, index: usize) {
         // A follower's offset is its acknowledgement, so it is read from no other.
-        match self.spec.replica.is_none() && self.parts[index].answer.size_bytes() > 0 {
+        match self.spec.replica.is_none() && self.parts[index].response.size_bytes() > 0 {
             true => self.count_new(index).await,
             false => self.read(index).await,
         }
@@ -165,8 +165,8 @@ impl<'a> Gathered<'a> {
     /// Reads a partition from its fetch offset on, in the place of its former answer.
     pub(super) async fn read(&mut self, index: usize) {
         let part = &mut self.parts[index];
-        self.size_bytes -= part.answer.size_bytes();
-        self.held_bytes -= part.answer.records.len();
+        self.size_bytes -= part.response.size_bytes();
+        self.held_bytes -= part.response.records.len();
         self.ready_bytes -= std::mem::take(&mut part.ready_bytes);
         let limits = ReadLimits {
             max_bytes: part
@@ -178,13 +178,13 @@ impl<'a> Gathered<'a> {
         };
         self.yield_if_due().await;
         let part = &self.parts[index];
-        let answer = self.read_from(&part.found, &part.wanted, limits).await;
-        self.size_bytes += answer.size_bytes();
-        self.held_bytes += answer.records.len();
-        self.unyielded_bytes += answer.size_bytes();
+        let response = self.read_from(&part.found, &part.wanted, limits).await;
+        self.size_bytes += response.size_bytes();
+        self.held_bytes += response.records.len();
+        self.unyielded_bytes += response.size_bytes();
         let part = &mut self.parts[index];
-        part.count(&answer);
-        part.answer = answer;
+        part.count(&response);
+        part.response = response;
         self.ready_bytes += part.ready_bytes;
         self.is_urgent |= part.is_urgent(self.spec.replica.is_some());
     }
@@ -227,8 +227,8 @@ impl<'a> Gathered<'a> {
             Ok(partition) => partition,
             Err(error) => return FetchedPartition::failed(*error, None),
         };
-        if let Some(answer) = partition.read(ReadMode::Cached, wanted, &self.reader, limits) {
-            return answer;
+        if let Some(response) = partition.read(ReadMode::Cached, wanted, &self.reader, limits) {
+            return response;
         }
         let acknowledges = self.spec.replica.is_some_and(|(node, _)| !partition.is_behind(node));
         let (partition, wanted, reader) =
@@ -246,19 +246,19 @@ impl<'a> Gathered<'a> {
     /// Reads what was only counted, counts the traffic, and returns the answers.
     pub(super) async fn finish(mut self) -> Vec<FetchedPartition> {
         for index in 0..self.parts.len() {
-            if self.parts[index].counted_to != self.parts[index].answer.next_offset {
+            if self.parts[index].counted_to != self.parts[index].response.next_offset {
                 self.read(index).await;
             }
         }
         let flow = if self.spec.replica.is_some() { Flow::Replicated } else { Flow::Consumed };
         for part in &self.parts {
-            if let (Ok(partition), size_bytes @ 1..) = (&part.found, part.answer.size_bytes()) {
+            if let (Ok(partition), size_bytes @ 1..) = (&part.found, part.response.size_bytes()) {
                 partition.pass(flow, size_bytes);
                 if let Some((node, _)) = self.spec.replica {
                     partition.pace_sending(node, size_bytes);
                 }
             }
         }
-        self.parts.into_iter().map(|part| part.answer).collect()
+        self.parts.into_iter().map(|part| part.response).collect()
     }
 }

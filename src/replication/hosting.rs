@@ -50,7 +50,7 @@ impl HostError {
     }
 }
 
-type Place = (Arc<LogDirectory>, Arc<Log>);
+type LogInDirectory = (Arc<LogDirectory>, Arc<Log>);
 
 impl Replicas {
     /// Returns the replica that the metadata assigns to this node, and creates its log if there is
@@ -119,9 +119,9 @@ impl Replicas {
         &self,
         image: &Image,
         replica: &LocalReplica,
-    ) -> Result<Option<Place>, HostError> {
+    ) -> Result<Option<LogInDirectory>, HostError> {
         let (name, owner) = (&replica.topic_partition, owner(image));
-        let mut found: Vec<Place> = Vec::new();
+        let mut found: Vec<LogInDirectory> = Vec::new();
         for directory in self.online_directories() {
             let Some(log) = directory.log(name) else { continue };
             if log.topic_id() == replica.topic_id {
@@ -137,8 +137,9 @@ impl Replicas {
         if wanted.is_some_and(|wanted| self.is_offline_here(wanted)) {
             return Err(HostError::Offline);
         }
-        let is_wanted = |(directory, _): &Place| Some(directory.directory_id()) == wanted;
-        let has_most = |(_, (_, log)): &(usize, &Place)| (log.latest_epoch(), log.log_end_offset());
+        let is_wanted = |(directory, _): &LogInDirectory| Some(directory.directory_id()) == wanted;
+        let has_most =
+            |(_, (_, log)): &(usize, &LogInDirectory)| (log.latest_epoch(), log.log_end_offset());
         let chosen = found
             .iter()
             .position(is_wanted)
@@ -171,7 +172,7 @@ impl Replicas {
         image: &Image,
         replica: &LocalReplica,
         config: TopicConfig,
-    ) -> Result<Place, HostError> {
+    ) -> Result<LogInDirectory, HostError> {
         let directory = Arc::clone(self.directory_for(image, replica).ok_or(HostError::Offline)?);
         let topic_partition = replica.topic_partition.clone();
         // A replica that is added later learns from the others which producers have written to the

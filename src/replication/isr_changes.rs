@@ -34,16 +34,16 @@ pub(super) async fn put(
             partition_epoch: proposal.partition_epoch,
             isr: proposal.isr.clone(),
         };
-        let answer = tokio::time::timeout(ATTEMPT_TIMEOUT, controller.alter_partition(change))
+        let response = tokio::time::timeout(ATTEMPT_TIMEOUT, controller.alter_partition(change))
             .await
             .unwrap_or(Err(ErrorCode::RequestTimedOut));
         tracing::debug!(
             partition = %partition.topic_partition(),
             proposed = ?proposal.isr,
-            ?answer,
+            answer = ?response,
             "put an ISR change to the controller"
         );
-        if !partition.isr_answered(&proposal, answer) {
+        if !partition.on_isr_response(&proposal, response) {
             return;
         }
         tokio::time::sleep(pause).await;

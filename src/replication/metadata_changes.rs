@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 
-use super::context::World;
+use super::context::Brokers;
 use super::fetcher::Fetchers;
 use super::partition::Registration;
 use super::replicas::{Hosted, Replicas};
@@ -78,7 +78,7 @@ impl Replicas {
     async fn apply(&self, known: &Image, image: &Arc<Image>, fetchers: &Fetchers) {
         let delta = broker_delta(known, image, self.context.node);
         if delta.brokers_changed {
-            self.context.world.store(Arc::new(World::of(image)));
+            self.context.brokers.store(Arc::new(Brokers::of(image)));
         }
         self.give_up(&delta.removed).await;
         // Settings come before the roles. A leader that learns of a smaller ISR and of a higher

@@ -79,9 +79,9 @@ impl Replicas {
         if log.directory_id() == wanted {
             return Ok(());
         }
-        let (topic_id, place) = (partition.topic_id(), name.clone());
+        let (topic_id, topic_partition) = (partition.topic_id(), name.clone());
         let (config, start) = ((*log.config()).clone(), log.log_start_offset());
-        let make = move || to.create_future_blocking(&place, topic_id, config, start);
+        let make = move || to.create_future_blocking(&topic_partition, topic_id, config, start);
         let made = offload(&*self.offload, make).await;
         made.map_err(StorageError::from)
             .map_err(CreateError::from)
@@ -154,18 +154,18 @@ impl Replicas {
                 self.moves.changed.notified().await;
                 continue;
             }
-            let mut rest = Duration::ZERO;
+            let mut pause = Duration::ZERO;
             for (name, to) in under_way {
-                while let Some(rest) = self.context.rest(Side::Moving) {
-                    tokio::time::sleep(rest).await;
+                while let Some(throttle_time) = self.context.throttle_time(Side::Moving) {
+                    tokio::time::sleep(throttle_time).await;
                 }
                 match self.step(&name, to).await {
                     Step::Copied(took) => tokio::time::sleep(took).await,
                     Step::Over => {}
-                    Step::Failed => rest = PAUSE_AFTER_FAILURE,
+                    Step::Failed => pause = PAUSE_AFTER_FAILURE,
                 }
             }
-            tokio::time::sleep(rest).await;
+            tokio::time::sleep(pause).await;
         }
     }
 

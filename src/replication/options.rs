@@ -20,7 +20,7 @@ pub struct IsrChange {
     pub topic: TopicName,
     pub topic_id: TopicId,
     pub partition: PartitionId,
-    /// The reign in which it is proposed.
+    /// The leader epoch in which it is proposed.
     pub leader_epoch: LeaderEpoch,
     /// The version of the partition that it is based on.
     pub partition_epoch: PartitionEpoch,

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 
 use super::chosen::ChosenDirectories;
 use super::context::NodeContext;
-use super::fetcher::Way;
+use super::fetcher::Peers;
 use super::misplaced::Misplaced;
 use super::move_targets::MoveTargets;
 use super::options::{AlterIsr, ReplicaHost, ReplicaOptions};
@@ -67,7 +67,7 @@ pub struct Replicas {
     pub(super) moves: MoveTargets,
     pub(super) metadata: Arc<dyn MetadataSource>,
     pub(super) alter_isr: Arc<dyn AlterIsr>,
-    pub(super) way: Arc<Way>,
+    pub(super) peers: Arc<Peers>,
     pub(super) repairer: Repairer,
     pub(super) offload: Arc<dyn Offload>,
     pub(super) hosted: RwLock<BTreeMap<TopicPartition, Hosted>>,
@@ -99,12 +99,12 @@ impl Replicas {
             options: parts.options,
             host: parts.host,
             clock: parts.clock,
-            world: ArcSwap::default(),
+            brokers: ArcSwap::default(),
             suspects: Suspects::default(),
             traffic: Traffic::default(),
             throttle: Throttle::default(),
         });
-        let way = Way::new(
+        let peers = Peers::new(
             Arc::clone(&context),
             parts.network,
             Arc::clone(&parts.metadata),
@@ -113,8 +113,8 @@ impl Replicas {
         );
         Arc::new(Self {
             context,
-            repairer: Repairer::new(Arc::clone(&way)),
-            way,
+            repairer: Repairer::new(Arc::clone(&peers)),
+            peers,
             directories: parts.directories,
             unopened: parts.unopened,
             misplaced: Misplaced::default(),

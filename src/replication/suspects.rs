@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_suspicion_ends_with_an_answer_another_incarnation_or_time() {
+    fn leader_suspicion_ends_on_response_new_broker_epoch_or_timeout() {
         let (node, epoch) = (NodeId(1), BrokerEpoch(7));
         let at = |ms| Monotonic(Duration::from_millis(ms));
         let suspects = Suspects::default();

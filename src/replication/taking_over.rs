@@ -24,22 +24,22 @@ pub enum Service {
 }
 
 impl Replicas {
-    /// Waits for those of `places` that this node leads by its newest metadata but has not taken
-    /// over yet, or whose leader is being given up. That takes a moment, and no longer than
+    /// Waits for those of `partitions` that this node leads by its newest metadata but has not
+    /// taken over yet, or whose leader is being given up. That takes a moment, and no longer than
     /// `at_most`. The future may be dropped at any time.
     pub async fn until_leading(
         &self,
-        places: impl FnOnce() -> Vec<TopicPartition>,
+        partitions: impl FnOnce() -> Vec<TopicPartition>,
         at_most: Duration,
     ) {
-        self.until_in(Service::Leading, places, at_most).await;
+        self.until_in(Service::Leading, partitions, at_most).await;
     }
 
     /// Does the same as [`Self::until_leading`], for any service.
     pub async fn until_in(
         &self,
         service: Service,
-        places: impl FnOnce() -> Vec<TopicPartition>,
+        partitions: impl FnOnce() -> Vec<TopicPartition>,
         at_most: Duration,
     ) {
         if at_most.is_zero() || (self.has_applied_all() && !self.may_suspect_any()) {
@@ -48,15 +48,15 @@ impl Replicas {
         let now = self.context.clock.monotonic();
         let applied_for = self.applying.lock().map_or(Duration::ZERO, |since| now.since(since));
         let patience = PATIENCE.saturating_sub(applied_for).min(at_most);
-        let mut places = places();
+        let mut partitions = partitions();
         let taken_over = async {
             let mut applied = self.applied();
-            while let Some(place) = places.last() {
-                if self.is_taking_over(place, service) {
+            while let Some(name) = partitions.last() {
+                if self.is_taking_over(name, service) {
                     // Look again whether or not something was applied.
                     let _ = tokio::time::timeout(LOOK_AGAIN, applied.changed()).await;
                 } else {
-                    places.pop();
+                    partitions.pop();
                 }
             }
         };
@@ -64,9 +64,9 @@ impl Replicas {
         let _ = tokio::time::timeout(patience, taken_over).await;
     }
 
-    fn is_taking_over(&self, place: &TopicPartition, service: Service) -> bool {
+    fn is_taking_over(&self, name: &TopicPartition, service: Service) -> bool {
         let (image, node) = (self.image(), self.node_id());
-        let Some(wanted) = image.partition(place) else { return false };
+        let Some(wanted) = image.partition(name) else { return false };
         // The leader's successor is found within a moment, and may be this node.
         let leader = wanted.leader.and_then(|leader| image.broker(leader));
         if wanted.in_isr(node) && leader.is_some_and(|leader| self.is_suspect(leader)) {
@@ -76,7 +76,7 @@ impl Replicas {
         let follows = service == Service::Reading && wanted.is_replica(node);
         (leads || follows)
             && !self.has_applied_all()
-            && match self.partition(place) {
+            && match self.partition(name) {
                 Ok(partition) if leads => partition.leading_epoch().is_err(),
                 Ok(partition) => !partition.is_in_service(),
                 Err(error) => error != ErrorCode::KafkaStorageError,

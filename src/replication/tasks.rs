@@ -20,12 +20,12 @@ impl Replicas {
     /// Begins to follow the metadata. A second call does nothing.
     pub fn start(self: &Arc<Self>) {
         let Some(proposals) = self.proposed.lock().take() else { return };
-        let fetchers = Fetchers::new(Arc::clone(&self.way));
+        let fetchers = Fetchers::new(Arc::clone(&self.peers));
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(self).follow_metadata(Arc::clone(&fetchers)));
         tasks.spawn(Arc::clone(self).serve_isrs(proposals));
         tasks.spawn(Arc::clone(self).watch_directories());
-        tasks.spawn(Arc::clone(self).correct_places());
+        tasks.spawn(Arc::clone(self).report_misplaced());
         tasks.spawn(Arc::clone(self).move_replicas());
         tasks.spawn(Arc::clone(self).mend_what_is_reported());
         tasks.spawn(Arc::clone(self).follow_log_starts_without_room());
@@ -78,7 +78,7 @@ impl Replicas {
     }
 
     /// Reports replicas that lie elsewhere than the metadata says, until the metadata is right.
-    async fn correct_places(self: Arc<Self>) {
+    async fn report_misplaced(self: Arc<Self>) {
         loop {
             let misplaced = self.misplaced.all();
             if misplaced.is_empty() {

@@ -10,7 +10,7 @@ use crate::metadata::{Image, Topic};
 use crate::types::{Monotonic, NodeId, PartitionId};
 
 /// After this time, in seconds, a replica looks again, since the rate may have changed.
-const LONGEST_REST_S: f64 = 1.0;
+const LONGEST_THROTTLE_S: f64 = 1.0;
 
 /// What a throttled replica does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -136,7 +136,7 @@ impl Pace {
     /// The time until more may pass.
     pub(super) fn wait(&self, rate: u64, now: Monotonic) -> Option<Duration> {
         let seconds = owed(*self.0.lock(), rate, now) / rate.max(1) as f64;
-        (seconds > 0.0).then(|| Duration::from_secs_f64(seconds.min(LONGEST_REST_S)))
+        (seconds > 0.0).then(|| Duration::from_secs_f64(seconds.min(LONGEST_THROTTLE_S)))
     }
 }
 
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_named_replicas_are_throttled() {
+    fn throttled_replicas_list_selects_only_named_replicas() {
         for (list, partition, expected) in [
             (None, 0, false),
             (Some(""), 0, false),
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_take_their_time() {
+    fn throttle_time_follows_bytes_and_rate() {
         let pace = Pace::default();
         let at = |ms| Monotonic(Duration::from_millis(ms));
         assert_eq!(pace.wait(1_000, at(0)), None);

@@ -53,20 +53,20 @@ impl Replicas {
         leader: NodeId,
         followers: &BTreeMap<TopicPartition, Arc<Partition>>,
     ) -> Result<(), ClientError> {
-        let Some(address) = self.way.address_of(leader) else { return Ok(()) };
+        let Some(address) = self.peers.address_of(leader) else { return Ok(()) };
         let client = ClientOptions {
-            client_id: format!("broker-{}-without-room", self.way.node()),
+            client_id: format!("broker-{}-without-room", self.peers.node()),
             connect_timeout: PATIENCE,
             request_timeout: PATIENCE,
             ..ClientOptions::default()
         };
-        let connection = Connection::connect(self.way.network(), &address, client).await?;
-        let request = request(self.way.node(), followers.keys());
+        let connection = Connection::connect(self.peers.network(), &address, client).await?;
+        let request = request(self.peers.node(), followers.keys());
         for topic in connection.call(&request).await?.topics {
-            for answer in topic.partitions.iter().filter(|answer| answer.error_code == 0) {
-                let name = TopicPartition::new(&*topic.name, answer.partition_index);
+            for listed in topic.partitions.iter().filter(|listed| listed.error_code == 0) {
+                let name = TopicPartition::new(&*topic.name, listed.partition_index);
                 if let Some(partition) = followers.get(&name) {
-                    partition.follow_far_log_start(Offset(answer.offset)).await;
+                    partition.follow_far_log_start(Offset(listed.offset)).await;
                 }
             }
         }

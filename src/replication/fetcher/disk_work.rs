@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
 
-use super::Way;
+use super::Peers;
 use super::request::PartitionFetch;
 use crate::replication::follower::Cut;
 use crate::replication::partition::{Followed, FollowedRecords, Partition};
@@ -67,31 +67,32 @@ impl DiskWork {
     /// Appends the records of one response. No acknowledgement waits for those that `catch_up`.
     pub(super) fn append(
         &mut self,
-        way: &Arc<Way>,
-        answers: Vec<(PartitionFetch, FollowedRecords)>,
+        peers: &Arc<Peers>,
+        responses: Vec<(PartitionFetch, FollowedRecords)>,
         catch_up: bool,
     ) {
-        if answers.is_empty() {
+        if responses.is_empty() {
             return;
         }
         self.appends += 1;
-        let fetches: Vec<PartitionFetch> = answers.iter().map(|(fetch, _)| fetch.clone()).collect();
+        let fetches: Vec<PartitionFetch> =
+            responses.iter().map(|(fetch, _)| fetch.clone()).collect();
         self.waiting.extend(fetches.iter().map(|fetch| fetch.partition.topic_partition().clone()));
         let job = move || {
-            let append = |(fetch, answer): (PartitionFetch, _)| {
-                let next = fetch.partition.followed_blocking(&fetch.ask, answer);
+            let append = |(fetch, followed_records): (PartitionFetch, _)| {
+                let next = fetch.partition.followed_blocking(&fetch.params, followed_records);
                 (fetch, next)
             };
-            answers.into_iter().map(append).collect()
+            responses.into_iter().map(append).collect()
         };
-        let way = Arc::clone(way);
+        let peers = Arc::clone(peers);
         self.jobs.push(Box::pin(async move {
             let appended = match catch_up {
-                true => offload_bulk(&*way.offload, job).await,
-                false => offload(&*way.offload, job).await,
+                true => offload_bulk(&*peers.offload, job).await,
+                false => offload(&*peers.offload, job).await,
             };
             let lost = |fetch: PartitionFetch| {
-                fetch.partition.fetch_lost(&fetch.ask, true);
+                fetch.partition.fetch_lost(&fetch.params, true);
                 (fetch, Followed::Done { appended: false })
             };
             Ended::Appended(appended.unwrap_or_else(|_| fetches.into_iter().map(lost).collect()))
@@ -107,10 +108,10 @@ impl DiskWork {
         });
     }
 
-    pub(super) fn cut(&mut self, way: &Arc<Way>, partition: &Arc<Partition>, cut: Cut) {
-        let (way, partition) = (Arc::clone(way), Arc::clone(partition));
+    pub(super) fn cut(&mut self, peers: &Arc<Peers>, partition: &Arc<Partition>, cut: Cut) {
+        let (peers, partition) = (Arc::clone(peers), Arc::clone(partition));
         self.hold(partition.topic_partition().clone(), async move {
-            let _turn = way.trims.acquire().await;
+            let _turn = peers.trims.acquire().await;
             partition.cut(cut).await;
         });
     }
@@ -139,7 +140,7 @@ impl DiskWork {
     /// Moves a log's start, unless it is moving already. The partition fetches again from `not_before` on.
     pub(super) fn move_start(
         &mut self,
-        way: &Arc<Way>,
+        peers: &Arc<Peers>,
         partition: &Arc<Partition>,
         log_start: Offset,
         not_before: Monotonic,
@@ -148,9 +149,9 @@ impl DiskWork {
         if self.moving_start.insert(name.clone(), not_before).is_some() {
             return;
         }
-        let (way, partition) = (Arc::clone(way), Arc::clone(partition));
+        let (peers, partition) = (Arc::clone(peers), Arc::clone(partition));
         self.jobs.push(Box::pin(async move {
-            let _turn = way.trims.acquire().await;
+            let _turn = peers.trims.acquire().await;
             Ended::StartMoved {
                 partition: name,
                 has_failed: !partition.follow_log_start(log_start).await,

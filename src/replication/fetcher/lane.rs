@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 
-use super::Way;
+use super::Peers;
 use super::request::{
     Limits, OLDEST_FETCH, PartitionFetch, Portion, bounds_requests, fetch_request, listed_offset,
 };
-use super::session::Terms;
+use super::session::SessionFields;
 use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
 use crate::types::{ErrorCode, Monotonic, NodeId, Offset};
@@ -28,7 +28,7 @@ pub(super) enum FetchError {
 
 impl FetchError {
     /// True if the error suggests that the leader's process is gone. Silence does not.
-    pub(super) fn says_dead(&self) -> bool {
+    pub(super) fn suggests_dead_leader(&self) -> bool {
         match self {
             FetchError::Client(error) => {
                 matches!(error, ClientError::Refused { .. } | ClientError::Closed { .. })
@@ -39,22 +39,22 @@ impl FetchError {
 }
 
 /// The response to a fetch, and its connection if it can be used again.
-pub(super) struct Landed {
+pub(super) struct FetchReply {
     pub(super) connection: Option<Connection>,
     pub(super) response: Result<FetchResponse, FetchError>,
 }
 
 /// A fetch under way.
-pub(super) struct Flight {
-    pub(super) asked: Arc<Vec<PartitionFetch>>,
+pub(super) struct InFlightFetch {
+    pub(super) fetches: Arc<Vec<PartitionFetch>>,
     pub(super) since: Monotonic,
     is_incremental: bool,
-    coming: BoxFuture<'static, Landed>,
+    coming: BoxFuture<'static, FetchReply>,
 }
 
 /// The result of a fetch.
-pub(super) struct Returned {
-    pub(super) asked: Arc<Vec<PartitionFetch>>,
+pub(super) struct CompletedFetch {
+    pub(super) fetches: Arc<Vec<PartitionFetch>>,
     /// True if partitions that the response does not mention are unchanged.
     pub(super) is_incremental: bool,
     pub(super) response: Result<FetchResponse, FetchError>,
@@ -64,7 +64,7 @@ pub(super) struct Returned {
 #[derive(Default)]
 pub(super) struct Lane {
     connection: Option<Connection>,
-    flight: Option<Flight>,
+    flight: Option<InFlightFetch>,
     pub(super) portion: Portion,
 }
 
@@ -84,46 +84,58 @@ impl Lane {
     }
 
     /// Sends a fetch of these partitions alone.
-    pub(super) fn launch(&mut self, way: &Arc<Way>, leader: NodeId, asked: Vec<PartitionFetch>) {
-        let terms = Terms::without_session(asked.len());
-        let max_wait = self.portion.max_wait(&way.context.options);
-        self.launch_with(way, leader, asked, terms, max_wait);
+    pub(super) fn launch(
+        &mut self,
+        peers: &Arc<Peers>,
+        leader: NodeId,
+        fetches: Vec<PartitionFetch>,
+    ) {
+        let session_fields = SessionFields::without_session(fetches.len());
+        let max_wait = self.portion.max_wait(&peers.context.options);
+        self.launch_with(peers, leader, fetches, session_fields, max_wait);
     }
 
     /// Sends a fetch of a session.
     pub(super) fn launch_with(
         &mut self,
-        way: &Arc<Way>,
+        peers: &Arc<Peers>,
         leader: NodeId,
-        asked: Vec<PartitionFetch>,
-        terms: Terms,
+        fetches: Vec<PartitionFetch>,
+        session_fields: SessionFields,
         max_wait: Duration,
     ) {
-        let is_incremental = terms.is_incremental();
-        let asked = Arc::new(asked);
+        let is_incremental = session_fields.is_incremental();
+        let fetches = Arc::new(fetches);
         let connection = self.connection.take().filter(|connection| !connection.is_closed());
-        let since = way.context.clock.monotonic();
-        let limits = Limits { max_bytes: self.portion.max_bytes(&way.context.options), max_wait };
-        let coming = fly(Arc::clone(way), leader, connection, Arc::clone(&asked), (terms, limits));
-        self.flight = Some(Flight { asked, since, is_incremental, coming: Box::pin(coming) });
+        let since = peers.context.clock.monotonic();
+        let limits = Limits { max_bytes: self.portion.max_bytes(&peers.context.options), max_wait };
+        let coming = connect_and_fetch(
+            Arc::clone(peers),
+            leader,
+            connection,
+            Arc::clone(&fetches),
+            (session_fields, limits),
+        );
+        self.flight =
+            Some(InFlightFetch { fetches, since, is_incremental, coming: Box::pin(coming) });
     }
 
     /// Waits for the fetch under way, or for ever if there is none. The future may be dropped.
-    pub(super) async fn landing(&mut self) -> Returned {
+    pub(super) async fn completion(&mut self) -> CompletedFetch {
         let Some(flight) = &mut self.flight else { return futures::future::pending().await };
-        let landed = (&mut flight.coming).await;
-        let (asked, is_incremental) = (Arc::clone(&flight.asked), flight.is_incremental);
+        let done = (&mut flight.coming).await;
+        let (fetches, is_incremental) = (Arc::clone(&flight.fetches), flight.is_incremental);
         self.flight = None;
-        self.connection = landed.connection;
-        Returned { asked, is_incremental, response: landed.response }
+        self.connection = done.connection;
+        CompletedFetch { fetches, is_incremental, response: done.response }
     }
 
     /// Gives up the fetch under way, and closes its connection so that the leader stops waiting
     /// too.
     pub(super) fn abandon(&mut self) {
         if let Some(flight) = self.flight.take() {
-            for asked in flight.asked.iter() {
-                asked.partition.fetch_lost(&asked.ask, false);
+            for fetch in flight.fetches.iter() {
+                fetch.partition.fetch_lost(&fetch.params, false);
             }
         }
     }
@@ -132,11 +144,11 @@ impl Lane {
     pub(super) async fn locate(
         &mut self,
         node: NodeId,
-        asked: &PartitionFetch,
+        fetch: &PartitionFetch,
     ) -> Result<(Offset, Offset), ErrorCode> {
         let connection = self.connection.as_ref().ok_or(ErrorCode::NetworkException)?;
         let mut bounds = [Offset::UNKNOWN; 2];
-        for (request, bound) in bounds_requests(node, asked).iter().zip(&mut bounds) {
+        for (request, bound) in bounds_requests(node, fetch).iter().zip(&mut bounds) {
             let response = connection.call(request).await.map_err(|error| {
                 tracing::warn!(%error, "cannot ask the leader for its log's bounds");
                 ErrorCode::NetworkException
@@ -147,48 +159,48 @@ impl Lane {
     }
 }
 
-async fn fly(
-    way: Arc<Way>,
+async fn connect_and_fetch(
+    peers: Arc<Peers>,
     leader: NodeId,
     connection: Option<Connection>,
-    asked: Arc<Vec<PartitionFetch>>,
-    (terms, limits): (Terms, Limits),
-) -> Landed {
+    fetches: Arc<Vec<PartitionFetch>>,
+    (session_fields, limits): (SessionFields, Limits),
+) -> FetchReply {
     let connection = match connection {
         Some(connection) => connection,
-        None => match connect(&way, leader).await {
+        None => match connect(&peers, leader).await {
             Ok(connection) => connection,
-            Err(error) => return Landed { connection: None, response: Err(error) },
+            Err(error) => return FetchReply { connection: None, response: Err(error) },
         },
     };
-    let response = fetch(&way, &connection, &asked, (&terms, limits)).await;
+    let response = fetch(&peers, &connection, &fetches, (&session_fields, limits)).await;
     let connection = response.is_ok().then_some(connection);
-    Landed { connection, response }
+    FetchReply { connection, response }
 }
 
-async fn connect(way: &Way, leader: NodeId) -> Result<Connection, FetchError> {
-    let options = &way.context.options;
-    let address = way.address_of(leader).ok_or(FetchError::NoAddress(leader))?;
+async fn connect(peers: &Peers, leader: NodeId) -> Result<Connection, FetchError> {
+    let options = &peers.context.options;
+    let address = peers.address_of(leader).ok_or(FetchError::NoAddress(leader))?;
     let client = ClientOptions {
-        client_id: format!("broker-{}-fetcher", way.context.node),
+        client_id: format!("broker-{}-fetcher", peers.context.node),
         connect_timeout: options.socket_timeout,
         request_timeout: options.socket_timeout + options.fetch_wait_max,
         ..ClientOptions::default()
     };
-    Ok(Connection::connect(&*way.network, &address, client).await?)
+    Ok(Connection::connect(&*peers.network, &address, client).await?)
 }
 
 async fn fetch(
-    way: &Way,
+    peers: &Peers,
     connection: &Connection,
-    asked: &[PartitionFetch],
-    (terms, limits): (&Terms, Limits),
+    fetches: &[PartitionFetch],
+    (session_fields, limits): (&SessionFields, Limits),
 ) -> Result<FetchResponse, FetchError> {
     let version = connection.version_of::<FetchRequest>()?;
     if version < OLDEST_FETCH {
         return Err(FetchError::TooOld(version));
     }
-    let request = fetch_request(&way.context, asked, terms, limits, version);
+    let request = fetch_request(&peers.context, fetches, session_fields, limits, version);
     Ok(connection.call_at(version, &request).await?)
 }
 
@@ -198,10 +210,16 @@ mod tests {
     use crate::net::HostPort;
 
     #[test]
-    fn a_fetch_that_is_lost_with_its_session_makes_no_leader_suspect() {
-        let says_dead = |error| FetchError::Client(error).says_dead();
+    fn fetch_lost_by_sign_out_does_not_make_leader_suspect() {
+        let suggests_dead_leader = |error| FetchError::Client(error).suggests_dead_leader();
         let address = || HostPort::new("leader", 9092);
-        assert!(!says_dead(ClientError::SignedOut { address: address(), reason: String::new() }));
-        assert!(says_dead(ClientError::Closed { address: address(), reason: String::new() }));
+        assert!(!suggests_dead_leader(ClientError::SignedOut {
+            address: address(),
+            reason: String::new()
+        }));
+        assert!(suggests_dead_leader(ClientError::Closed {
+            address: address(),
+            reason: String::new()
+        }));
     }
 }

@@ -42,7 +42,7 @@ use crate::types::NodeId;
 const TRIMS_AT_A_TIME: usize = 4;
 
 /// The way to other nodes, shared by all fetches.
-pub(super) struct Way {
+pub(super) struct Peers {
     context: Arc<NodeContext>,
     network: Arc<dyn Network>,
     metadata: Arc<dyn MetadataSource>,
@@ -52,7 +52,7 @@ pub(super) struct Way {
     trims: Semaphore,
 }
 
-impl Way {
+impl Peers {
     pub(super) fn new(
         context: Arc<NodeContext>,
         network: Arc<dyn Network>,
@@ -91,18 +91,18 @@ impl Way {
 
 /// The fetching tasks of a node.
 pub(super) struct Fetchers {
-    way: Arc<Way>,
+    peers: Arc<Peers>,
     targets: Mutex<BTreeMap<NodeId, Arc<Target>>>,
     new_targets: mpsc::UnboundedSender<Arc<Target>>,
     to_run: Mutex<Option<mpsc::UnboundedReceiver<Arc<Target>>>>,
 }
 
 impl Fetchers {
-    pub(super) fn new(way: Arc<Way>) -> Arc<Self> {
+    pub(super) fn new(peers: Arc<Peers>) -> Arc<Self> {
         // The queue is bounded by the number of brokers, as each is sent once.
         let (new_targets, to_run) = mpsc::unbounded_channel();
         Arc::new(Self {
-            way,
+            peers,
             targets: Mutex::default(),
             new_targets,
             to_run: Mutex::new(Some(to_run)),
@@ -114,7 +114,7 @@ impl Fetchers {
     pub(super) fn add(&self, leader: NodeId, partition: Arc<Partition>) {
         let mut targets = self.targets.lock();
         let target = targets.entry(leader).or_insert_with(|| {
-            let target = Arc::new(Target::new(leader, Arc::clone(&self.way.context.clock)));
+            let target = Arc::new(Target::new(leader, Arc::clone(&self.peers.context.clock)));
             // Nobody listens once the node is stopping.
             self.new_targets.send(Arc::clone(&target)).unwrap_or_default();
             target
@@ -135,7 +135,7 @@ impl Fetchers {
             tokio::select! {
                 biased;
                 Some(target) = to_run.recv() => {
-                    tasks.spawn(target::run(target, Arc::clone(&self.way)));
+                    tasks.spawn(target::run(target, Arc::clone(&self.peers)));
                 }
                 Some(ended) = tasks.join_next() => {
                     tracing::error!(?ended, "a fetching task has ended");

@@ -6,8 +6,8 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Way;
-use super::lane::{Lane, Returned};
+use super::Peers;
+use super::lane::{CompletedFetch, Lane};
 use super::member::Member;
 use super::request::PartitionFetch;
 use super::session::Session;
@@ -34,7 +34,7 @@ pub(super) struct QuietLane {
     waiting: BTreeMap<TopicIdPartition, Waiting>,
     /// The partitions that have left since the last fetch.
     left: BTreeMap<TopicIdPartition, TopicName>,
-    lands_soon: bool,
+    completes_soon: bool,
     checked_to: Option<TopicIdPartition>,
 }
 
@@ -44,8 +44,8 @@ impl QuietLane {
     }
 
     /// True if partitions that have become quiet should wait for the end of the fetch under way, and then join.
-    pub(super) fn lands_soon(&self) -> bool {
-        self.lands_soon && !self.is_free()
+    pub(super) fn completes_soon(&self) -> bool {
+        self.completes_soon && !self.is_free()
     }
 
     /// True if a partition waits here with what it would fetch now. If it would fetch something else, it leaves.
@@ -54,7 +54,7 @@ impl QuietLane {
         let Some(waiting) = self.waiting.get(&id) else { return false };
         let keeps = waiting.is_current();
         if !keeps && let Some((fetch, _)) = self.leave(id) {
-            fetch.partition.fetch_lost(&fetch.ask, false);
+            fetch.partition.fetch_lost(&fetch.params, false);
         }
         keeps
     }
@@ -69,7 +69,7 @@ impl QuietLane {
     /// partitions would join if they could.
     pub(super) fn launch(
         &mut self,
-        way: &Arc<Way>,
+        peers: &Arc<Peers>,
         leader: NodeId,
         joining: Vec<(PartitionFetch, Member)>,
         others_are_quiet: bool,
@@ -88,36 +88,37 @@ impl QuietLane {
             named = self.waiting.values().map(|waiting| waiting.fetch.clone()).collect();
         }
         let left = std::mem::take(&mut self.left);
-        let terms = self.session.next(named.iter().map(PartitionFetch::told), left);
-        self.lands_soon = others_are_quiet;
-        let longest = way.context.options.fetch_wait_max;
+        let session_fields =
+            self.session.next(named.iter().map(PartitionFetch::session_entry), left);
+        self.completes_soon = others_are_quiet;
+        let longest = peers.context.options.fetch_wait_max;
         let max_wait = if others_are_quiet { JOINING_WAIT.min(longest) } else { longest };
-        self.lane.launch_with(way, leader, named, terms, max_wait);
+        self.lane.launch_with(peers, leader, named, session_fields, max_wait);
     }
 
     /// Waits for the fetch under way, or for ever if there is none. Returns the partitions that no longer wait with it:
     /// those with news, or all if the leader has said something about all. The future may be dropped.
-    pub(super) async fn landing(&mut self) -> (Returned, Vec<Member>) {
-        let returned = self.lane.landing().await;
-        let answer = returned.response.as_ref().ok();
-        let answer = answer.filter(|answer| answer.error_code == ErrorCode::None.code());
-        match answer {
-            Some(answer) => self.session.answered(answer.session_id),
+    pub(super) async fn completion(&mut self) -> (CompletedFetch, Vec<Member>) {
+        let completed = self.lane.completion().await;
+        let response = completed.response.as_ref().ok();
+        let response = response.filter(|response| response.error_code == ErrorCode::None.code());
+        match response {
+            Some(response) => self.session.on_response(response.session_id),
             None => self.session.begin_anew(),
         }
-        let back = match answer {
-            Some(answer) if returned.is_incremental => self.mentioned(answer),
+        let back = match response {
+            Some(response) if completed.is_incremental => self.mentioned(response),
             Some(_) | None => self.waiting.keys().copied().collect(),
         };
         let back = back.into_iter().filter_map(|id| self.leave(id));
         let (fetches, members) = back.unzip();
-        (Returned { asked: Arc::new(fetches), ..returned }, members)
+        (CompletedFetch { fetches: Arc::new(fetches), ..completed }, members)
     }
 
     /// The partitions of which an answer tells something, in its order.
-    fn mentioned(&self, answer: &FetchResponse) -> Vec<TopicIdPartition> {
+    fn mentioned(&self, response: &FetchResponse) -> Vec<TopicIdPartition> {
         let mut mentioned = Vec::new();
-        for topic in &answer.responses {
+        for topic in &response.responses {
             // Before version 13 topics have names only.
             let by_name = || {
                 let mut topics = self.waiting.iter().map(|(id, waiting)| (id.topic_id, waiting));
@@ -138,8 +139,8 @@ impl QuietLane {
 
     /// Takes out what should no longer wait, as something has changed on this side: a few partitions are looked at each
     /// time, and all while a disk is full. A replica without room must not seem to keep up.
-    pub(super) fn check(&mut self, way: &Way) -> Vec<Member> {
-        let is_any_full = way.is_any_directory_full();
+    pub(super) fn check(&mut self, peers: &Peers) -> Vec<Member> {
+        let is_any_full = peers.is_any_directory_full();
         let count = match is_any_full {
             true => self.waiting.len(),
             false => self.waiting.len().div_ceil(CHECKED_SHARE),
@@ -158,7 +159,7 @@ impl QuietLane {
         }
         let left = changed.into_iter().filter_map(|id| self.leave(id));
         let withdrawn = left.map(|(fetch, member)| {
-            fetch.partition.fetch_lost(&fetch.ask, false);
+            fetch.partition.fetch_lost(&fetch.params, false);
             member
         });
         withdrawn.collect()
@@ -172,7 +173,7 @@ impl QuietLane {
 
 impl Waiting {
     fn is_current(&self) -> bool {
-        self.fetch.partition.waits_for(&self.fetch.ask)
+        self.fetch.partition.waits_for(&self.fetch.params)
     }
 }
 

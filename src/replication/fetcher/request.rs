@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::session::Terms;
+use super::session::SessionFields;
 use crate::protocol::codec::Str;
 use crate::protocol::messages::fetch::{
     self, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, PartitionData, ReplicaState,
@@ -15,7 +15,7 @@ use crate::protocol::messages::list_offsets::{
 };
 use crate::replication::context::NodeContext;
 use crate::replication::epochs::{EpochEnd, is_defined};
-use crate::replication::follower::{FetchAnswer, FetchAsk};
+use crate::replication::follower::{FetchParams, FollowerFetchResponse};
 use crate::replication::options::ReplicaOptions;
 use crate::replication::partition::{FollowedRecords, ListOffset, Partition};
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId, TopicPartition};
@@ -24,13 +24,13 @@ use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId,
 #[derive(Clone)]
 pub(super) struct PartitionFetch {
     pub(super) partition: Arc<Partition>,
-    pub(super) ask: FetchAsk,
+    pub(super) params: FetchParams,
 }
 
 impl PartitionFetch {
     /// The partition as a fetch session remembers it.
-    pub(super) fn told(&self) -> (&TopicPartition, TopicId, FetchAsk) {
-        (self.partition.topic_partition(), self.partition.topic_id(), self.ask)
+    pub(super) fn session_entry(&self) -> (&TopicPartition, TopicId, FetchParams) {
+        (self.partition.topic_partition(), self.partition.topic_id(), self.params)
     }
 }
 
@@ -77,26 +77,26 @@ pub(super) struct Limits {
     pub(super) max_wait: Duration,
 }
 
-/// Makes a fetch for all of `asked`, which names only the partitions that `terms` list.
+/// Makes a fetch for all of `fetches`, which names only the partitions that `session_fields` list.
 pub(super) fn fetch_request(
     context: &NodeContext,
-    asked: &[PartitionFetch],
-    terms: &Terms,
+    fetches: &[PartitionFetch],
+    session_fields: &SessionFields,
     limits: Limits,
     version: i16,
 ) -> FetchRequest {
     let options = &context.options;
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for PartitionFetch { partition, ask } in
-        terms.named.iter().filter_map(|&index| asked.get(index))
+    for PartitionFetch { partition, params } in
+        session_fields.named.iter().filter_map(|&index| fetches.get(index))
     {
         let topic_id = partition.topic_id().0;
         let entry = fetch::FetchPartition {
             partition: partition.topic_partition().partition.0,
-            current_leader_epoch: ask.leader_epoch.0,
-            fetch_offset: ask.position.fetch_offset.0,
-            last_fetched_epoch: ask.position.last_fetched_epoch.0,
-            log_start_offset: ask.log_start.0,
+            current_leader_epoch: params.leader_epoch.0,
+            fetch_offset: params.position.fetch_offset.0,
+            last_fetched_epoch: params.position.last_fetched_epoch.0,
+            log_start_offset: params.log_start.0,
             partition_max_bytes: options.fetch_max_bytes,
             ..fetch::FetchPartition::default()
         };
@@ -109,8 +109,8 @@ pub(super) fn fetch_request(
             }),
         }
     }
-    let world = context.world.load();
-    let broker_epoch = world.standings.get(&context.node).map_or(-1, |it| it.broker_epoch.0);
+    let brokers = context.brokers.load();
+    let broker_epoch = brokers.standings.get(&context.node).map_or(-1, |it| it.broker_epoch.0);
     let replica = if version >= REPLICA_STATE_SINCE {
         let replica_id = context.node.0;
         (-1, ReplicaState { replica_id, replica_epoch: broker_epoch })
@@ -123,17 +123,17 @@ pub(super) fn fetch_request(
         max_wait_ms: i32::try_from(limits.max_wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: options.fetch_min_bytes,
         max_bytes: limits.max_bytes,
-        session_id: terms.session_id,
-        session_epoch: terms.session_epoch,
+        session_id: session_fields.session_id,
+        session_epoch: session_fields.session_epoch,
         topics,
-        forgotten_topics_data: forgotten(terms),
+        forgotten_topics_data: forgotten(session_fields),
         ..FetchRequest::default()
     }
 }
 
-fn forgotten(terms: &Terms) -> Vec<ForgottenTopic> {
+fn forgotten(session_fields: &SessionFields) -> Vec<ForgottenTopic> {
     let mut topics: Vec<ForgottenTopic> = Vec::new();
-    for (id, name) in &terms.forgotten {
+    for (id, name) in &session_fields.forgotten {
         match topics.last_mut() {
             Some(topic) if topic.topic_id == id.topic_id.0 => topic.partitions.push(id.partition.0),
             Some(_) | None => topics.push(ForgottenTopic {
@@ -149,56 +149,61 @@ fn forgotten(terms: &Terms) -> Vec<ForgottenTopic> {
 /// A response, matched with its request.
 pub(super) struct Matched {
     /// The answer for each partition of the request; `None` if the response does not mention it.
-    pub(super) answers: Vec<Option<FollowedRecords>>,
+    pub(super) by_partition: Vec<Option<FollowedRecords>>,
     /// True if the response mentions a partition that was not requested.
-    pub(super) has_strangers: bool,
+    pub(super) has_unrequested: bool,
 }
 
 /// Matches a response with the partitions that were requested.
-pub(super) fn match_answers(asked: &[PartitionFetch], response: FetchResponse) -> Matched {
-    let mut has_strangers = false;
-    let mut answers: Vec<Option<FollowedRecords>> = asked.iter().map(|_| None).collect();
+pub(super) fn match_response(fetches: &[PartitionFetch], response: FetchResponse) -> Matched {
+    let mut has_unrequested = false;
+    let mut by_partition: Vec<Option<FollowedRecords>> = fetches.iter().map(|_| None).collect();
     let mut cursor = 0;
     for topic in response.responses {
         for data in topic.partitions {
             let is_it =
-                |asked: &PartitionFetch| answers_to(asked, topic.topic_id, &topic.topic, &data);
+                |fetch: &PartitionFetch| is_response_to(fetch, topic.topic_id, &topic.topic, &data);
             // Answers come in the order of the request, as a rule.
-            let found = asked[cursor..]
+            let found = fetches[cursor..]
                 .iter()
                 .position(is_it)
                 .map(|ahead| cursor + ahead)
-                .or_else(|| asked[..cursor].iter().position(is_it));
+                .or_else(|| fetches[..cursor].iter().position(is_it));
             match found {
                 Some(index) => {
-                    answers[index] = Some(answer_of(data));
+                    by_partition[index] = Some(followed_records(data));
                     cursor = index + 1;
                 }
-                None => has_strangers = true,
+                None => has_unrequested = true,
             }
         }
     }
-    Matched { answers, has_strangers }
+    Matched { by_partition, has_unrequested }
 }
 
-fn answers_to(asked: &PartitionFetch, topic_id: Uuid, topic: &Str, data: &PartitionData) -> bool {
-    let name = asked.partition.topic_partition();
+fn is_response_to(
+    fetch: &PartitionFetch,
+    topic_id: Uuid,
+    topic: &Str,
+    data: &PartitionData,
+) -> bool {
+    let name = fetch.partition.topic_partition();
     let same_topic = if topic_id.is_nil() {
         **topic == *name.topic
     } else {
-        topic_id == asked.partition.topic_id().0
+        topic_id == fetch.partition.topic_id().0
     };
     same_topic && data.partition_index == name.partition.0
 }
 
-fn answer_of(data: PartitionData) -> FollowedRecords {
+fn followed_records(data: PartitionData) -> FollowedRecords {
     let diverging = EpochEnd {
         epoch: LeaderEpoch(data.diverging_epoch.epoch),
         end_offset: Offset(data.diverging_epoch.end_offset),
     };
     let error = ErrorCode::from_code(data.error_code).unwrap_or(ErrorCode::UnknownServerError);
     FollowedRecords {
-        answer: FetchAnswer {
+        response: FollowerFetchResponse {
             error,
             high_watermark: Offset(data.high_watermark),
             log_start: Offset(data.log_start_offset),
@@ -209,14 +214,14 @@ fn answer_of(data: PartitionData) -> FollowedRecords {
 }
 
 /// Makes the requests for the leader's first offset and log end, as a replica sees them.
-pub(super) fn bounds_requests(node: NodeId, asked: &PartitionFetch) -> [ListOffsetsRequest; 2] {
+pub(super) fn bounds_requests(node: NodeId, fetch: &PartitionFetch) -> [ListOffsetsRequest; 2] {
     [ListOffset::EARLIEST, ListOffset::LATEST].map(|TimestampMs(timestamp)| ListOffsetsRequest {
         replica_id: node.0,
         topics: vec![ListOffsetsTopic {
-            name: asked.partition.topic_partition().topic.as_str().into(),
+            name: fetch.partition.topic_partition().topic.as_str().into(),
             partitions: vec![ListOffsetsPartition {
-                partition_index: asked.partition.topic_partition().partition.0,
-                current_leader_epoch: asked.ask.leader_epoch.0,
+                partition_index: fetch.partition.topic_partition().partition.0,
+                current_leader_epoch: fetch.params.leader_epoch.0,
                 timestamp,
             }],
         }],

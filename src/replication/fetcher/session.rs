@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::replication::follower::FetchAsk;
+use crate::replication::follower::FetchParams;
 use crate::types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 /// The epoch of a fetch that asks for a new session and names everything.
@@ -17,7 +17,7 @@ const FINAL_EPOCH: i32 = -1;
 
 /// The session fields of one fetch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Terms {
+pub(super) struct SessionFields {
     pub(super) session_id: i32,
     pub(super) session_epoch: i32,
     /// The indexes of the partitions that the fetch names. The others are unchanged.
@@ -26,10 +26,10 @@ pub(super) struct Terms {
     pub(super) forgotten: Vec<(TopicIdPartition, TopicName)>,
 }
 
-impl Terms {
+impl SessionFields {
     /// A fetch of `count` partitions without a session.
-    pub(super) fn without_session(count: usize) -> Terms {
-        Terms {
+    pub(super) fn without_session(count: usize) -> SessionFields {
+        SessionFields {
             session_id: 0,
             session_epoch: FINAL_EPOCH,
             named: (0..count).collect(),
@@ -50,7 +50,7 @@ pub(super) struct Session {
     /// The epoch of the next fetch. With [`INITIAL_EPOCH`] it begins a new session in place of the
     /// old one.
     epoch: i32,
-    told: BTreeMap<TopicIdPartition, FetchAsk>,
+    known_to_leader: BTreeMap<TopicIdPartition, FetchParams>,
 }
 
 impl Session {
@@ -59,26 +59,27 @@ impl Session {
         self.epoch == INITIAL_EPOCH
     }
 
-    /// Returns the session fields for the next fetch. `asked` are the partitions that may be new or changed, `left` those
-    /// that are no longer wanted.
+    /// Returns the session fields for the next fetch. `fetches` are the partitions that may be new
+    /// or changed, `left` those that are no longer wanted.
     pub(super) fn next<'a>(
         &mut self,
-        asked: impl Iterator<Item = (&'a TopicPartition, TopicId, FetchAsk)>,
+        fetches: impl Iterator<Item = (&'a TopicPartition, TopicId, FetchParams)>,
         left: BTreeMap<TopicIdPartition, TopicName>,
-    ) -> Terms {
+    ) -> SessionFields {
         let mut named = Vec::new();
-        for (index, (place, topic_id, ask)) in asked.enumerate() {
-            let id = TopicIdPartition { topic_id, partition: place.partition };
-            if self.told.insert(id, ask) != Some(ask) {
+        for (index, (name, topic_id, params)) in fetches.enumerate() {
+            let id = TopicIdPartition { topic_id, partition: name.partition };
+            if self.known_to_leader.insert(id, params) != Some(params) {
                 named.push(index);
             }
         }
-        let forgotten = left.into_iter().filter(|(id, _)| self.told.remove(id).is_some()).collect();
-        Terms { session_id: self.id, session_epoch: self.epoch, named, forgotten }
+        let forgotten =
+            left.into_iter().filter(|(id, _)| self.known_to_leader.remove(id).is_some()).collect();
+        SessionFields { session_id: self.id, session_epoch: self.epoch, named, forgotten }
     }
 
     /// Handles the session id in the response to the last fetch; 0 means that there is no session.
-    pub(super) fn answered(&mut self, session_id: i32) {
+    pub(super) fn on_response(&mut self, session_id: i32) {
         if self.epoch == INITIAL_EPOCH {
             self.id = session_id;
         }
@@ -92,7 +93,7 @@ impl Session {
     /// unknown.
     pub(super) fn begin_anew(&mut self) {
         self.epoch = INITIAL_EPOCH;
-        self.told.clear();
+        self.known_to_leader.clear();
     }
 }
 
@@ -108,8 +109,8 @@ mod tests {
 
     const TOPIC: TopicId = TopicId(Uuid::from_u128(7));
 
-    fn ask(offset: i64) -> FetchAsk {
-        FetchAsk {
+    fn params(offset: i64) -> FetchParams {
+        FetchParams {
             leader_epoch: LeaderEpoch(3),
             position: FetchPosition {
                 fetch_offset: Offset(offset),
@@ -120,76 +121,76 @@ mod tests {
     }
 
     /// The next terms for partitions with these indexes and offsets: id, epoch, named, forgotten.
-    fn next(session: &mut Session, asked: &[(i32, i64)]) -> (i32, i32, Vec<usize>, Vec<i32>) {
-        let places: Vec<TopicPartition> =
-            asked.iter().map(|(index, _)| TopicPartition::new("t", *index)).collect();
+    fn next(session: &mut Session, fetches: &[(i32, i64)]) -> (i32, i32, Vec<usize>, Vec<i32>) {
+        let names: Vec<TopicPartition> =
+            fetches.iter().map(|(index, _)| TopicPartition::new("t", *index)).collect();
         let mut left: BTreeMap<_, _> =
-            session.told.keys().map(|id| (*id, TopicName::new("t"))).collect();
-        left.retain(|id, _| places.iter().all(|place| place.partition != id.partition));
-        let asked = places.iter().zip(asked).map(|(place, (_, at))| (place, TOPIC, ask(*at)));
-        let terms = session.next(asked, left);
-        let forgotten = terms.forgotten.iter().map(|(id, _)| id.partition.0).collect();
-        (terms.session_id, terms.session_epoch, terms.named, forgotten)
+            session.known_to_leader.keys().map(|id| (*id, TopicName::new("t"))).collect();
+        left.retain(|id, _| names.iter().all(|name| name.partition != id.partition));
+        let fetches = names.iter().zip(fetches).map(|(name, (_, at))| (name, TOPIC, params(*at)));
+        let session_fields = session.next(fetches, left);
+        let forgotten = session_fields.forgotten.iter().map(|(id, _)| id.partition.0).collect();
+        (session_fields.session_id, session_fields.session_epoch, session_fields.named, forgotten)
     }
 
     #[test]
-    fn after_everything_only_changes_are_named() {
+    fn incremental_fetch_names_only_changed_partitions() {
         let mut session = Session::default();
         assert_eq!(next(&mut session, &[(0, 5), (1, 5)]), (0, 0, vec![0, 1], vec![]));
-        session.answered(9);
+        session.on_response(9);
         assert_eq!(next(&mut session, &[(0, 5), (1, 5)]), (9, 1, vec![], vec![]));
-        session.answered(9);
+        session.on_response(9);
         assert_eq!(next(&mut session, &[(0, 5), (1, 6), (2, 0)]), (9, 2, vec![1, 2], vec![]));
-        session.answered(9);
+        session.on_response(9);
         assert_eq!(next(&mut session, &[(2, 0), (0, 7)]), (9, 3, vec![1], vec![1]));
-        session.answered(9);
+        session.on_response(9);
         assert_eq!(next(&mut session, &[(1, 6)]), (9, 4, vec![0], vec![0, 2]));
     }
 
     #[test]
-    fn a_lost_session_is_ended_and_begun_anew_with_everything() {
+    fn lost_fetch_session_is_replaced_by_a_full_fetch() {
         let mut session = Session::default();
         next(&mut session, &[(0, 5), (1, 5)]);
-        session.answered(9);
+        session.on_response(9);
         next(&mut session, &[(0, 5), (1, 6)]);
         session.begin_anew();
         assert_eq!(next(&mut session, &[(0, 5)]), (9, 0, vec![0], vec![]), "it ends the old one");
-        session.answered(10);
+        session.on_response(10);
         assert_eq!(next(&mut session, &[(0, 5)]), (10, 1, vec![], vec![]));
-        session.answered(0);
+        session.on_response(0);
         assert_eq!(next(&mut session, &[(0, 5)]), (10, 0, vec![0], vec![]), "the leader ended it");
     }
 
     #[test]
-    fn a_leader_without_room_for_a_session_is_told_everything_each_time() {
+    fn leader_without_fetch_session_slot_gets_full_fetches() {
         let mut session = Session::default();
         for _ in 0..3 {
             assert_eq!(next(&mut session, &[(0, 5)]), (0, 0, vec![0], vec![]));
-            session.answered(0);
+            session.on_response(0);
         }
     }
 
     #[test]
-    fn a_topic_made_again_is_another_partition() {
+    fn recreated_topic_is_another_partition_in_fetch_session() {
         let mut session = Session::default();
         next(&mut session, &[(0, 5)]);
-        session.answered(9);
-        let place = TopicPartition::new("t", 0);
+        session.on_response(9);
+        let name = TopicPartition::new("t", 0);
         let other = TopicId(Uuid::from_u128(8));
         let old = TopicIdPartition { topic_id: TOPIC, partition: PartitionId(0) };
-        let left = BTreeMap::from([(old, place.topic.clone())]);
-        let terms = session.next([(&place, other, ask(5))].into_iter(), left);
-        assert_eq!(terms.named, [0]);
-        assert_eq!(terms.forgotten, [(old, place.topic)]);
+        let left = BTreeMap::from([(old, name.topic.clone())]);
+        let session_fields = session.next([(&name, other, params(5))].into_iter(), left);
+        assert_eq!(session_fields.named, [0]);
+        assert_eq!(session_fields.forgotten, [(old, name.topic)]);
     }
 
     #[test]
-    fn epochs_count_round_without_zero() {
+    fn fetch_session_epoch_wraps_and_skips_zero() {
         let mut session = Session::default();
         next(&mut session, &[(0, 5)]);
-        session.answered(9);
+        session.on_response(9);
         session.epoch = i32::MAX;
-        session.answered(9);
+        session.on_response(9);
         assert_eq!(next(&mut session, &[(0, 5)]).1, 1);
     }
 
@@ -197,7 +198,7 @@ mod tests {
         /// Whatever is asked and however often a session is lost on the way, the leader serves just
         /// what was asked.
         #[test]
-        fn the_leader_serves_just_what_is_asked(
+        fn fetch_session_on_leader_matches_requested_partitions(
             fetches in prop::collection::vec(
                 (prop::collection::btree_map(0..6i32, 0..4i64, 0..6), 0..8u8), 1..60
             )
@@ -207,8 +208,8 @@ mod tests {
             let mut leader: Option<(i32, i32, BTreeMap<i32, i64>)> = None;
             let mut last_id = 0;
             for (wanted, fate) in fetches {
-                let asked: Vec<(i32, i64)> = wanted.clone().into_iter().collect();
-                let (id, epoch, named, forgotten) = next(&mut session, &asked);
+                let offsets: Vec<(i32, i64)> = wanted.clone().into_iter().collect();
+                let (id, epoch, named, forgotten) = next(&mut session, &offsets);
                 let kept = leader.take().filter(|(kept, _, _)| *kept == id);
                 let mut serves = match kept {
                     Some((_, expected, serves)) if epoch > 0 => {
@@ -228,7 +229,7 @@ mod tests {
                 for index in forgotten {
                     prop_assert!(serves.remove(&index).is_some());
                 }
-                serves.extend(named.iter().map(|&place| asked[place]));
+                serves.extend(named.iter().map(|&name| offsets[name]));
                 prop_assert_eq!(&serves, &wanted);
                 let id = if epoch > 0 { id } else { last_id };
                 leader = Some((id, epoch + 1, serves));
@@ -237,10 +238,10 @@ mod tests {
                     0 => session.begin_anew(),
                     // The leader drops the session.
                     1 => {
-                        session.answered(id);
+                        session.on_response(id);
                         leader = None;
                     }
-                    _ => session.answered(id),
+                    _ => session.on_response(id),
                 }
             }
         }

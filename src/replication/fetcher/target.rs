@@ -8,12 +8,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::Way;
+use super::Peers;
 use super::disk_work::{DiskWork, Ended};
-use super::lane::{FetchError, Lane, Returned};
+use super::lane::{CompletedFetch, FetchError, Lane};
 use super::member::Member;
 use super::quiet::QuietLane;
-use super::request::{Matched, PartitionFetch, match_answers};
+use super::request::{Matched, PartitionFetch, match_response};
 use crate::replication::partition::{Followed, Partition};
 use crate::types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition};
 
@@ -110,12 +110,12 @@ impl Target {
             if disk_work.holds(name) {
                 return true;
             }
-            if !partition.may_ask() {
+            if !partition.may_fetch() {
                 due.are_others_quiet |= is_quiet && partition.is_fetching();
                 let wait = partition.pause_left();
                 due.next_pause_end = earlier(due.next_pause_end, wait.map(|wait| now.plus(wait)));
-            } else if let Some(rest) = partition.rests() {
-                due.next_pause_end = earlier(due.next_pause_end, Some(now.plus(rest)));
+            } else if let Some(throttle_time) = partition.catch_up_throttle_time() {
+                due.next_pause_end = earlier(due.next_pause_end, Some(now.plus(throttle_time)));
             } else if !partition.is_synced_to_report() {
                 due.unsynced.push(Arc::clone(partition));
             } else if member.catches_up && !partition.is_in_sync() {
@@ -152,9 +152,9 @@ impl Target {
     fn hand_over(&self, partitions: &[Arc<Partition>]) -> Vec<(PartitionFetch, Member)> {
         let mut members = self.members.lock();
         let handed = partitions.iter().filter_map(|partition| {
-            let ask = partition.ask(self.leader)?;
+            let params = partition.next_fetch(self.leader)?;
             let member = members.remove(partition.topic_partition())?;
-            Some((PartitionFetch { partition: Arc::clone(partition), ask }, member))
+            Some((PartitionFetch { partition: Arc::clone(partition), params }, member))
         });
         handed.collect()
     }
@@ -194,10 +194,10 @@ fn earlier(one: Option<Monotonic>, other: Option<Monotonic>) -> Option<Monotonic
 }
 
 /// Fetches from one leader node until the future is dropped.
-pub(super) async fn run(target: Arc<Target>, way: Arc<Way>) {
+pub(super) async fn run(target: Arc<Target>, peers: Arc<Peers>) {
     let mut fetching = Fetching {
         target,
-        way,
+        peers,
         quiet: QuietLane::default(),
         lanes: [
             Lane::default(),
@@ -217,7 +217,7 @@ pub(super) async fn run(target: Arc<Target>, way: Arc<Way>) {
 
 struct Fetching {
     target: Arc<Target>,
-    way: Arc<Way>,
+    peers: Arc<Peers>,
     quiet: QuietLane,
     lanes: [Lane; 4],
     disk_work: DiskWork,
@@ -233,18 +233,18 @@ impl Fetching {
         let target = Arc::clone(&self.target);
         let pause = sleep(wake_at.map(|wake_at| wake_at.since(self.now())));
         let [first, second, behind, moving_start] = &mut self.lanes;
-        let (from, returned) = tokio::select! {
+        let (from, completed) = tokio::select! {
             biased;
             ended = self.disk_work.ended() => return self.go_on_after(ended),
-            landed = first.landing() => (From::Lane(BUSY_LANES[0]), landed),
-            landed = second.landing() => (From::Lane(BUSY_LANES[1]), landed),
-            (landed, members) = self.quiet.landing() => {
+            done = first.completion() => (From::Lane(BUSY_LANES[0]), done),
+            done = second.completion() => (From::Lane(BUSY_LANES[1]), done),
+            (done, members) = self.quiet.completion() => {
                 target.take_back(members);
-                target.take_back(self.quiet.check(&self.way));
-                (From::Quiet, landed)
+                target.take_back(self.quiet.check(&self.peers));
+                (From::Quiet, done)
             }
-            landed = behind.landing() => (From::Lane(CATCH_UP_LANE), landed),
-            landed = moving_start.landing() => (From::Lane(MOVING_START_LANE), landed),
+            done = behind.completion() => (From::Lane(CATCH_UP_LANE), done),
+            done = moving_start.completion() => (From::Lane(MOVING_START_LANE), done),
             () = target.changed.notified() => {
                 if target.try_again.swap(false, Ordering::AcqRel) {
                     self.failures = 0;
@@ -254,14 +254,14 @@ impl Fetching {
             }
             () = pause => return,
         };
-        match &returned.response {
-            Ok(_) => self.take(from, returned).await,
-            Err(error) => self.unreachable(&returned.asked, error),
+        match &completed.response {
+            Ok(_) => self.take(from, completed).await,
+            Err(error) => self.unreachable(&completed.fetches, error),
         }
     }
 
     fn now(&self) -> Monotonic {
-        self.way.context.clock.monotonic()
+        self.peers.context.clock.monotonic()
     }
 
     /// Fills the free lanes. Returns the time to look again if nothing happens before.
@@ -290,8 +290,8 @@ impl Fetching {
                 due.quiet.append(&mut due.busy);
             }
             let joining = self.target.hand_over(&due.quiet);
-            self.quiet.launch(&self.way, self.target.leader, joining, due.are_others_quiet);
-        } else if !self.quiet.lands_soon() {
+            self.quiet.launch(&self.peers, self.target.leader, joining, due.are_others_quiet);
+        } else if !self.quiet.completes_soon() {
             due.busy.append(&mut due.quiet);
         }
         match free {
@@ -319,26 +319,26 @@ impl Fetching {
 
     fn launch(&mut self, lane: usize, partitions: &[Arc<Partition>]) {
         let leader = self.target.leader;
-        let mut asked: Vec<PartitionFetch> = partitions
+        let mut fetches: Vec<PartitionFetch> = partitions
             .iter()
             .filter_map(|partition| {
-                let ask = partition.ask(leader)?;
-                Some(PartitionFetch { partition: Arc::clone(partition), ask })
+                let params = partition.next_fetch(leader)?;
+                Some(PartitionFetch { partition: Arc::clone(partition), params })
             })
             .collect();
-        if asked.is_empty() {
+        if fetches.is_empty() {
             return;
         }
-        let begin = self.rotation % asked.len();
-        asked.rotate_left(begin);
-        self.lanes[lane].launch(&self.way, leader, asked);
+        let begin = self.rotation % fetches.len();
+        fetches.rotate_left(begin);
+        self.lanes[lane].launch(&self.peers, leader, fetches);
     }
 
-    fn unreachable(&mut self, asked: &[PartitionFetch], error: &FetchError) {
-        for asked in asked {
-            asked.partition.fetch_lost(&asked.ask, false);
+    fn unreachable(&mut self, fetches: &[PartitionFetch], error: &FetchError) {
+        for fetch in fetches {
+            fetch.partition.fetch_lost(&fetch.params, false);
         }
-        if error.says_dead() {
+        if error.suggests_dead_leader() {
             self.suspect();
         }
         let pause = PAUSE_MIN.saturating_mul(1 << self.failures.min(10)).min(PAUSE_MAX);
@@ -350,9 +350,9 @@ impl Fetching {
     }
 
     fn suspect(&self) {
-        let (leader, image) = (self.target.leader, self.way.metadata.image());
+        let (leader, image) = (self.target.leader, self.peers.metadata.image());
         if let Some(broker) = image.broker(leader) {
-            self.way.context.suspects.suspect(leader, broker.broker_epoch, self.now());
+            self.peers.context.suspects.suspect(leader, broker.broker_epoch, self.now());
         }
     }
 
@@ -363,10 +363,12 @@ impl Fetching {
         }
     }
 
-    async fn take(&mut self, from: From, returned: Returned) {
-        let Returned { asked, is_incremental, response: Ok(response) } = returned else { return };
+    async fn take(&mut self, from: From, completed: CompletedFetch) {
+        let CompletedFetch { fetches, is_incremental, response: Ok(response) } = completed else {
+            return;
+        };
         self.failures = 0;
-        self.way.context.suspects.clear(self.target.leader);
+        self.peers.context.suspects.clear(self.target.leader);
         if response.error_code != ErrorCode::None.code() {
             let error = ErrorCode::from_code(response.error_code);
             let leader = self.target.leader;
@@ -382,55 +384,56 @@ impl Fetching {
         // unchanged, or the session has ended and is begun anew at once.
         let pauses = !is_incremental;
         let mut size_bytes = 0;
-        let Matched { answers, has_strangers } = match_answers(&asked, response);
-        if has_strangers {
+        let Matched { by_partition, has_unrequested } = match_response(&fetches, response);
+        if has_unrequested {
             self.quiet.begin_session_anew();
         }
         let (mut catching_up, mut closed) = (Vec::new(), Vec::new());
-        for (asked, answer) in asked.iter().zip(answers) {
-            let partition = &asked.partition;
-            let Some(answer) = answer else {
-                partition.fetch_lost(&asked.ask, pauses);
+        for (fetch, followed_records) in fetches.iter().zip(by_partition) {
+            let partition = &fetch.partition;
+            let Some(followed_records) = followed_records else {
+                partition.fetch_lost(&fetch.params, pauses);
                 continue;
             };
-            let length = answer.records.len();
+            let length = followed_records.records.len();
             size_bytes += length;
             if !partition.is_in_sync() {
                 self.target.note_size(partition.topic_partition(), length);
             }
             if length >= MUCH_BYTES && !partition.is_in_sync() {
                 // A write to a file that is being synced may take as long as the sync.
-                catching_up.push((asked.clone(), answer));
+                catching_up.push((fetch.clone(), followed_records));
             } else if length > 0 && !partition.log().is_open_for_append() {
-                closed.push((asked.clone(), answer));
+                closed.push((fetch.clone(), followed_records));
             } else {
-                self.take_one(from, asked, partition.followed(&asked.ask, answer)).await;
+                self.take_one(from, fetch, partition.followed(&fetch.params, followed_records))
+                    .await;
                 if length >= YIELD_AFTER_BYTES {
                     tokio::task::yield_now().await;
                 }
             }
         }
-        self.disk_work.append(&self.way, catching_up, true);
-        self.disk_work.append(&self.way, closed, false);
-        let max_bytes = self.lane(from).portion.max_bytes(&self.way.context.options);
+        self.disk_work.append(&self.peers, catching_up, true);
+        self.disk_work.append(&self.peers, closed, false);
+        let max_bytes = self.lane(from).portion.max_bytes(&self.peers.context.options);
         if size_bytes >= max_bytes as usize / 2 {
             // The response was full, so the next fetch begins with another partition.
             self.rotation = self.rotation.wrapping_add(1);
         }
     }
 
-    async fn take_one(&mut self, from: From, asked: &PartitionFetch, mut next: Followed) {
+    async fn take_one(&mut self, from: From, fetch: &PartitionFetch, mut next: Followed) {
         if next == Followed::Locate {
-            let node = self.way.context.node;
-            let bounds = self.lane(from).locate(node, asked).await;
-            next = asked.partition.located(asked.ask.leader_epoch, bounds);
+            let node = self.peers.context.node;
+            let bounds = self.lane(from).locate(node, fetch).await;
+            next = fetch.partition.located(fetch.params.leader_epoch, bounds);
         }
-        self.go_on(asked, next);
+        self.go_on(fetch, next);
     }
 
     /// Takes a partition's next step after an answer.
-    fn go_on(&mut self, asked: &PartitionFetch, next: Followed) {
-        let partition = &asked.partition;
+    fn go_on(&mut self, fetch: &PartitionFetch, next: Followed) {
+        let partition = &fetch.partition;
         let name = partition.topic_partition();
         if matches!(
             next,
@@ -447,15 +450,15 @@ impl Fetching {
                     false => self.target.quiet_for(name).clamp(shortest, longest),
                 };
                 let not_before = self.now().plus(pause);
-                self.disk_work.move_start(&self.way, partition, log_start, not_before);
+                self.disk_work.move_start(&self.peers, partition, log_start, not_before);
             }
             Followed::BeginWith { records, leader_epoch } => {
                 self.disk_work.begin_with(partition, records, leader_epoch);
             }
-            Followed::Cut(cut) => self.disk_work.cut(&self.way, partition, cut),
+            Followed::Cut(cut) => self.disk_work.cut(&self.peers, partition, cut),
             // An answer with records has no such error. The next one will tell.
             Followed::Locate => {
-                _ = partition.located(asked.ask.leader_epoch, Err(ErrorCode::OffsetOutOfRange));
+                _ = partition.located(fetch.params.leader_epoch, Err(ErrorCode::OffsetOutOfRange));
             }
         }
     }
@@ -463,7 +466,7 @@ impl Fetching {
     fn go_on_after(&mut self, ended: Ended) {
         match ended {
             Ended::Appended(appended) => {
-                appended.into_iter().for_each(|(asked, next)| self.go_on(&asked, next));
+                appended.into_iter().for_each(|(fetch, next)| self.go_on(&fetch, next));
             }
             Ended::Changed(partition) => self.target.note_active(&partition),
             // In a new session the leader reports its log start again.

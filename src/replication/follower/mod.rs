@@ -16,7 +16,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(1_000);
 
 /// The phase of a follower.
 ///
-/// | phase      | answer: records | answer: diverging | answer: out of range | done       | new reign |
+/// | phase      | answer: records | answer: diverging | answer: out of range | done       | new epoch |
 /// |------------|-----------------|-------------------|----------------------|------------|-----------|
 /// | Fetching   | Fetching        | Truncating        | Locating             |            | Fetching  |
 /// | Truncating | (dropped)       | (dropped)         | (dropped)            | Fetching   | Fetching  |
@@ -57,7 +57,7 @@ pub struct LogView {
 
 /// One partition's part of a fetch request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FetchAsk {
+pub struct FetchParams {
     /// The leader epoch that the follower knows.
     pub leader_epoch: LeaderEpoch,
     /// The offset to fetch from, and the epoch before it.
@@ -68,7 +68,7 @@ pub struct FetchAsk {
 
 /// The leader's answer, without the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FetchAnswer {
+pub struct FollowerFetchResponse {
     /// The error, or [`ErrorCode::None`].
     pub error: ErrorCode,
     /// The leader's high watermark.
@@ -100,19 +100,19 @@ pub enum Step {
     Stale,
 }
 
-/// A follower during one reign of its leader.
+/// A follower during one leader epoch.
 #[derive(Debug, Clone)]
 pub struct FollowerState {
     leader: Option<NodeId>,
     leader_epoch: LeaderEpoch,
     phase: Phase,
-    in_flight: Option<FetchAsk>,
+    in_flight: Option<FetchParams>,
     failures: u32,
     not_before: Monotonic,
 }
 
 impl FollowerState {
-    /// Follows `leader` in its reign; without a leader it only waits.
+    /// Follows `leader` in its epoch; without a leader it only waits.
     pub fn new(leader: Option<NodeId>, leader_epoch: LeaderEpoch) -> Self {
         Self {
             leader,
@@ -125,7 +125,7 @@ impl FollowerState {
     }
 
     /// Applies newer metadata. A higher leader epoch (or another leader) starts everything anew:
-    /// the next fetch compares the logs again, however many reigns were missed (KAFKA-7164).
+    /// the next fetch compares the logs again, however many leader epochs were missed (KAFKA-7164).
     /// Nothing else does (rule `stale`). Returns true if it started anew.
     pub fn follow(&mut self, leader: Option<NodeId>, leader_epoch: LeaderEpoch) -> bool {
         let newer = leader_epoch > self.leader_epoch
@@ -138,21 +138,21 @@ impl FollowerState {
 
     /// Returns the next fetch; `None` while something else is under way or during a pause. At most
     /// one fetch is in flight.
-    pub fn ask(&mut self, log: LogView, now: Monotonic) -> Option<FetchAsk> {
-        if !self.may_ask(now) {
+    pub fn next_fetch(&mut self, log: LogView, now: Monotonic) -> Option<FetchParams> {
+        if !self.may_fetch(now) {
             return None;
         }
-        let ask = FetchAsk {
+        let params = FetchParams {
             leader_epoch: self.leader_epoch,
             position: FetchPosition { fetch_offset: log.end, last_fetched_epoch: log.latest_epoch },
             log_start: log.start,
         };
-        self.in_flight = Some(ask);
-        Some(ask)
+        self.in_flight = Some(params);
+        Some(params)
     }
 
     /// True if the follower could fetch now.
-    pub fn may_ask(&self, now: Monotonic) -> bool {
+    pub fn may_fetch(&self, now: Monotonic) -> bool {
         self.leader.is_some()
             && self.phase == Phase::Fetching
             && self.in_flight.is_none()
@@ -160,58 +160,61 @@ impl FollowerState {
     }
 
     /// True if a fetch is under way that asks for just what the next one would ask for.
-    pub fn waits_for(&self, ask: &FetchAsk, log: LogView) -> bool {
-        self.in_flight.as_ref() == Some(ask)
-            && self.describes(ask, log)
-            && ask.log_start == log.start
+    pub fn waits_for(&self, params: &FetchParams, log: LogView) -> bool {
+        self.in_flight.as_ref() == Some(params)
+            && self.describes(params, log)
+            && params.log_start == log.start
     }
 
     /// Handles a fetch that will not be answered, as its connection broke.
-    pub fn lost(&mut self, ask: &FetchAsk, now: Monotonic) {
-        if self.in_flight.as_ref() == Some(ask) {
+    pub fn lost(&mut self, params: &FetchParams, now: Monotonic) {
+        if self.in_flight.as_ref() == Some(params) {
             self.in_flight = None;
             self.pause(now);
         }
     }
 
     /// Handles a fetch that was taken back before it was answered. The next one may follow at once.
-    pub fn withdraw(&mut self, ask: &FetchAsk) {
-        if self.in_flight.as_ref() == Some(ask) {
+    pub fn withdraw(&mut self, params: &FetchParams) {
+        if self.in_flight.as_ref() == Some(params) {
             self.in_flight = None;
         }
     }
 
     /// Gives up the fetch in flight, if there is one: it has timed out.
     pub fn time_out(&mut self, now: Monotonic) {
-        if let Some(ask) = self.in_flight {
-            self.lost(&ask, now);
+        if let Some(params) = self.in_flight {
+            self.lost(&params, now);
         }
     }
 
     /// Handles an answer. `our_end_of` returns where an epoch ends in our own log.
-    pub fn answered(
+    pub fn on_response(
         &mut self,
-        ask: &FetchAsk,
-        answer: FetchAnswer,
+        params: &FetchParams,
+        response: FollowerFetchResponse,
         log: LogView,
         our_end_of: impl FnOnce(LeaderEpoch) -> EpochEnd,
         now: Monotonic,
     ) -> Step {
-        if self.in_flight.as_ref() != Some(ask) {
+        if self.in_flight.as_ref() != Some(params) {
             return Step::Stale;
         }
         self.in_flight = None;
-        if !self.describes(ask, log) {
+        if !self.describes(params, log) {
             return Step::Stale;
         }
-        match (answer.error, answer.diverging) {
+        match (response.error, response.diverging) {
             (ErrorCode::None, Some(leader_end)) => {
                 let ours = our_end_of(leader_end.epoch);
                 self.cut(truncation_point(leader_end, ours, log.end), log)
             }
             (ErrorCode::None, None) => {
                 self.failures = 0;
-                Step::Append { high_watermark: answer.high_watermark, log_start: answer.log_start }
+                Step::Append {
+                    high_watermark: response.high_watermark,
+                    log_start: response.log_start,
+                }
             }
             (ErrorCode::OffsetOutOfRange, _) => {
                 self.phase = Phase::Locating;
@@ -224,12 +227,12 @@ impl FollowerState {
         }
     }
 
-    /// True if a fetch still matches this reign and this log (KAFKA-18991).
-    fn describes(&self, ask: &FetchAsk, log: LogView) -> bool {
-        ask.leader_epoch == self.leader_epoch
+    /// True if a fetch still matches this leader epoch and this log (KAFKA-18991).
+    fn describes(&self, params: &FetchParams, log: LogView) -> bool {
+        params.leader_epoch == self.leader_epoch
             && self.phase == Phase::Fetching
-            && ask.position.fetch_offset == log.end
-            && ask.position.last_fetched_epoch == log.latest_epoch
+            && params.position.fetch_offset == log.end
+            && params.position.last_fetched_epoch == log.latest_epoch
     }
 
     /// Begins a truncation. One below the log's start removes everything.
@@ -254,8 +257,8 @@ impl FollowerState {
         self.phase == Phase::Truncating(cut)
     }
 
-    /// Ends a truncation, unless a new reign has overtaken it. The next fetch compares the logs
-    /// again.
+    /// Ends a truncation, unless a new leader epoch has overtaken it. The next fetch compares the
+    /// logs again.
     pub fn truncated(&mut self, cut: Cut) {
         if self.phase == Phase::Truncating(cut) {
             self.phase = Phase::Fetching;

@@ -16,8 +16,8 @@ fn end(epoch: i32, end_offset: i64) -> EpochEnd {
     EpochEnd { epoch: LeaderEpoch(epoch), end_offset: Offset(end_offset) }
 }
 
-fn records() -> FetchAnswer {
-    FetchAnswer {
+fn records() -> FollowerFetchResponse {
+    FollowerFetchResponse {
         error: ErrorCode::None,
         high_watermark: Offset(50),
         log_start: Offset(0),
@@ -25,8 +25,13 @@ fn records() -> FetchAnswer {
     }
 }
 
-fn error(error: ErrorCode) -> FetchAnswer {
-    FetchAnswer { error, high_watermark: Offset(-1), log_start: Offset(-1), diverging: None }
+fn error(error: ErrorCode) -> FollowerFetchResponse {
+    FollowerFetchResponse {
+        error,
+        high_watermark: Offset(-1),
+        log_start: Offset(-1),
+        diverging: None,
+    }
 }
 
 fn no_lookup(epoch: LeaderEpoch) -> EpochEnd {
@@ -34,32 +39,32 @@ fn no_lookup(epoch: LeaderEpoch) -> EpochEnd {
 }
 
 #[test]
-fn it_asks_at_its_log_end_with_the_epoch_before_it_one_at_a_time() {
+fn follower_fetches_at_log_end_with_last_epoch_one_at_a_time() {
     let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
-    let ask = follower.ask(log(3, 10, 4), ms(0)).expect("an ask");
-    assert_eq!(ask.leader_epoch, LeaderEpoch(5));
-    assert_eq!(ask.log_start, Offset(3));
-    assert_eq!(ask.position.fetch_offset, Offset(10));
-    assert_eq!(ask.position.last_fetched_epoch, LeaderEpoch(4));
-    assert_eq!(follower.ask(log(3, 10, 4), ms(0)), None, "one is in flight");
-    let step = follower.answered(&ask, records(), log(3, 10, 4), no_lookup, ms(1));
+    let params = follower.next_fetch(log(3, 10, 4), ms(0)).expect("an ask");
+    assert_eq!(params.leader_epoch, LeaderEpoch(5));
+    assert_eq!(params.log_start, Offset(3));
+    assert_eq!(params.position.fetch_offset, Offset(10));
+    assert_eq!(params.position.last_fetched_epoch, LeaderEpoch(4));
+    assert_eq!(follower.next_fetch(log(3, 10, 4), ms(0)), None, "one is in flight");
+    let step = follower.on_response(&params, records(), log(3, 10, 4), no_lookup, ms(1));
     let append = Step::Append { high_watermark: Offset(50), log_start: Offset(0) };
     assert_eq!(step, append);
-    assert!(follower.ask(log(3, 12, 5), ms(1)).is_some());
+    assert!(follower.next_fetch(log(3, 12, 5), ms(1)).is_some());
 }
 
 #[test]
-fn without_a_leader_it_waits() {
+fn follower_without_leader_does_not_fetch() {
     let mut follower = FollowerState::new(None, LeaderEpoch(5));
-    assert_eq!(follower.ask(log(0, 0, -1), ms(0)), None);
+    assert_eq!(follower.next_fetch(log(0, 0, -1), ms(0)), None);
     assert!(follower.follow(LEADER, LeaderEpoch(6)));
-    assert!(follower.ask(log(0, 0, -1), ms(0)).is_some());
+    assert!(follower.next_fetch(log(0, 0, -1), ms(0)).is_some());
 }
 
 #[test]
 fn rule_stale_only_a_risen_leader_epoch_starts_anew() {
     let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
-    follower.ask(log(0, 10, 4), ms(0)).expect("an ask");
+    follower.next_fetch(log(0, 10, 4), ms(0)).expect("an ask");
     assert!(!follower.follow(Some(NodeId(2)), LeaderEpoch(4)));
     assert!(!follower.follow(LEADER, LeaderEpoch(5)));
     assert!(follower.is_in_flight());
@@ -78,36 +83,36 @@ fn rule_cuts_missed_epochs_are_found_step_by_step() {
         1 | 2 => end(1, 5),
         _ => panic!("unexpected epoch {epoch}"),
     };
-    let ask = follower.ask(log(0, 10, 3), ms(0)).expect("an ask");
-    let diverging = FetchAnswer { diverging: Some(end(2, 9)), ..records() };
-    let step = follower.answered(&ask, diverging, log(0, 10, 3), ours, ms(0));
+    let params = follower.next_fetch(log(0, 10, 3), ms(0)).expect("an ask");
+    let diverging = FollowerFetchResponse { diverging: Some(end(2, 9)), ..records() };
+    let step = follower.on_response(&params, diverging, log(0, 10, 3), ours, ms(0));
     assert_eq!(step, Step::Truncate(Cut::To(Offset(5))), "epoch 2 is unknown here");
     follower.truncated(Cut::To(Offset(5)));
 
-    let ask = follower.ask(log(0, 5, 1), ms(0)).expect("it asks again");
-    let diverging = FetchAnswer { diverging: Some(end(1, 4)), ..records() };
+    let params = follower.next_fetch(log(0, 5, 1), ms(0)).expect("it asks again");
+    let diverging = FollowerFetchResponse { diverging: Some(end(1, 4)), ..records() };
     let ours = |_| end(1, 5);
-    let step = follower.answered(&ask, diverging, log(0, 5, 1), ours, ms(0));
+    let step = follower.on_response(&params, diverging, log(0, 5, 1), ours, ms(0));
     assert_eq!(step, Step::Truncate(Cut::To(Offset(4))), "now the common prefix");
 }
 
 #[test]
-fn rule_divergence_a_diverging_answer_truncates_before_anything_else_happens() {
+fn rule_divergence_diverging_epoch_in_response_truncates_first() {
     let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
-    let ask = follower.ask(log(0, 10, 4), ms(0)).expect("an ask");
-    let diverging = FetchAnswer { diverging: Some(end(4, 7)), ..records() };
-    let step = follower.answered(&ask, diverging, log(0, 10, 4), |_| end(4, 10), ms(0));
+    let params = follower.next_fetch(log(0, 10, 4), ms(0)).expect("an ask");
+    let diverging = FollowerFetchResponse { diverging: Some(end(4, 7)), ..records() };
+    let step = follower.on_response(&params, diverging, log(0, 10, 4), |_| end(4, 10), ms(0));
     let cut = Cut::To(Offset(7));
     assert_eq!(step, Step::Truncate(cut), "no high watermark in it (KAFKA-14704)");
     assert_eq!(follower.phase(), Phase::Truncating(cut));
-    assert_eq!(follower.ask(log(0, 10, 4), ms(9_999)), None, "nothing until it is cut");
+    assert_eq!(follower.next_fetch(log(0, 10, 4), ms(9_999)), None, "nothing until it is cut");
     follower.truncated(cut);
-    let ask = follower.ask(log(0, 7, 4), ms(0)).expect("it compares again");
-    assert_eq!(ask.position.fetch_offset, Offset(7));
+    let params = follower.next_fetch(log(0, 7, 4), ms(0)).expect("it compares again");
+    assert_eq!(params.position.fetch_offset, Offset(7));
 }
 
 #[test]
-fn rule_divergence_an_answer_to_another_state_is_dropped() {
+fn rule_divergence_stale_fetch_response_is_dropped() {
     // KAFKA-18991. The change between the fetch and its answer:
     type Change = fn(&mut FollowerState) -> LogView;
     let changes: [(&str, Change); 5] = [
@@ -117,7 +122,7 @@ fn rule_divergence_an_answer_to_another_state_is_dropped() {
         }),
         ("the leader epoch, and an equal fetch is out", |follower| {
             follower.follow(Some(NodeId(2)), LeaderEpoch(6));
-            follower.ask(log(0, 10, 4), ms(0)).expect("an ask");
+            follower.next_fetch(log(0, 10, 4), ms(0)).expect("an ask");
             log(0, 10, 4)
         }),
         ("the log end", |_| log(0, 9, 4)),
@@ -126,24 +131,24 @@ fn rule_divergence_an_answer_to_another_state_is_dropped() {
             let position =
                 FetchPosition { fetch_offset: Offset(10), last_fetched_epoch: LeaderEpoch(4) };
             let leader_epoch = LeaderEpoch(5);
-            follower.lost(&FetchAsk { leader_epoch, position, log_start: Offset(0) }, ms(0));
+            follower.lost(&FetchParams { leader_epoch, position, log_start: Offset(0) }, ms(0));
             log(0, 10, 4)
         }),
     ];
     for (what, change) in changes {
         let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
-        let ask = follower.ask(log(0, 10, 4), ms(0)).expect("an ask");
+        let params = follower.next_fetch(log(0, 10, 4), ms(0)).expect("an ask");
         let now = change(&mut follower);
-        let diverging = FetchAnswer { diverging: Some(end(4, 7)), ..records() };
-        for answer in [diverging, records(), error(ErrorCode::OffsetOutOfRange)] {
-            let step = follower.clone().answered(&ask, answer, now, no_lookup, ms(1));
-            assert_eq!(step, Step::Stale, "{what}: {answer:?}");
+        let diverging = FollowerFetchResponse { diverging: Some(end(4, 7)), ..records() };
+        for response in [diverging, records(), error(ErrorCode::OffsetOutOfRange)] {
+            let step = follower.clone().on_response(&params, response, now, no_lookup, ms(1));
+            assert_eq!(step, Step::Stale, "{what}: {response:?}");
         }
     }
 }
 
 #[test]
-fn rule_divergence_out_of_range_asks_the_leader_where_its_log_lies() {
+fn rule_divergence_offset_out_of_range_looks_up_leaders_log_bounds() {
     // (ours, the leader's start and end) -> step
     let table = [
         (log(0, 10, 4), (20, 30), Step::Truncate(Cut::FullyAndStartAt(Offset(20)))),
@@ -153,51 +158,51 @@ fn rule_divergence_out_of_range_asks_the_leader_where_its_log_lies() {
     ];
     for (ours, (start, leader_end), expected) in table {
         let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
-        let ask = follower.ask(ours, ms(0)).expect("an ask");
-        let answer = error(ErrorCode::OffsetOutOfRange);
-        assert_eq!(follower.answered(&ask, answer, ours, no_lookup, ms(0)), Step::Locate);
-        assert_eq!(follower.ask(ours, ms(9_999)), None);
+        let params = follower.next_fetch(ours, ms(0)).expect("an ask");
+        let response = error(ErrorCode::OffsetOutOfRange);
+        assert_eq!(follower.on_response(&params, response, ours, no_lookup, ms(0)), Step::Locate);
+        assert_eq!(follower.next_fetch(ours, ms(9_999)), None);
         let bounds = Ok((Offset(start), Offset(leader_end)));
         let stale = follower.clone().located(LeaderEpoch(4), bounds, ours, ms(0));
-        assert_eq!(stale, Step::Stale, "an answer of another reign");
+        assert_eq!(stale, Step::Stale, "an answer of another leader epoch");
         assert_eq!(follower.located(LeaderEpoch(5), bounds, ours, ms(0)), expected);
     }
 }
 
 #[test]
-fn errors_make_it_pause_longer_each_time() {
+fn follower_backoff_grows_with_each_fetch_error() {
     let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
     let view = log(0, 10, 4);
     let mut pauses = Vec::new();
     let mut now = ms(0);
     for code in [ErrorCode::NotLeaderOrFollower; 10] {
-        let ask = follower.ask(view, now).expect("an ask");
-        assert_eq!(follower.answered(&ask, error(code), view, no_lookup, now), Step::Pause);
+        let params = follower.next_fetch(view, now).expect("an ask");
+        assert_eq!(follower.on_response(&params, error(code), view, no_lookup, now), Step::Pause);
         let until = follower.paused_until(now).expect("a pause");
         pauses.push(until.since(now).as_millis());
-        assert_eq!(follower.ask(view, now), None, "no spinning");
+        assert_eq!(follower.next_fetch(view, now), None, "no spinning");
         now = until;
     }
     assert_eq!(pauses, [5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000]);
-    let ask = follower.ask(view, now).expect("an ask");
-    follower.answered(&ask, records(), view, no_lookup, now);
-    assert!(follower.ask(view, now).is_some(), "success ends it");
+    let params = follower.next_fetch(view, now).expect("an ask");
+    follower.on_response(&params, records(), view, no_lookup, now);
+    assert!(follower.next_fetch(view, now).is_some(), "success ends it");
 }
 
 #[test]
-fn a_new_reign_ends_a_pause_and_a_truncation() {
+fn new_leader_epoch_ends_follower_backoff_and_truncation() {
     let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
-    let ask = follower.ask(log(0, 10, 4), ms(0)).expect("an ask");
-    let diverging = FetchAnswer { diverging: Some(end(4, 7)), ..records() };
-    follower.answered(&ask, diverging, log(0, 10, 4), |_| end(4, 10), ms(0));
+    let params = follower.next_fetch(log(0, 10, 4), ms(0)).expect("an ask");
+    let diverging = FollowerFetchResponse { diverging: Some(end(4, 7)), ..records() };
+    follower.on_response(&params, diverging, log(0, 10, 4), |_| end(4, 10), ms(0));
     follower.follow(Some(NodeId(3)), LeaderEpoch(7));
     follower.truncated(Cut::To(Offset(7)));
     assert_eq!(follower.phase(), Phase::Fetching);
-    assert!(follower.ask(log(0, 7, 4), ms(0)).is_some());
+    assert!(follower.next_fetch(log(0, 7, 4), ms(0)).is_some());
 }
 
 #[test]
-fn the_high_watermark_follows_as_far_as_the_log_goes_and_never_back() {
+fn follower_high_watermark_stops_at_log_end_and_never_goes_back() {
     for (current, leaders, log_end, next) in
         [(5, 8, 10, 8), (5, 12, 10, 10), (5, 3, 10, 5), (5, -1, 10, 5)]
     {

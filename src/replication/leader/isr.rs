@@ -53,7 +53,7 @@ pub struct ProposalId(pub u64);
 pub struct IsrProposal {
     /// Matches the answer with the proposal.
     pub id: ProposalId,
-    /// The reign in which it is proposed.
+    /// The leader epoch in which it is proposed.
     pub leader_epoch: LeaderEpoch,
     /// The version of the partition that it is based on.
     pub partition_epoch: PartitionEpoch,

@@ -38,7 +38,7 @@ pub struct Assignment {
     pub elr: BTreeSet<NodeId>,
     /// The replicas whose data directory is offline.
     pub offline: BTreeSet<NodeId>,
-    /// The leader's reign.
+    /// The leader's epoch.
     pub leader_epoch: LeaderEpoch,
     /// The registration's version.
     pub partition_epoch: PartitionEpoch,
@@ -91,7 +91,7 @@ pub struct Progressed {
 
 /// The effect of the controller's answer to a proposal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Answered {
+pub enum ProposalOutcome {
     /// Confirmed; the high watermark may have risen (KAFKA-13091).
     Confirmed(Progressed),
     /// Taken back: the ISR is as it was before.
@@ -104,7 +104,7 @@ pub enum Answered {
     Ignored,
 }
 
-/// The state of a partition's leader during one reign.
+/// The state of a partition's leader during one leader epoch.
 #[derive(Debug, Clone)]
 pub struct LeaderState {
     local: NodeId,
@@ -127,13 +127,13 @@ pub struct LeaderState {
     no_expand_before: Monotonic,
 }
 
-/// The state at the beginning of a reign.
+/// The state at the beginning of a leader epoch.
 #[derive(Debug, Clone, Copy)]
-pub struct Reign<'a> {
+pub struct LeadershipStart<'a> {
     pub local: NodeId,
     /// The registration that makes it leader.
     pub assignment: &'a Assignment,
-    /// The log end at which the reign was made durable (rule `reigns`).
+    /// The log end at which the leader epoch was made durable (rule `reigns`).
     pub epoch_start: Offset,
     /// The log's high watermark.
     pub high_watermark: Offset,
@@ -144,9 +144,10 @@ pub struct Reign<'a> {
 }
 
 impl LeaderState {
-    /// Begins a reign: nothing is known yet of the followers' logs (rule `stale`).
-    pub fn new(reign: Reign<'_>, now: Monotonic) -> Self {
-        let Reign { local, assignment, epoch_start, high_watermark, min_isr, lag_max } = reign;
+    /// Begins a leader epoch: nothing is known yet of the followers' logs (rule `stale`).
+    pub fn new(start: LeadershipStart<'_>, now: Monotonic) -> Self {
+        let LeadershipStart { local, assignment, epoch_start, high_watermark, min_isr, lag_max } =
+            start;
         let followers = assignment
             .replicas
             .iter()
@@ -172,8 +173,8 @@ impl LeaderState {
         }
     }
 
-    /// Applies newer metadata of the same reign, which settles a pending change. Older metadata is
-    /// ignored (rule `stale`). Progress is kept. Returns true if anything was applied.
+    /// Applies newer metadata of the same leader epoch, which settles a pending change. Older
+    /// metadata is ignored (rule `stale`). Progress is kept. Returns true if anything was applied.
     ///
     /// The same version may come twice, first in the answer to a proposal and then as metadata. The
     /// ISR is already known then, but not the replicas, which the answer does not contain.
@@ -311,7 +312,7 @@ impl LeaderState {
     fn proposal(&self, id: ProposalId, standings: &Standings) -> IsrProposal {
         let broker_epoch = |node: NodeId| {
             let fetched = self.followers.get(&node).and_then(FollowerProgress::broker_epoch);
-            // A member that has not fetched yet in this reign counts with its registered
+            // A member that has not fetched yet in this leader epoch counts with its registered
             // incarnation. Had that ended badly, the controller would have removed the member, and
             // our version would be old.
             fetched
@@ -333,24 +334,24 @@ impl LeaderState {
     }
 
     /// Handles the controller's answer to a proposal (rule `proposals`).
-    pub fn answered(
+    pub fn on_response(
         &mut self,
         id: ProposalId,
-        answer: Result<IsrConfirmed, ErrorCode>,
+        response: Result<IsrConfirmed, ErrorCode>,
         around: Circumstances<'_>,
-    ) -> Answered {
+    ) -> ProposalOutcome {
         if self.isr.pending() != Some(id) {
-            return Answered::Ignored;
+            return ProposalOutcome::Ignored;
         }
-        match answer {
+        match response {
             Ok(confirmed) => self.confirmed(confirmed, around),
             // An earlier attempt may have succeeded. INELIGIBLE_REPLICA rules that out, since the
             // controller checks the version first (rule `reports`); this error does not.
-            Err(ErrorCode::OperationNotAttempted) if self.outcome_unknown => Answered::Retry,
+            Err(ErrorCode::OperationNotAttempted) if self.outcome_unknown => ProposalOutcome::Retry,
             Err(ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted) => {
                 self.isr = IsrState::Committed { isr: self.isr.committed().clone() };
                 self.no_expand_before = around.now.plus(PAUSE_AFTER_REFUSAL);
-                Answered::Reverted
+                ProposalOutcome::Reverted
             }
             Err(
                 ErrorCode::UnknownTopicOrPartition
@@ -359,25 +360,25 @@ impl LeaderState {
                 | ErrorCode::InvalidUpdateVersion
                 | ErrorCode::InvalidRequest
                 | ErrorCode::NewLeaderElected,
-            ) => Answered::AwaitsMetadata,
+            ) => ProposalOutcome::AwaitsMetadata,
             Err(_unexpected) => {
                 self.outcome_unknown = true;
-                Answered::Retry
+                ProposalOutcome::Retry
             }
         }
     }
 
-    fn confirmed(&mut self, confirmed: IsrConfirmed, around: Circumstances<'_>) -> Answered {
+    fn confirmed(&mut self, confirmed: IsrConfirmed, around: Circumstances<'_>) -> ProposalOutcome {
         if confirmed.leader_epoch != self.leader_epoch
             || confirmed.partition_epoch < self.partition_epoch
         {
-            return Answered::Ignored;
+            return ProposalOutcome::Ignored;
         }
         self.partition_epoch = confirmed.partition_epoch;
         self.isr = IsrState::Committed { isr: confirmed.isr.into_iter().collect() };
         self.elr = confirmed.elr.into_iter().collect();
         let high_watermark = self.advance(around);
-        Answered::Confirmed(Progressed { high_watermark, proposal: None })
+        ProposalOutcome::Confirmed(Progressed { high_watermark, proposal: None })
     }
 
     /// Raises the high watermark as far as rules `watermark` and `minimum` allow. Returns it if it
@@ -436,7 +437,7 @@ impl LeaderState {
     }
 
     /// The lowest log start of all replicas that are up, with `log_start` as this node's: none of
-    /// them has records below it. Unknown while one of them has not fetched in this reign. A
+    /// them has records below it. Unknown while one of them has not fetched in this leader epoch. A
     /// replica that is down, or has stopped fetching, learns of deletions when it comes back.
     pub fn low_watermark(&self, log_start: Offset, around: Circumstances<'_>) -> Offset {
         let is_up = |(node, progress): &(&NodeId, &FollowerProgress)| {
@@ -464,9 +465,9 @@ impl LeaderState {
         self.followers.values_mut().for_each(|it| it.note_log_end(around.log_end, around.now));
     }
 
-    /// True once the high watermark has reached the start of the reign (rule `reading`). After an
-    /// election it may lie below offsets that were committed. Until this is true, consumers do not
-    /// learn the end of the log.
+    /// True once the high watermark has reached the start of the leader epoch (rule `reading`).
+    /// After an election it may lie below offsets that were committed. Until this is true,
+    /// consumers do not learn the end of the log.
     pub fn is_settled(&self) -> bool {
         self.high_watermark >= self.epoch_start
     }
@@ -492,7 +493,7 @@ impl LeaderState {
         self.leader_epoch
     }
 
-    /// The log's end when the reign began.
+    /// The log's end when the leader epoch began.
     pub fn epoch_start(&self) -> Offset {
         self.epoch_start
     }

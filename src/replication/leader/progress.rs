@@ -8,7 +8,7 @@ use crate::types::{BrokerEpoch, Monotonic, Offset};
 /// long has stopped, as a follower does when its disk is full.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
 
-/// One follower's progress within one reign of the leader.
+/// One follower's progress within one leader epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FollowerProgress {
     log_start: Offset,
@@ -31,8 +31,8 @@ struct LastFetch {
 }
 
 impl FollowerProgress {
-    /// The progress at the start of a reign, when nothing is known of the follower's log. A member
-    /// of the ISR counts as caught up now. Others do not, so that they do not hold the high
+    /// The progress at the start of a leader epoch, when nothing is known of the follower's log. A
+    /// member of the ISR counts as caught up now. Others do not, so that they do not hold the high
     /// watermark back.
     pub fn unknown(in_isr: bool, now: Monotonic) -> Self {
         Self {

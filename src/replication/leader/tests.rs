@@ -13,8 +13,8 @@ fn second(seconds: u64) -> Monotonic {
     Monotonic(Duration::from_secs(seconds))
 }
 
-fn reign(assignment: &Assignment) -> Reign<'_> {
-    Reign {
+fn start(assignment: &Assignment) -> LeadershipStart<'_> {
+    LeadershipStart {
         local: LOCAL,
         assignment,
         epoch_start: Offset(100),
@@ -35,14 +35,14 @@ struct Stage {
 impl Stage {
     fn new(replicas: &[i32], isr: &[i32], min_isr: usize) -> Self {
         let assignment = assignment(replicas, isr, 5, 10);
-        let reign = Reign { min_isr, ..reign(&assignment) };
+        let start = LeadershipStart { min_isr, ..start(&assignment) };
         let standings = replicas
             .iter()
             .map(|id| {
                 (NodeId(*id), BrokerStanding { broker_epoch: BrokerEpoch(7), is_active: true })
             })
             .collect();
-        let leader = LeaderState::new(reign, second(0));
+        let leader = LeaderState::new(start, second(0));
         Self { leader, standings, log_end: Offset(100), now: second(0) }
     }
 
@@ -81,9 +81,17 @@ impl Stage {
         self.leader.high_watermark().0
     }
 
-    fn answer(&mut self, id: ProposalId, answer: Result<IsrConfirmed, ErrorCode>) -> Answered {
+    fn respond(
+        &mut self,
+        id: ProposalId,
+        response: Result<IsrConfirmed, ErrorCode>,
+    ) -> ProposalOutcome {
         let (log_end, now) = (self.log_end, self.now);
-        self.leader.answered(id, answer, Circumstances { log_end, now, standings: &self.standings })
+        self.leader.on_response(
+            id,
+            response,
+            Circumstances { log_end, now, standings: &self.standings },
+        )
     }
 
     fn update(&mut self, replicas: &[i32], isr: &[i32], version: i32) -> bool {
@@ -96,7 +104,7 @@ impl Stage {
 }
 
 #[test]
-fn the_low_watermark_is_the_lowest_log_start_of_all_that_are_up() {
+fn low_watermark_is_lowest_log_start_of_live_replicas() {
     let mut stage = Stage::new(&[1, 2, 3, 4], &[1, 2, 3], 1);
     let low_watermark = |stage: &Stage, local: i64| {
         let (log_end, now, standings) = (stage.log_end, stage.now, &stage.standings);
@@ -114,7 +122,7 @@ fn the_low_watermark_is_the_lowest_log_start_of_all_that_are_up() {
         let around = Circumstances { log_end, now, standings: &stage.standings };
         stage.leader.follower_fetched(fetch, around).unwrap();
     };
-    assert_eq!(low_watermark(&stage, 50), -1, "nobody has fetched in this reign");
+    assert_eq!(low_watermark(&stage, 50), -1, "nobody has fetched in this leader epoch");
     fetch(&mut stage, 2, 50);
     fetch(&mut stage, 3, 40);
     assert_eq!(low_watermark(&stage, 50), -1, "4 is up, although not in sync");
@@ -152,7 +160,7 @@ fn confirmed(isr: &[i32], version: i32) -> IsrConfirmed {
 }
 
 #[test]
-fn rule_stale_older_metadata_is_ignored_and_the_same_reign_keeps_progress() {
+fn rule_stale_older_metadata_is_ignored_and_same_leader_epoch_keeps_progress() {
     let mut stage = Stage::new(&[1, 2, 3], &[1, 2, 3], 1);
     stage.fetch(2, 100);
     assert!(!stage.update(&[1, 2], &[1], 9));
@@ -184,7 +192,10 @@ fn rule_watermark_a_pending_expansion_counts_the_newcomer() {
     stage.now = second(40); // it was caught up long ago
     stage.log_end = Offset(120);
     assert_eq!(stage.advance(), 100, "the controller may have confirmed 2 already");
-    assert_eq!(stage.answer(proposal, Err(ErrorCode::IneligibleReplica)), Answered::Reverted);
+    assert_eq!(
+        stage.respond(proposal, Err(ErrorCode::IneligibleReplica)),
+        ProposalOutcome::Reverted
+    );
     assert_eq!(stage.advance(), 120);
 }
 
@@ -197,13 +208,13 @@ fn rule_watermark_a_pending_shrink_keeps_the_old_set() {
     let proposal = stage.shrink().expect("a proposal to shrink");
     assert_eq!(proposal.isr, [IsrMember { node: LOCAL, broker_epoch: BrokerEpoch(7) }]);
     assert_eq!(stage.advance(), 100);
-    let answered = stage.answer(proposal.id, Ok(confirmed(&[1], 11)));
+    let outcome = stage.respond(proposal.id, Ok(confirmed(&[1], 11)));
     let progressed = Progressed { high_watermark: Some(Offset(120)), proposal: None };
-    assert_eq!(answered, Answered::Confirmed(progressed), "KAFKA-13091");
+    assert_eq!(outcome, ProposalOutcome::Confirmed(progressed), "KAFKA-13091");
 }
 
 #[test]
-fn rule_watermark_a_caught_up_replica_outside_the_isr_holds_the_high_watermark_if_eligible() {
+fn rule_watermark_eligible_caught_up_replica_outside_isr_holds_high_watermark() {
     let mut stage = Stage::new(&[1, 2], &[1], 1);
     stage.leader.no_expand_before = second(1_000);
     stage.fetch(2, 100);
@@ -214,7 +225,7 @@ fn rule_watermark_a_caught_up_replica_outside_the_isr_holds_the_high_watermark_i
 }
 
 #[test]
-fn who_was_taken_out_of_the_isr_holds_nothing_back_and_joins_by_a_new_fetch_only() {
+fn replica_removed_from_isr_holds_nothing_back_and_rejoins_only_by_new_fetch() {
     let mut stage = Stage::new(&[1, 2, 3], &[1, 2, 3], 1);
     let at = |stage: &Stage, since| FollowerFetch {
         node: NodeId(2),
@@ -254,28 +265,28 @@ fn rule_proposals_only_one_change_is_in_flight() {
 }
 
 #[test]
-fn rule_proposals_what_each_answer_does() {
+fn rule_proposals_each_alter_partition_response_has_its_outcome() {
     use ErrorCode as E;
     let table = [
-        (E::IneligibleReplica, Answered::Reverted),
-        (E::OperationNotAttempted, Answered::Reverted),
-        (E::UnknownTopicOrPartition, Answered::AwaitsMetadata),
-        (E::UnknownTopicId, Answered::AwaitsMetadata),
-        (E::FencedLeaderEpoch, Answered::AwaitsMetadata),
-        (E::InvalidUpdateVersion, Answered::AwaitsMetadata),
-        (E::InvalidRequest, Answered::AwaitsMetadata),
-        (E::NewLeaderElected, Answered::AwaitsMetadata),
-        (E::NotController, Answered::Retry),
-        (E::StaleBrokerEpoch, Answered::Retry),
-        (E::RequestTimedOut, Answered::Retry),
-        (E::NetworkException, Answered::Retry),
-        (E::UnknownServerError, Answered::Retry),
+        (E::IneligibleReplica, ProposalOutcome::Reverted),
+        (E::OperationNotAttempted, ProposalOutcome::Reverted),
+        (E::UnknownTopicOrPartition, ProposalOutcome::AwaitsMetadata),
+        (E::UnknownTopicId, ProposalOutcome::AwaitsMetadata),
+        (E::FencedLeaderEpoch, ProposalOutcome::AwaitsMetadata),
+        (E::InvalidUpdateVersion, ProposalOutcome::AwaitsMetadata),
+        (E::InvalidRequest, ProposalOutcome::AwaitsMetadata),
+        (E::NewLeaderElected, ProposalOutcome::AwaitsMetadata),
+        (E::NotController, ProposalOutcome::Retry),
+        (E::StaleBrokerEpoch, ProposalOutcome::Retry),
+        (E::RequestTimedOut, ProposalOutcome::Retry),
+        (E::NetworkException, ProposalOutcome::Retry),
+        (E::UnknownServerError, ProposalOutcome::Retry),
     ];
     for (error, expected) in table {
         let mut stage = Stage::new(&[1, 2], &[1], 1);
         let id = stage.fetch(2, 100).1.expect("a proposal");
-        let reverted = expected == Answered::Reverted;
-        assert_eq!(stage.answer(id, Err(error)), expected, "{error}");
+        let reverted = expected == ProposalOutcome::Reverted;
+        assert_eq!(stage.respond(id, Err(error)), expected, "{error}");
         assert_eq!(stage.leader.isr().pending().is_none(), reverted, "{error}");
         assert!(stage.update(&[1, 2], &[1], 11), "metadata settles it");
         assert_eq!(stage.leader.isr().pending(), None, "{error}");
@@ -283,44 +294,50 @@ fn rule_proposals_what_each_answer_does() {
 }
 
 #[test]
-fn rule_proposals_an_answer_to_a_state_that_has_moved_is_ignored() {
+fn rule_proposals_stale_alter_partition_response_is_ignored() {
     let mut stage = Stage::new(&[1, 2], &[1], 1);
     let first = stage.fetch(2, 100).1.expect("a proposal");
     assert!(stage.update(&[1, 2], &[1], 11));
-    assert_eq!(stage.answer(first, Ok(confirmed(&[1, 2], 11))), Answered::Ignored);
+    assert_eq!(stage.respond(first, Ok(confirmed(&[1, 2], 11))), ProposalOutcome::Ignored);
     assert_eq!(stage.isr(), [1]);
     let second = stage.fetch(2, 100).1.expect("another proposal");
     assert_ne!(first, second);
-    assert_eq!(stage.answer(first, Err(ErrorCode::IneligibleReplica)), Answered::Ignored);
+    assert_eq!(stage.respond(first, Err(ErrorCode::IneligibleReplica)), ProposalOutcome::Ignored);
     assert_eq!(
-        stage.answer(second, Ok(confirmed(&[1, 2], 10))),
-        Answered::Ignored,
+        stage.respond(second, Ok(confirmed(&[1, 2], 10))),
+        ProposalOutcome::Ignored,
         "older version"
     );
-    let mut other_reign = confirmed(&[1, 2], 12);
-    other_reign.leader_epoch = LeaderEpoch(6);
-    assert_eq!(stage.answer(second, Ok(other_reign)), Answered::Ignored);
-    assert!(matches!(stage.answer(second, Ok(confirmed(&[1, 2], 12))), Answered::Confirmed(_)));
+    let mut other_epoch = confirmed(&[1, 2], 12);
+    other_epoch.leader_epoch = LeaderEpoch(6);
+    assert_eq!(stage.respond(second, Ok(other_epoch)), ProposalOutcome::Ignored);
+    assert!(matches!(
+        stage.respond(second, Ok(confirmed(&[1, 2], 12))),
+        ProposalOutcome::Confirmed(_)
+    ));
     assert_eq!(stage.isr(), [1, 2]);
 }
 
 #[test]
-fn rule_proposals_metadata_of_the_confirmed_version_does_not_undo_a_later_proposal() {
+fn rule_proposals_metadata_of_confirmed_epoch_does_not_undo_later_proposal() {
     let mut stage = Stage::new(&[1, 2, 3], &[1], 1);
     let first = stage.fetch(2, 100).1.expect("a proposal");
-    stage.answer(first, Ok(confirmed(&[1, 2], 11)));
+    stage.respond(first, Ok(confirmed(&[1, 2], 11)));
     let second = stage.fetch(3, 100).1.expect("another proposal");
     stage.update(&[1, 2, 3], &[1, 2], 11); // the metadata of the first one comes late
     assert_eq!(stage.leader.isr().pending(), Some(second));
 }
 
 #[test]
-fn rule_proposals_after_an_unknown_outcome_only_a_certain_answer_takes_it_back() {
+fn rule_proposals_after_unknown_outcome_only_a_definite_response_reverts() {
     let mut stage = Stage::new(&[1, 2], &[1], 1);
     let id = stage.fetch(2, 100).1.expect("a proposal");
-    assert_eq!(stage.answer(id, Err(ErrorCode::NetworkException)), Answered::Retry);
-    assert_eq!(stage.answer(id, Err(ErrorCode::OperationNotAttempted)), Answered::Retry);
-    assert_eq!(stage.answer(id, Err(ErrorCode::InvalidUpdateVersion)), Answered::AwaitsMetadata);
+    assert_eq!(stage.respond(id, Err(ErrorCode::NetworkException)), ProposalOutcome::Retry);
+    assert_eq!(stage.respond(id, Err(ErrorCode::OperationNotAttempted)), ProposalOutcome::Retry);
+    assert_eq!(
+        stage.respond(id, Err(ErrorCode::InvalidUpdateVersion)),
+        ProposalOutcome::AwaitsMetadata
+    );
     assert!(stage.leader.isr().maximal_contains(NodeId(2)), "it may be a member");
 }
 
@@ -328,27 +345,27 @@ fn rule_proposals_after_an_unknown_outcome_only_a_certain_answer_takes_it_back()
 fn rule_proposals_a_refusal_is_followed_by_a_pause_or_by_metadata() {
     let mut stage = Stage::new(&[1, 2], &[1], 1);
     let id = stage.fetch(2, 100).1.expect("a proposal");
-    stage.answer(id, Err(ErrorCode::IneligibleReplica));
+    stage.respond(id, Err(ErrorCode::IneligibleReplica));
     assert_eq!(stage.fetch(2, 100).1, None, "no spinning");
     assert!(stage.update(&[1, 2], &[1], 11));
     let id = stage.fetch(2, 100).1.expect("new metadata ends the pause");
-    stage.answer(id, Err(ErrorCode::IneligibleReplica));
+    stage.respond(id, Err(ErrorCode::IneligibleReplica));
     stage.now = second(1);
     assert!(stage.fetch(2, 100).1.is_some(), "time ends the pause");
 }
 
 #[test]
-fn rule_minimum_below_the_minimum_the_high_watermark_stands() {
+fn rule_minimum_high_watermark_does_not_advance_below_min_isr() {
     let mut stage = Stage::new(&[1, 2, 3], &[1], 2);
     assert_eq!(stage.advance(), 90);
     let id = stage.fetch(2, 100).1.expect("a proposal");
     assert_eq!(stage.leader.high_watermark(), Offset(90), "the expansion is not confirmed");
-    stage.answer(id, Ok(confirmed(&[1, 2], 11)));
+    stage.respond(id, Ok(confirmed(&[1, 2], 11)));
     assert_eq!(stage.leader.high_watermark(), Offset(100));
 }
 
 #[test]
-fn rule_minimum_the_minimum_is_no_more_than_the_replicas() {
+fn rule_minimum_min_isr_is_capped_at_replica_count() {
     for (replicas, configured, effective) in
         [(&[1][..], 2, 1), (&[1, 2], 2, 2), (&[1, 2], 3, 2), (&[1, 2, 3], 2, 2)]
     {
@@ -359,15 +376,18 @@ fn rule_minimum_the_minimum_is_no_more_than_the_replicas() {
 
 /// The controller knows of a higher minimum before this node does, or has another file.
 #[test]
-fn rule_minimum_beside_eligible_leaders_nothing_is_committed_whatever_the_minimum_here() {
+fn rule_minimum_nonempty_elr_stops_commits_whatever_the_local_min_isr() {
     let mut stage = Stage::new(&[1, 2, 3], &[1, 2, 3], 1);
     stage.fetch(2, 100);
     stage.fetch(3, 100);
     stage.log_end = Offset(120);
     stage.now = second(31);
     let proposal = stage.shrink().expect("a proposal to shrink");
-    let answer = IsrConfirmed { elr: vec![NodeId(2), NodeId(3)], ..confirmed(&[1], 11) };
-    assert_eq!(stage.answer(proposal.id, Ok(answer)), Answered::Confirmed(Progressed::default()));
+    let response = IsrConfirmed { elr: vec![NodeId(2), NodeId(3)], ..confirmed(&[1], 11) };
+    assert_eq!(
+        stage.respond(proposal.id, Ok(response)),
+        ProposalOutcome::Confirmed(Progressed::default())
+    );
     assert_eq!(stage.advance(), 100, "2 and 3 may be elected");
     assert_eq!(stage.leader.check_acks_all(), Err(ErrorCode::NotEnoughReplicas));
     // The same version does not change this when it comes as metadata. A version without eligible
@@ -381,17 +401,17 @@ fn rule_minimum_beside_eligible_leaders_nothing_is_committed_whatever_the_minimu
 }
 
 #[test]
-fn rule_minimum_a_reign_that_begins_beside_eligible_leaders_commits_nothing() {
+fn rule_minimum_leader_epoch_that_begins_with_nonempty_elr_commits_nothing() {
     let eligible = Assignment { elr: nodes(&[2]), ..assignment(&[1, 2, 3], &[1], 5, 10) };
     let stage = Stage::new(&[1, 2, 3], &[1], 1);
-    let mut leader = LeaderState::new(reign(&eligible), second(0));
+    let mut leader = LeaderState::new(start(&eligible), second(0));
     let around =
         Circumstances { log_end: Offset(120), now: second(0), standings: &stage.standings };
     assert_eq!(leader.advance(around), None);
 }
 
 #[test]
-fn rule_acks_acks_all_is_refused_up_front_below_the_minimum() {
+fn rule_acks_acks_all_is_refused_up_front_below_min_isr() {
     let mut stage = Stage::new(&[1, 2, 3], &[1], 2);
     assert_eq!(stage.leader.check_acks_all(), Err(ErrorCode::NotEnoughReplicas));
     stage.update(&[1, 2, 3], &[1, 3], 11);
@@ -414,11 +434,11 @@ fn rule_acks_acks_all_completes_at_the_high_watermark() {
 }
 
 #[test]
-fn rule_joining_who_may_join_the_isr() {
+fn rule_joining_only_caught_up_eligible_replicas_join_the_isr() {
     // (fetch offset, incarnation, registered incarnation, active) -> proposed
     let table = [
         (100, 7, 7, true, true),
-        (99, 7, 7, true, false), // above the high watermark, below the reign's start (KAFKA-7128)
+        (99, 7, 7, true, false), // above the high watermark, below the leader epoch's start (KAFKA-7128)
         (89, 7, 7, true, false), // below the high watermark
         (100, 7, 7, false, false), // fenced or shutting down (KAFKA-13916)
         (100, 8, 7, true, false), // our metadata is behind: not yet
@@ -435,7 +455,7 @@ fn rule_joining_who_may_join_the_isr() {
 }
 
 #[test]
-fn rule_joining_the_proposal_names_the_incarnations() {
+fn rule_joining_isr_proposal_names_broker_epochs() {
     let mut stage = Stage::new(&[1, 2, 3], &[1, 3], 1);
     stage.standings.get_mut(&NodeId(2)).unwrap().broker_epoch = BrokerEpoch(9);
     let proposal = stage.fetch_as(2, 100, 9).unwrap().proposal.expect("a proposal");
@@ -446,7 +466,7 @@ fn rule_joining_the_proposal_names_the_incarnations() {
 }
 
 #[test]
-fn rule_joining_a_fetch_of_an_ended_incarnation_is_rejected() {
+fn rule_joining_fetch_with_stale_broker_epoch_is_rejected() {
     let mut stage = Stage::new(&[1, 2], &[1, 2], 1);
     let rejected = Err(ErrorCode::NotLeaderOrFollower);
     assert_eq!(stage.fetch_as(2, 100, 6), rejected, "the metadata knows a newer one");
@@ -456,13 +476,13 @@ fn rule_joining_a_fetch_of_an_ended_incarnation_is_rejected() {
 }
 
 #[test]
-fn rule_joining_an_unassigned_replica_is_told_that_its_metadata_is_ahead() {
+fn rule_joining_fetch_of_unassigned_replica_gets_unknown_leader_epoch() {
     let mut stage = Stage::new(&[1, 2], &[1, 2], 1);
     assert_eq!(stage.fetch_as(9, 100, 7), Err(ErrorCode::UnknownLeaderEpoch));
 }
 
 #[test]
-fn rule_lag_a_member_that_lags_too_long_is_proposed_to_leave_even_below_the_minimum() {
+fn rule_lag_lagging_member_is_proposed_to_leave_isr_even_below_min_isr() {
     let mut stage = Stage::new(&[1, 2, 3], &[1, 2, 3], 2);
     stage.fetch(2, 100);
     stage.fetch(3, 100);
@@ -501,17 +521,17 @@ fn rule_lag_a_member_that_never_fetched_has_the_whole_lag_time() {
 fn rule_reassignment_the_leader_keeps_every_replica_until_the_metadata_drops_it() {
     let mut stage = Stage::new(&[1, 2, 3, 4], &[1, 2], 1); // 2 is being replaced by 3 and 4
     let id = stage.fetch(3, 100).1.expect("a proposal");
-    stage.answer(id, Ok(confirmed(&[1, 2, 3], 11)));
+    stage.respond(id, Ok(confirmed(&[1, 2, 3], 11)));
     assert!(stage.leader.followers().contains_key(&NodeId(2)), "4 is not in sync yet");
     let id = stage.fetch(4, 100).1.expect("a proposal");
     // The controller completes the reassignment in the same version: the answer has no replicas.
-    stage.answer(id, Ok(confirmed(&[1, 3, 4], 12)));
+    stage.respond(id, Ok(confirmed(&[1, 3, 4], 12)));
     assert!(stage.update(&[1, 3, 4], &[1, 3, 4], 12));
     assert!(!stage.leader.followers().contains_key(&NodeId(2)));
 }
 
 #[test]
-fn rule_reading_the_end_of_the_log_is_known_once_the_high_watermark_reaches_the_reign() {
+fn rule_reading_log_end_is_known_once_high_watermark_reaches_epoch_start() {
     let mut stage = Stage::new(&[1, 2], &[1, 2], 1);
     assert!(!stage.leader.is_settled());
     stage.fetch(2, 99);

@@ -29,7 +29,7 @@ impl ModelLog {
         LogView { start: Offset(0), end: self.end(), latest_epoch }
     }
 
-    /// Rule `reigns`: the reign is known even if nothing is ever written in it.
+    /// Rule `reigns`: the leader epoch is known even if nothing is ever written in it.
     pub(super) fn assign_epoch(&mut self, epoch: LeaderEpoch) {
         if self.epochs.last().is_none_or(|(latest, _)| *latest < epoch) {
             self.epochs.push((epoch, self.end()));
@@ -55,7 +55,8 @@ impl ModelLog {
         EpochEnd { epoch, end_offset: self.epochs[next].1 }
     }
 
-    /// Reigns that began at the cut or beyond are forgotten, even if nothing was written in them.
+    /// Leader epochs that began at the cut or beyond are forgotten, even if nothing was written in
+    /// them.
     pub(super) fn truncate_to(&mut self, offset: Offset) {
         self.entries.truncate(offset.0 as usize);
         self.epochs.retain(|(_, start)| *start < offset);

@@ -1,7 +1,7 @@
 //! A small model check of the pure state machines. By seed it runs three replicas and a controller
 //! with delayed, lost and doubled messages, crashes, lost page caches, false fencing, elections,
 //! and changes of `min.insync.replicas`. After every step nothing committed may be lost, the high
-//! watermark may not go back within a reign, and all logs must be equal up to their high
+//! watermark may not go back within a leader epoch, and all logs must be equal up to their high
 //! watermarks. At the end all faults stop and the replicas must converge.
 //!
 //! - `controller`: elections and ISR changes
@@ -21,9 +21,10 @@ use rand::{Rng, SeedableRng};
 use self::controller::{Controller, View};
 use self::log::{Entry, ModelLog};
 use super::epochs::{check_leader_epoch, divergence};
-use super::follower::{Cut, FetchAnswer, FetchAsk, FollowerState, Step};
+use super::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, Step};
 use super::leader::{
-    Circumstances, FollowerFetch, IsrConfirmed, IsrProposal, LeaderState, ProposalId, Reign,
+    Circumstances, FollowerFetch, IsrConfirmed, IsrProposal, LeaderState, LeadershipStart,
+    ProposalId,
 };
 use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset};
 
@@ -51,13 +52,13 @@ enum Mail {
         from: NodeId,
         broker_epoch: BrokerEpoch,
         to: NodeId,
-        ask: FetchAsk,
+        params: FetchParams,
     },
     Fetched {
         to: NodeId,
         broker_epoch: BrokerEpoch,
-        ask: FetchAsk,
-        answer: FetchAnswer,
+        params: FetchParams,
+        response: FollowerFetchResponse,
         records: Vec<Entry>,
     },
     Alter {
@@ -69,7 +70,7 @@ enum Mail {
         to: NodeId,
         broker_epoch: BrokerEpoch,
         proposal: IsrProposal,
-        answer: Result<IsrConfirmed, ErrorCode>,
+        response: Result<IsrConfirmed, ErrorCode>,
     },
 }
 
@@ -125,7 +126,7 @@ impl World {
         let node = self.any();
         match self.random.random_range(0..1000) {
             0..200 => self.produce(node),
-            200..450 => self.ask(node),
+            200..450 => self.next_fetch(node),
             450..850 => self.deliver(0.03),
             850..950 => self.see_metadata(node),
             950..953 => self.crash(node),
@@ -190,16 +191,17 @@ impl World {
         });
     }
 
-    fn ask(&mut self, from: NodeId) {
+    fn next_fetch(&mut self, from: NodeId) {
         let now = self.now;
         let replica = self.replicas.get_mut(&from).unwrap();
         let Role::Follower(follower) = &mut replica.role else { return };
-        let (Some(to), Some(ask)) = (follower.leader(), follower.ask(replica.log.view(), now))
+        let (Some(to), Some(params)) =
+            (follower.leader(), follower.next_fetch(replica.log.view(), now))
         else {
             return;
         };
         let broker_epoch = replica.broker_epoch;
-        self.post(Mail::Fetch { from, broker_epoch, to, ask });
+        self.post(Mail::Fetch { from, broker_epoch, to, params });
     }
 
     fn deliver(&mut self, mishap: f64) {
@@ -217,23 +219,25 @@ impl World {
             return;
         }
         match mail {
-            Mail::Fetch { from, broker_epoch, to, ask } => self.serve(from, broker_epoch, to, &ask),
-            Mail::Fetched { to, broker_epoch, ask, answer, records } => {
+            Mail::Fetch { from, broker_epoch, to, params } => {
+                self.serve(from, broker_epoch, to, &params)
+            }
+            Mail::Fetched { to, broker_epoch, params, response, records } => {
                 if self.is_same_process(to, broker_epoch) {
-                    self.take(to, &ask, answer, records);
+                    self.take(to, &params, response, records);
                 }
             }
             Mail::Alter { from, broker_epoch, proposal } => {
-                let answer = if self.random.random_bool(mishap) {
+                let response = if self.random.random_bool(mishap) {
                     Err(ErrorCode::OperationNotAttempted)
                 } else {
                     self.controller.alter(from, &proposal)
                 };
-                self.post(Mail::Altered { to: from, broker_epoch, proposal, answer });
+                self.post(Mail::Altered { to: from, broker_epoch, proposal, response });
             }
-            Mail::Altered { to, broker_epoch, proposal, answer } => {
+            Mail::Altered { to, broker_epoch, proposal, response } => {
                 if self.is_same_process(to, broker_epoch) {
-                    self.altered(to, proposal, answer);
+                    self.altered(to, proposal, response);
                 }
             }
         }
@@ -242,8 +246,8 @@ impl World {
     /// Loses a message. Its sender runs into a timeout.
     fn drop_mail(&mut self, mail: Mail) {
         match mail {
-            Mail::Fetch { from: to, ask, .. } | Mail::Fetched { to, ask, .. } => {
-                self.lose(to, &ask)
+            Mail::Fetch { from: to, params, .. } | Mail::Fetched { to, params, .. } => {
+                self.lose(to, &params)
             }
             Mail::Alter { from: to, broker_epoch, proposal }
             | Mail::Altered { to, broker_epoch, proposal, .. } => {
@@ -258,18 +262,18 @@ impl World {
         self.replicas[&node].up && self.replicas[&node].broker_epoch == broker_epoch
     }
 
-    fn lose(&mut self, node: NodeId, ask: &FetchAsk) {
+    fn lose(&mut self, node: NodeId, params: &FetchParams) {
         let now = self.now;
         if let Role::Follower(follower) = &mut self.replicas.get_mut(&node).unwrap().role {
-            follower.lost(ask, now);
+            follower.lost(params, now);
         }
     }
 
     /// Serves a fetch as leader, as `Partition` does.
-    fn serve(&mut self, from: NodeId, broker_epoch: BrokerEpoch, to: NodeId, ask: &FetchAsk) {
-        let position = ask.position;
+    fn serve(&mut self, from: NodeId, broker_epoch: BrokerEpoch, to: NodeId, params: &FetchParams) {
+        let position = params.position;
         let served = self.with_leader(to, |leader, log, around| {
-            check_leader_epoch(ask.leader_epoch, leader.leader_epoch())?;
+            check_leader_epoch(params.leader_epoch, leader.leader_epoch())?;
             let our_end = log.end_of(position.last_fetched_epoch);
             let diverging = divergence(position, our_end, Offset(0))?;
             let mut proposal = None;
@@ -294,24 +298,25 @@ impl World {
             }
             let high_watermark = leader.high_watermark();
             let error = ErrorCode::None;
-            let answer = FetchAnswer { error, high_watermark, log_start: Offset(0), diverging };
-            Ok((answer, records, proposal))
+            let response =
+                FollowerFetchResponse { error, high_watermark, log_start: Offset(0), diverging };
+            Ok((response, records, proposal))
         });
-        let (answer, records, proposal) =
+        let (response, records, proposal) =
             served.unwrap_or(Err(ErrorCode::NotLeaderOrFollower)).unwrap_or_else(|error| {
                 let unknown = Offset::UNKNOWN;
-                let answer = FetchAnswer {
+                let response = FollowerFetchResponse {
                     error,
                     high_watermark: unknown,
                     log_start: unknown,
                     diverging: None,
                 };
-                (answer, Vec::new(), None)
+                (response, Vec::new(), None)
             });
         if let Some(proposal) = proposal {
             self.propose(to, proposal);
         }
-        self.post(Mail::Fetched { to: from, broker_epoch, ask: *ask, answer, records });
+        self.post(Mail::Fetched { to: from, broker_epoch, params: *params, response, records });
     }
 
     fn propose(&mut self, from: NodeId, proposal: IsrProposal) {
@@ -320,15 +325,22 @@ impl World {
     }
 
     /// Handles an answer as follower, as `Partition` does.
-    fn take(&mut self, node: NodeId, ask: &FetchAsk, answer: FetchAnswer, records: Vec<Entry>) {
+    fn take(
+        &mut self,
+        node: NodeId,
+        params: &FetchParams,
+        response: FollowerFetchResponse,
+        records: Vec<Entry>,
+    ) {
         let now = self.now;
         let replica = self.replicas.get_mut(&node).unwrap();
         let Role::Follower(follower) = &mut replica.role else { return };
         let log = &mut replica.log;
-        let mut step = follower.answered(ask, answer, log.view(), |epoch| log.end_of(epoch), now);
+        let mut step =
+            follower.on_response(params, response, log.view(), |epoch| log.end_of(epoch), now);
         if step == Step::Locate {
             let bounds = Err(ErrorCode::NetworkException);
-            step = follower.located(ask.leader_epoch, bounds, log.view(), now);
+            step = follower.located(params.leader_epoch, bounds, log.view(), now);
         }
         match step {
             Step::Append { high_watermark, .. } => {
@@ -352,15 +364,16 @@ impl World {
         &mut self,
         node: NodeId,
         proposal: IsrProposal,
-        answer: Result<IsrConfirmed, ErrorCode>,
+        response: Result<IsrConfirmed, ErrorCode>,
     ) {
-        use super::leader::Answered;
+        use super::leader::ProposalOutcome;
         let id: ProposalId = proposal.id;
         let leader_epoch = proposal.leader_epoch;
-        let answered = self.with_leader(node, |leader, _, around| {
-            (leader.leader_epoch() == leader_epoch).then(|| leader.answered(id, answer, around))
+        let outcome = self.with_leader(node, |leader, _, around| {
+            (leader.leader_epoch() == leader_epoch)
+                .then(|| leader.on_response(id, response, around))
         });
-        if answered.flatten() == Some(Answered::Retry) {
+        if outcome.flatten() == Some(ProposalOutcome::Retry) {
             self.propose(node, proposal);
         }
     }
@@ -388,7 +401,7 @@ impl World {
             }
             _ if view.leader == Some(node) => {
                 replica.log.assign_epoch(epoch);
-                let reign = Reign {
+                let start = LeadershipStart {
                     local: node,
                     assignment: &view.assignment,
                     epoch_start: replica.log.end(),
@@ -396,7 +409,7 @@ impl World {
                     min_isr: view.min_isr,
                     lag_max: self.lag_max,
                 };
-                replica.role = Role::Leader(LeaderState::new(reign, now));
+                replica.role = Role::Leader(LeaderState::new(start, now));
             }
             Role::Follower(follower) => {
                 follower.follow(view.leader, epoch);
@@ -486,7 +499,7 @@ impl World {
                 while self.replicas[node].seen + 1 < self.controller.history.len() {
                     self.see_metadata(*node);
                 }
-                self.ask(*node);
+                self.next_fetch(*node);
                 self.tick(*node, Duration::ZERO);
                 self.deliver(0.0);
             }
@@ -547,7 +560,7 @@ fn run(seed: u64, steps: usize) -> usize {
 }
 
 #[test]
-fn nothing_committed_is_lost_whatever_happens() {
+fn replication_model_check_loses_no_committed_record() {
     let seeds =
         std::env::var("OTTLA_MODEL_SEEDS").ok().and_then(|it| it.parse().ok()).unwrap_or(300);
     let first: u64 =

@@ -10,7 +10,9 @@ use parking_lot::Mutex;
 use super::{Partition, Role};
 use crate::log::AppendError;
 use crate::meters::Flow;
-use crate::replication::follower::{Cut, FetchAnswer, FetchAsk, FollowerState, LogView, Step};
+use crate::replication::follower::{
+    Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step,
+};
 use crate::replication::throttle::Side;
 use crate::replication::waiters::Interest;
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
@@ -21,7 +23,7 @@ const LOOK_FOR_ROOM: Duration = Duration::from_millis(500);
 /// Records from a leader, with the rest of its answer.
 #[derive(Debug)]
 pub(in crate::replication) struct FollowedRecords {
-    pub(in crate::replication) answer: FetchAnswer,
+    pub(in crate::replication) response: FollowerFetchResponse,
     pub(in crate::replication) records: Bytes,
 }
 
@@ -56,13 +58,13 @@ impl Partition {
     }
 
     /// The next fetch from `leader`, if it may be sent now.
-    pub(in crate::replication) fn ask(&self, leader: NodeId) -> Option<FetchAsk> {
+    pub(in crate::replication) fn next_fetch(&self, leader: NodeId) -> Option<FetchParams> {
         if self.lacks_room() {
             return None;
         }
         let now = self.node.clock.monotonic();
         self.with_follower(|state, log| {
-            (state.leader() == Some(leader)).then(|| state.ask(log, now)).flatten()
+            (state.leader() == Some(leader)).then(|| state.next_fetch(log, now)).flatten()
         })
         .flatten()
     }
@@ -73,14 +75,14 @@ impl Partition {
     }
 
     /// The time for which this replica gets nothing, as it is throttled and behind.
-    pub(in crate::replication) fn rests(&self) -> Option<Duration> {
-        (!self.is_in_sync()).then(|| self.rest(Side::GETTING)).flatten()
+    pub(in crate::replication) fn catch_up_throttle_time(&self) -> Option<Duration> {
+        (!self.is_in_sync()).then(|| self.throttle_time(Side::GETTING)).flatten()
     }
 
     /// True if the replica could fetch now.
-    pub(in crate::replication) fn may_ask(&self) -> bool {
+    pub(in crate::replication) fn may_fetch(&self) -> bool {
         let now = self.node.clock.monotonic();
-        !self.lacks_room() && self.with_follower(|state, _| state.may_ask(now)) == Some(true)
+        !self.lacks_room() && self.with_follower(|state, _| state.may_fetch(now)) == Some(true)
     }
 
     /// True if a fetch is under way.
@@ -89,8 +91,8 @@ impl Partition {
     }
 
     /// True if a fetch is under way that asks for just what the next one would ask for.
-    pub(in crate::replication) fn waits_for(&self, ask: &FetchAsk) -> bool {
-        self.with_follower(|state, log| state.waits_for(ask, log)) == Some(true)
+    pub(in crate::replication) fn waits_for(&self, params: &FetchParams) -> bool {
+        self.with_follower(|state, log| state.waits_for(params, log)) == Some(true)
     }
 
     /// The rest of the pause after a failure, or the time until the next check for room.
@@ -125,14 +127,11 @@ impl Partition {
     }
 
     /// Handles a fetch that will not be answered. `pause` is false if that is nobody's fault.
-    pub(in crate::replication) fn fetch_lost(&self, ask: &FetchAsk, pause: bool) {
+    pub(in crate::replication) fn fetch_lost(&self, params: &FetchParams, pause: bool) {
         let now = self.node.clock.monotonic();
-        let lost =
-            self.with_follower(
-                |state, _| {
-                    if pause { state.lost(ask, now) } else { state.withdraw(ask) }
-                },
-            );
+        let lost = self.with_follower(|state, _| {
+            if pause { state.lost(params, now) } else { state.withdraw(params) }
+        });
         lost.unwrap_or_default();
     }
 
@@ -140,7 +139,7 @@ impl Partition {
     /// a replica that has become leader appends nothing from another leader.
     pub(in crate::replication) fn followed(
         &self,
-        ask: &FetchAsk,
+        params: &FetchParams,
         followed: FollowedRecords,
     ) -> Followed {
         let standing = self.role.read();
@@ -150,15 +149,15 @@ impl Partition {
         let now = self.node.clock.monotonic();
         let our_end_of = |epoch| self.log().end_offset_for_epoch(epoch);
         let view = self.log_view();
-        let step = state.lock().answered(ask, followed.answer, view, our_end_of, now);
+        let step = state.lock().on_response(params, followed.response, view, our_end_of, now);
         match step {
             Step::Append { high_watermark, log_start } => {
-                self.append_followed(state, ask, followed.records, high_watermark, log_start)
+                self.append_followed(state, params, followed.records, high_watermark, log_start)
             }
             Step::Truncate(cut) => Followed::Cut(cut),
             Step::Locate => Followed::Locate,
             Step::Pause => {
-                let error = followed.answer.error;
+                let error = followed.response.error;
                 tracing::debug!(partition = %self.topic_partition, %error, "the leader refused");
                 Followed::Done { appended: false }
             }
@@ -170,28 +169,28 @@ impl Partition {
     /// turn meanwhile, and not for the role's lock, which would hold up an async worker.
     pub(in crate::replication) fn followed_blocking(
         &self,
-        ask: &FetchAsk,
+        params: &FetchParams,
         followed: FollowedRecords,
     ) -> Followed {
         let Ok(_changing) = self.changing.try_lock() else {
-            self.fetch_lost(ask, false);
+            self.fetch_lost(params, false);
             return Followed::Done { appended: false };
         };
         self.log().open_for_append_blocking();
-        self.followed(ask, followed)
+        self.followed(params, followed)
     }
 
     fn append_followed(
         &self,
         state: &Mutex<FollowerState>,
-        ask: &FetchAsk,
+        params: &FetchParams,
         records: Bytes,
         high_watermark: Offset,
         leader_log_start: Offset,
     ) -> Followed {
         let appended = !records.is_empty();
         if appended {
-            match self.log().append_as_follower(records.clone(), ask.leader_epoch) {
+            match self.log().append_as_follower(records.clone(), params.leader_epoch) {
                 Ok(_) => {
                     self.pass(Flow::Followed, records.len());
                     if !self.is_in_sync() {
@@ -199,7 +198,7 @@ impl Partition {
                     }
                 }
                 Err(AppendError::AroundStart { .. }) => {
-                    return Followed::BeginWith { records, leader_epoch: ask.leader_epoch };
+                    return Followed::BeginWith { records, leader_epoch: params.leader_epoch };
                 }
                 Err(error) => {
                     self.cannot_append(&error);

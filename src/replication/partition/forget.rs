@@ -39,7 +39,7 @@ impl Partition {
     }
 
     /// The lowest log start of all replicas that are up; unknown while one of them has not fetched
-    /// in this reign.
+    /// in this leader epoch.
     pub fn low_watermark(&self) -> Result<Offset, ErrorCode> {
         self.check_live()?;
         let log_start = self.log().log_start_offset();

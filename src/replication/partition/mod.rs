@@ -5,7 +5,7 @@
 //! - `read`: decides what consumers and followers may read, and finds offsets; `records`: reads it
 //! - `follow`: appends as follower
 //! - `forget`: deletes the oldest records
-//! - `reign`: one reign of this node, as a coordinator sees it
+//! - `leadership`: one leader epoch of this node, as a coordinator sees it
 //! - `switch`: replaces the log by another
 //! - `transactions`: lets producers into transactions, and ends these
 //! - `describe`: describes the replica for tools
@@ -17,10 +17,10 @@
 mod describe;
 mod follow;
 mod forget;
+mod leadership;
 mod produce;
 mod read;
 mod records;
-mod reign;
 mod roles;
 mod switch;
 mod transactions;
@@ -44,6 +44,7 @@ use crate::types::{ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, TopicId, Topi
 
 pub use describe::{FollowerDescription, PartitionDescription};
 pub(super) use follow::{Followed, FollowedRecords};
+pub use leadership::Movements;
 use produce::Appends;
 pub use produce::{ProduceError, Produced};
 pub(super) use read::Reader;
@@ -51,7 +52,6 @@ pub use read::{
     Asker, CurrentLeader, FetchPartition, FetchedPartition, Isolation, ListOffset, ListedOffset,
 };
 pub(super) use records::ReadLimits;
-pub use reign::Movements;
 pub(super) use roles::Registration;
 pub(super) use switch::SwitchError;
 
@@ -71,8 +71,8 @@ pub struct Partition {
     min_isr: AtomicUsize,
     flush_before_ack: AtomicBool,
     validates_schemas: AtomicBool,
-    sends_slowly: AtomicBool,
-    gets_slowly: AtomicBool,
+    is_leader_throttled: AtomicBool,
+    is_follower_throttled: AtomicBool,
     /// True while the cluster moves replicas of the partition by itself.
     is_balanced: AtomicBool,
     /// True if this replica is in the ISR, by the newest registration.
@@ -94,7 +94,7 @@ struct Standing {
     role: Role,
 }
 
-/// | role     | leads (same reign) | leads (new reign) | follows  | log fails | removed |
+/// | role     | leads (same epoch) | leads (new epoch) | follows  | log fails | removed |
 /// |----------|--------------------|-------------------|----------|-----------|---------|
 /// | Waiting  | Elected            | Elected           | Follower | Offline   | Closed  |
 /// | Elected  | Leader¹            | Elected           | Follower | Offline   | Closed  |
@@ -103,12 +103,12 @@ struct Standing {
 /// | Offline  | Offline            | Offline           | Offline  | Offline   | Closed  |
 /// | Closed   | Closed             | Closed            | Closed   | Closed    | Closed  |
 ///
-/// ¹ as soon as its reign is durable (rule `reigns`).
+/// ¹ as soon as its leader epoch is durable (rule `reigns`).
 #[derive(Debug)]
 enum Role {
     /// No metadata has been applied yet.
     Waiting,
-    /// It has been elected, and its reign is being made durable.
+    /// It has been elected, and its epoch is being made durable.
     Elected,
     Leader(Mutex<LeaderState>),
     Follower(Mutex<FollowerState>),
@@ -155,8 +155,8 @@ impl Partition {
             min_isr: AtomicUsize::new(config.min_isr),
             flush_before_ack: AtomicBool::new(config.flush_before_ack),
             validates_schemas: AtomicBool::new(config.validates_schemas),
-            sends_slowly: AtomicBool::new(throttled.leader.has(index)),
-            gets_slowly: AtomicBool::new(throttled.follower.has(index)),
+            is_leader_throttled: AtomicBool::new(throttled.leader.has(index)),
+            is_follower_throttled: AtomicBool::new(throttled.follower.has(index)),
             is_balanced: AtomicBool::new(throttled.balanced.has(index)),
             in_isr: AtomicBool::new(false),
             role: RwLock::new(Standing {
@@ -184,13 +184,13 @@ impl Partition {
         self.log.load_full()
     }
 
-    /// The partition's leader and its reign, as far as this node knows.
+    /// The partition's leader and its epoch, as far as this node knows.
     pub fn current_leader(&self) -> CurrentLeader {
         let standing = self.role.read();
         CurrentLeader { leader: standing.leader, leader_epoch: standing.leader_epoch }
     }
 
-    /// The reign in which this node leads the partition; an error if it does not.
+    /// The leader epoch in which this node leads the partition; an error if it does not.
     pub fn leading_epoch(&self) -> Result<LeaderEpoch, ErrorCode> {
         self.check_live()?;
         let standing = self.role.read();
@@ -209,15 +209,15 @@ impl Partition {
         self.flush_before_ack.store(config.flush_before_ack, Ordering::Release);
         self.validates_schemas.store(config.validates_schemas, Ordering::Release);
         let index = self.topic_partition.partition;
-        self.sends_slowly.store(throttled.leader.has(index), Ordering::Release);
-        self.gets_slowly.store(throttled.follower.has(index), Ordering::Release);
+        self.is_leader_throttled.store(throttled.leader.has(index), Ordering::Release);
+        self.is_follower_throttled.store(throttled.follower.has(index), Ordering::Release);
         self.is_balanced.store(throttled.balanced.has(index), Ordering::Release);
         self.log().set_config(config.clone());
         let changed = self.with_leader(|leader, around| {
             leader.set_min_isr(config.min_isr);
             leader.advance(around);
         });
-        // If the replica does not lead, its next reign begins with the new configuration.
+        // If the replica does not lead, its next leader epoch begins with the new configuration.
         changed.unwrap_or_default();
     }
 
@@ -252,12 +252,13 @@ impl Partition {
         state: &Mutex<LeaderState>,
         run: impl FnOnce(&mut LeaderState, Circumstances<'_>) -> T,
     ) -> (T, bool) {
-        let world = self.node.world.load();
+        let brokers = self.node.brokers.load();
         let now = self.node.clock.monotonic();
         let mut leader = state.lock();
         let before = leader.high_watermark();
         let log_end = self.log().log_end_offset();
-        let result = run(&mut leader, Circumstances { log_end, now, standings: &world.standings });
+        let result =
+            run(&mut leader, Circumstances { log_end, now, standings: &brokers.standings });
         let high_watermark = leader.high_watermark();
         let rose = high_watermark > before;
         if rose {
@@ -273,17 +274,17 @@ impl Partition {
 
     fn is_throttled(&self, side: Side) -> bool {
         match side {
-            Side::Sending => self.sends_slowly.load(Ordering::Acquire),
-            Side::Getting => self.gets_slowly.load(Ordering::Acquire),
+            Side::Sending => self.is_leader_throttled.load(Ordering::Acquire),
+            Side::Getting => self.is_follower_throttled.load(Ordering::Acquire),
             Side::Giving | Side::Taking => self.is_balanced.load(Ordering::Acquire),
             Side::Moving => true,
         }
     }
 
     /// The time for which a throttled replica that is behind, or its leader, has to rest.
-    fn rest(&self, sides: [Side; 2]) -> Option<Duration> {
+    fn throttle_time(&self, sides: [Side; 2]) -> Option<Duration> {
         let throttled = sides.into_iter().filter(|side| self.is_throttled(*side));
-        throttled.filter_map(|side| self.node.rest(side)).max()
+        throttled.filter_map(|side| self.node.throttle_time(side)).max()
     }
 
     /// Counts bytes that a throttled replica has sent or got.

@@ -28,9 +28,10 @@ pub struct Produced {
     pub log_append_time: Option<TimestampMs>,
     /// The log's first offset.
     pub log_start_offset: Offset,
-    /// The reign in which the request was handled.
+    /// The leader epoch in which the request was handled.
     pub leader_epoch: LeaderEpoch,
-    /// The reign in which the records were appended. For a duplicate that may be an earlier one.
+    /// The leader epoch in which the records were appended. For a duplicate that may be an earlier
+    /// one.
     pub record_epoch: LeaderEpoch,
     /// The requested acknowledgement: 0, 1 or -1 (all).
     pub acks: i16,
@@ -80,8 +81,8 @@ struct PendingAppend {
     prepared: Prepared,
     size_bytes: usize,
     acks: i16,
-    /// The reign that the records are based on, if it must still be the present one.
-    reign: Option<LeaderEpoch>,
+    /// The leader epoch that the records are based on, if it must still be the present one.
+    required_epoch: Option<LeaderEpoch>,
 }
 
 /// Appends of several requests, which are made together.
@@ -108,9 +109,9 @@ impl Partition {
         if records.len() > TOGETHER_BYTES {
             return self.produce_as(records, acks, origin);
         }
-        let asked = self.prepare(records, acks, origin, None)?;
-        let answer = self.appends.0.ask(asked, |round| self.append_round(round)).await;
-        answer.unwrap_or_else(|Unserved| Err(ErrorCode::UnknownServerError.into()))
+        let pending = self.prepare(records, acks, origin, None)?;
+        let result = self.appends.0.ask(pending, |round| self.append_round(round)).await;
+        result.unwrap_or_else(|Unserved| Err(ErrorCode::UnknownServerError.into()))
     }
 
     /// Does the same as [`Partition::produce`], in the name of `origin`.
@@ -124,7 +125,7 @@ impl Partition {
     }
 
     /// Appends records that a coordinator of this broker has decided on, with acks=all. The
-    /// decision is based on the reign `leader_epoch`, which must still be the present one.
+    /// decision is based on the epoch `leader_epoch`, which must still be the present one.
     pub fn produce_in_reign(
         self: &Arc<Self>,
         records: Bytes,
@@ -134,7 +135,7 @@ impl Partition {
         self.append(self.prepare(records, -1, origin, Some(leader_epoch))?)
     }
 
-    /// Appends records with acks=all, but only if the log still ends at `end` in the reign
+    /// Appends records with acks=all, but only if the log still ends at `end` in the leader epoch
     /// `leader_epoch`: they follow from everything before. Otherwise OFFSET_OUT_OF_RANGE.
     pub fn produce_at(
         self: &Arc<Self>,
@@ -142,8 +143,8 @@ impl Partition {
         leader_epoch: LeaderEpoch,
         end: Offset,
     ) -> Result<Produced, ProduceError> {
-        let asked = self.prepare(records, -1, AppendOrigin::Client, Some(leader_epoch))?;
-        self.append(PendingAppend { prepared: asked.prepared.expecting(end), ..asked })
+        let pending = self.prepare(records, -1, AppendOrigin::Client, Some(leader_epoch))?;
+        self.append(PendingAppend { prepared: pending.prepared.expecting(end), ..pending })
     }
 
     /// Validates records, which takes no lock. Fails before that if this node does not lead.
@@ -152,31 +153,35 @@ impl Partition {
         records: Bytes,
         acks: i16,
         origin: AppendOrigin,
-        reign: Option<LeaderEpoch>,
+        required_epoch: Option<LeaderEpoch>,
     ) -> Result<PendingAppend, ProduceError> {
         self.check_live()?;
         if !(-1..=1).contains(&acks) {
             return Err(ErrorCode::InvalidRequiredAcks.into());
         }
-        Self::judge(&self.role.read(), acks, reign)?;
+        Self::judge(&self.role.read(), acks, required_epoch)?;
         let size_bytes = records.len();
         let prepared = self.log().prepare(records, origin)?;
-        Ok(PendingAppend { prepared, size_bytes, acks, reign })
+        Ok(PendingAppend { prepared, size_bytes, acks, required_epoch })
     }
 
     /// Checks that records may be appended under `standing` (rule `acks`). They ask for `acks`, and
-    /// are based on `reign` if that matters.
-    fn judge(standing: &Standing, acks: i16, reign: Option<LeaderEpoch>) -> Result<(), ErrorCode> {
+    /// are based on `required_epoch` if that matters.
+    fn judge(
+        standing: &Standing,
+        acks: i16,
+        required_epoch: Option<LeaderEpoch>,
+    ) -> Result<(), ErrorCode> {
         let state = standing.leading()?;
-        if reign.is_some_and(|reign| reign != standing.leader_epoch) {
+        if required_epoch.is_some_and(|epoch| epoch != standing.leader_epoch) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         if acks == -1 { state.lock().check_acks_all() } else { Ok(()) }
     }
 
-    fn append(&self, asked: PendingAppend) -> Result<Produced, ProduceError> {
-        let answer = self.append_round(smallvec![asked]).pop();
-        answer.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))
+    fn append(&self, pending: PendingAppend) -> Result<Produced, ProduceError> {
+        let result = self.append_round(smallvec![pending]).pop();
+        result.unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()))
     }
 
     /// Appends the records of several requests, with a result for each.
@@ -184,16 +189,16 @@ impl Partition {
         let standing = self.role.read();
         let leader_epoch = standing.leader_epoch;
         let mut fit = Round::new();
-        let mut judge = |asked: PendingAppend| {
+        let mut judge = |pending: PendingAppend| {
             self.check_live()?;
-            Self::judge(&standing, asked.acks, asked.reign)?;
-            fit.push(asked.prepared);
-            Ok((asked.acks, asked.size_bytes))
+            Self::judge(&standing, pending.acks, pending.required_epoch)?;
+            fit.push(pending.prepared);
+            Ok((pending.acks, pending.size_bytes))
         };
         let judged: Round<Result<(i16, usize), ProduceError>> =
             round.into_iter().map(&mut judge).collect();
         let mut appended = self.append_led(standing, fit).into_iter();
-        let mut answer = |judged: Result<(i16, usize), ProduceError>| {
+        let mut result = |judged: Result<(i16, usize), ProduceError>| {
             let (acks, size_bytes) = judged?;
             let info = appended.next().ok_or(ErrorCode::UnknownServerError)??;
             if !info.duplicate {
@@ -201,11 +206,11 @@ impl Partition {
             }
             Ok(self.produced(info, leader_epoch, acks))
         };
-        judged.into_iter().map(&mut answer).collect()
+        judged.into_iter().map(&mut result).collect()
     }
 
     /// Appends validated records under `standing`, which is held until they are written, so that
-    /// the reign cannot end in between.
+    /// the leader epoch cannot end in between.
     fn append_led(
         &self,
         standing: RwLockReadGuard<'_, Standing>,
@@ -292,12 +297,12 @@ impl Partition {
         }
     }
 
-    /// True if the log still has the produced records. Another reign may have begun since, perhaps
-    /// after another leader wrote something else there. An epoch has one leader, so the epoch at
-    /// the offset tells.
+    /// True if the log still has the produced records. Another leader epoch may have begun since,
+    /// perhaps after another leader wrote something else there. An epoch has one leader, so the
+    /// epoch at the offset tells.
     fn still_holds(&self, produced: &Produced) -> bool {
-        let same_reign = self.role.read().leader_epoch == produced.leader_epoch;
-        same_reign
+        let same_epoch = self.role.read().leader_epoch == produced.leader_epoch;
+        same_epoch
             || (self.log().log_end_offset() >= produced.next_offset
                 && self.log().epoch_at(produced.next_offset.plus(-1))
                     == Some(produced.record_epoch))

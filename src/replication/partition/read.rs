@@ -52,7 +52,7 @@ pub struct FetchPartition {
 pub struct CurrentLeader {
     /// The leader, if there is one.
     pub leader: Option<NodeId>,
-    /// The leader's reign.
+    /// The leader's epoch.
     pub leader_epoch: LeaderEpoch,
 }
 
@@ -179,7 +179,7 @@ pub struct ListedOffset {
     /// The record's timestamp; none for the special values.
     pub timestamp: TimestampMs,
     pub offset: Offset,
-    /// The reign in which the record was written.
+    /// The leader epoch in which the record was written.
     pub leader_epoch: LeaderEpoch,
 }
 
@@ -273,7 +273,7 @@ impl Partition {
     /// True if a replica that is behind gets nothing now, as this one is throttled.
     fn holds_back(&self, reader: &Reader) -> bool {
         let Reader::Follower { node, .. } = reader else { return false };
-        self.rest(Side::SENDING).is_some() && self.is_behind(*node)
+        self.throttle_time(Side::SENDING).is_some() && self.is_behind(*node)
     }
 
     /// True if this node leads, and that replica is not in the ISR.
@@ -314,7 +314,7 @@ impl Partition {
             (Role::Follower(_), Reader::Consumer { rack: Some(_), .. }) => {}
             (Role::Offline, _) => return Err(ErrorCode::KafkaStorageError),
             (Role::Waiting | Role::Elected | Role::Follower(_) | Role::Closed, _) => {
-                // An asker with a newer epoch shall wait for this node, not look for another
+                // A caller with a newer epoch shall wait for this node, not look for another
                 // leader.
                 check_leader_epoch(requested, standing.leader_epoch.max(LeaderEpoch(0)))?;
                 return Err(ErrorCode::NotLeaderOrFollower);
@@ -337,7 +337,7 @@ impl Partition {
     }
 
     /// The range that is readable now. With `progress`, a follower's fetch is handled first. Its
-    /// reign is checked again, since it may have ended in between.
+    /// leader epoch is checked again, since it may have ended in between.
     fn bounds(
         self: &Arc<Self>,
         wanted: &FetchPartition,
@@ -393,14 +393,14 @@ impl Partition {
         if rack.is_empty() || !self.node.options.rack_aware_reads {
             return None;
         }
-        let world = self.node.world.load();
-        let is_near = |node: &NodeId| world.racks.get(node).is_some_and(|its| its == rack);
+        let brokers = self.node.brokers.load();
+        let is_near = |node: &NodeId| brokers.racks.get(node).is_some_and(|its| its == rack);
         if is_near(&self.node.node) {
             return None;
         }
         let nearest = |leader: &mut LeaderState| {
             leader
-                .readable_followers(offset, &world.standings)
+                .readable_followers(offset, &brokers.standings)
                 .filter(|(node, _)| is_near(node))
                 .max_by_key(|(node, progress)| {
                     (progress.log_end(), progress.caught_up_at(), std::cmp::Reverse(*node))
@@ -453,14 +453,14 @@ impl Partition {
         Ok(self.log().end_offset_for_epoch(requested))
     }
 
-    /// Fails unless this node leads the partition, in the reign `current` if that is given.
+    /// Fails unless this node leads the partition, in the leader epoch `current` if that is given.
     fn check_leads(&self, current: LeaderEpoch) -> Result<(), ErrorCode> {
         self.check_live()?;
-        self.check_reign(current)?.leading().map(|_| ())
+        self.check_epoch(current)?.leading().map(|_| ())
     }
 
-    /// Fails if the asker knows another reign than this node.
-    fn check_reign(
+    /// Fails if the asker knows another leader epoch than this node.
+    fn check_epoch(
         &self,
         current: LeaderEpoch,
     ) -> Result<RwLockReadGuard<'_, Standing>, ErrorCode> {
@@ -480,7 +480,7 @@ impl Partition {
                 self.check_leads(wanted.current_leader_epoch)?;
                 self.with_leader(|leader, _| (leader.is_settled(), leader.leader_epoch()))?
             }
-            Asker::Debugger => (true, self.check_reign(wanted.current_leader_epoch)?.leader_epoch),
+            Asker::Debugger => (true, self.check_epoch(wanted.current_leader_epoch)?.leader_epoch),
         };
         let limit = match wanted.asker {
             Asker::Replica => self.log().log_end_offset(),

@@ -10,7 +10,7 @@ use super::{Partition, Role};
 use crate::metadata::{self, Image};
 use crate::replication::follower::FollowerState;
 use crate::replication::leader::{
-    Answered, Assignment, IsrConfirmed, IsrProposal, LeaderState, Reign,
+    Assignment, IsrConfirmed, IsrProposal, LeaderState, LeadershipStart, ProposalOutcome,
 };
 use crate::replication::waiters::Interest;
 use crate::types::{ErrorCode, NodeId};
@@ -57,9 +57,9 @@ impl Partition {
         self.waiters.wake_all();
     }
 
-    /// Ends the replica's old role if a new reign begins, and returns true if it does. Nothing is
-    /// appended from here on until the reign is durable, so that it begins at the present log end
-    /// (rule `reigns`).
+    /// Ends the replica's old role if a new leader epoch begins, and returns true if it does.
+    /// Nothing is appended from here on until the leader epoch is durable, so that it begins at the
+    /// present log end (rule `reigns`).
     fn prepare_to_lead(&self, registration: &Registration) -> bool {
         let assignment = &registration.assignment;
         let mut standing = self.role.write();
@@ -69,9 +69,9 @@ impl Partition {
         {
             return false;
         }
-        let same_reign = assignment.leader_epoch == standing.leader_epoch;
+        let same_epoch = assignment.leader_epoch == standing.leader_epoch;
         if let Role::Leader(state) = &standing.role
-            && same_reign
+            && same_epoch
         {
             let ((), rose) = self.run_leader(state, |leader, around| {
                 leader.update(assignment, around.now);
@@ -93,7 +93,7 @@ impl Partition {
         if !matches!(standing.role, Role::Elected) {
             return;
         }
-        let reign = Reign {
+        let start = LeadershipStart {
             local: self.node.node,
             assignment: &registration.assignment,
             epoch_start: self.log().log_end_offset(),
@@ -101,13 +101,13 @@ impl Partition {
             min_isr: self.min_isr.load(Ordering::Acquire),
             lag_max: self.node.options.lag_max,
         };
-        let state = Mutex::new(LeaderState::new(reign, self.node.clock.monotonic()));
+        let state = Mutex::new(LeaderState::new(start, self.node.clock.monotonic()));
         self.run_leader(&state, |leader, around| leader.advance(around));
         standing.role = Role::Leader(state);
         tracing::info!(
             partition = %self.topic_partition,
             leader_epoch = %registration.assignment.leader_epoch,
-            epoch_start = %reign.epoch_start,
+            epoch_start = %start.epoch_start,
             "this broker leads the partition"
         );
     }
@@ -181,15 +181,15 @@ impl Partition {
     }
 
     /// Handles the controller's answer to a proposal. Returns true if it must be sent again.
-    pub(in crate::replication) fn isr_answered(
+    pub(in crate::replication) fn on_isr_response(
         self: &Arc<Self>,
         proposal: &IsrProposal,
-        answer: Result<IsrConfirmed, ErrorCode>,
+        response: Result<IsrConfirmed, ErrorCode>,
     ) -> bool {
-        let answered = self.with_leader(|leader, around| {
+        let outcome = self.with_leader(|leader, around| {
             (leader.leader_epoch() == proposal.leader_epoch)
-                .then(|| leader.answered(proposal.id, answer, around))
+                .then(|| leader.on_response(proposal.id, response, around))
         });
-        matches!(answered, Ok(Some(Answered::Retry)))
+        matches!(outcome, Ok(Some(ProposalOutcome::Retry)))
     }
 }

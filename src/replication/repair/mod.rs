@@ -18,7 +18,7 @@ mod source;
 
 use std::sync::Arc;
 
-use super::fetcher::Way;
+use super::fetcher::Peers;
 use super::partition::Partition;
 use crate::types::{NodeId, Offset};
 
@@ -26,13 +26,13 @@ pub use outcome::{MendOutcome, SegmentMend};
 
 /// Mends the segments of one node.
 pub(super) struct Repairer {
-    way: Arc<Way>,
+    peers: Arc<Peers>,
     turn: tokio::sync::Mutex<()>,
 }
 
 impl Repairer {
-    pub(super) fn new(way: Arc<Way>) -> Self {
-        Self { way, turn: tokio::sync::Mutex::new(()) }
+    pub(super) fn new(peers: Arc<Peers>) -> Self {
+        Self { peers, turn: tokio::sync::Mutex::new(()) }
     }
 
     /// Verifies the segments of a partition that are known or suspected to be damaged, and mends
@@ -42,7 +42,7 @@ impl Repairer {
         let mut mends = Vec::new();
         for base in partition.log().segments_to_mend() {
             let outcome = self.mend_segment(partition, base).await;
-            outcome.tell(partition.topic_partition(), base);
+            outcome.log_outcome(partition.topic_partition(), base);
             mends.push(SegmentMend { segment: base, outcome });
         }
         mends
@@ -50,7 +50,7 @@ impl Repairer {
 
     /// The replicas to ask, the best first.
     fn sources(&self, partition: &Partition, trusted: Trusted) -> Vec<NodeId> {
-        let image = self.way.image();
+        let image = self.peers.image();
         let Some(registered) = image.partition(partition.topic_partition()) else {
             return Vec::new();
         };
@@ -61,7 +61,7 @@ impl Repairer {
         };
         for node in registered.leader.iter().chain(&registered.isr).chain(others) {
             let is_there = || image.broker(*node).is_some_and(|broker| broker.is_active());
-            if *node != self.way.node() && !nodes.contains(node) && is_there() {
+            if *node != self.peers.node() && !nodes.contains(node) && is_there() {
                 nodes.push(*node);
             }
         }

@@ -35,7 +35,7 @@ impl MendOutcome {
         }
     }
 
-    pub(super) fn tell(&self, log: &TopicPartition, segment: Offset) {
+    pub(super) fn log_outcome(&self, log: &TopicPartition, segment: Offset) {
         match self {
             MendOutcome::Sound => tracing::info!(%log, %segment, "a segment is sound after all"),
             MendOutcome::Mended { fetched_bytes } => {

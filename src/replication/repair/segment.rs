@@ -157,7 +157,7 @@ impl Repairer {
         let mut reasons = Vec::new();
         let mut missing = from;
         for &node in sources {
-            let source = match Source::connect(&self.way, node).await {
+            let source = match Source::connect(&self.peers, node).await {
                 Ok(source) => source,
                 Err(error) => {
                     reasons.push(format!("broker {node}: {error}"));

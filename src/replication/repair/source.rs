@@ -10,7 +10,7 @@ use bytes::Bytes;
 use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::protocol::Str;
 use crate::protocol::messages::fetch::{self, FetchRequest, FetchTopic};
-use crate::replication::fetcher::Way;
+use crate::replication::fetcher::Peers;
 use crate::replication::partition::Partition;
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
@@ -40,7 +40,7 @@ pub(super) enum SourceError {
 
 /// The answer of another replica.
 #[derive(Debug)]
-pub(super) struct Given {
+pub(super) struct CommittedBatches {
     /// Whole batches. The first one contains the requested offset, or is the next after it.
     pub(super) records: Bytes,
     /// Everything below this offset is committed there.
@@ -54,15 +54,15 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) async fn connect(way: &Way, node: NodeId) -> Result<Self, SourceError> {
-        let address = way.address_of(node).ok_or(SourceError::NoAddress)?;
+    pub(super) async fn connect(peers: &Peers, node: NodeId) -> Result<Self, SourceError> {
+        let address = peers.address_of(node).ok_or(SourceError::NoAddress)?;
         let client = ClientOptions {
-            client_id: format!("broker-{}-repair", way.node()),
+            client_id: format!("broker-{}-repair", peers.node()),
             connect_timeout: PATIENCE,
             request_timeout: PATIENCE + WAIT,
             ..ClientOptions::default()
         };
-        let connection = Connection::connect(way.network(), &address, client).await?;
+        let connection = Connection::connect(peers.network(), &address, client).await?;
         let version = connection.version_of::<FetchRequest>()?;
         if version < OLDEST_FETCH {
             return Err(SourceError::TooOld(version));
@@ -70,13 +70,13 @@ impl Source {
         Ok(Self { connection, version })
     }
 
-    /// Gets the committed batches from `from` on, in the reign `leader_epoch`.
+    /// Gets the committed batches from `from` on, in the epoch `leader_epoch`.
     pub(super) async fn fetch(
         &self,
         partition: &Partition,
         leader_epoch: LeaderEpoch,
         from: Offset,
-    ) -> Result<Given, SourceError> {
+    ) -> Result<CommittedBatches, SourceError> {
         let entry = fetch::FetchPartition {
             partition: partition.topic_partition().partition.0,
             current_leader_epoch: leader_epoch.0,
@@ -102,16 +102,16 @@ impl Source {
         };
         let response = self.connection.call_at(self.version, &request).await?;
         refuse(response.error_code)?;
-        let answers = response.responses.into_iter().flat_map(|topic| topic.partitions);
+        let all_data = response.responses.into_iter().flat_map(|topic| topic.partitions);
         let index = partition.topic_partition().partition.0;
-        let answer = answers
+        let data = all_data
             .into_iter()
-            .find(|answer| answer.partition_index == index)
+            .find(|data| data.partition_index == index)
             .ok_or(SourceError::NoAnswer)?;
-        refuse(answer.error_code)?;
-        Ok(Given {
-            records: answer.records.unwrap_or_default().held,
-            high_watermark: Offset(answer.high_watermark),
+        refuse(data.error_code)?;
+        Ok(CommittedBatches {
+            records: data.records.unwrap_or_default().held,
+            high_watermark: Offset(data.high_watermark),
         })
     }
 }

@@ -50,12 +50,12 @@ pub(super) struct Controller {
     /// The nodes that get no new metadata.
     withheld: Mutex<BTreeSet<NodeId>>,
     min_isr: usize,
-    pub(super) asked: Mutex<Vec<IsrChange>>,
+    pub(super) proposals: Mutex<Vec<IsrChange>>,
 }
 
-struct Way(Arc<Controller>, NodeId);
+struct Peers(Arc<Controller>, NodeId);
 
-impl AlterIsr for Way {
+impl AlterIsr for Peers {
     fn alter_partition(
         &self,
         change: IsrChange,
@@ -86,7 +86,7 @@ impl AlterIsr for Way {
 
 impl Controller {
     fn alter(&self, from: NodeId, change: IsrChange) -> Result<IsrConfirmed, ErrorCode> {
-        self.asked.lock().push(change.clone());
+        self.proposals.lock().push(change.clone());
         if let Some(error) = *self.refuses.lock() {
             return Err(error);
         }
@@ -168,8 +168,8 @@ impl Controller {
     fn publish(&self) {
         let nodes = self.nodes.lock().clone();
         let withheld = self.withheld.lock().clone();
-        let told = nodes.keys().filter(|node| !withheld.contains(node));
-        told.for_each(|node| self.publish_to(*node));
+        let informed = nodes.keys().filter(|node| !withheld.contains(node));
+        informed.for_each(|node| self.publish_to(*node));
     }
 
     fn publish_to(&self, node: NodeId) {
@@ -286,7 +286,7 @@ impl Cluster {
                 refuses: Mutex::default(),
                 withheld: Mutex::default(),
                 min_isr: settings.min_isr,
-                asked: Mutex::default(),
+                proposals: Mutex::default(),
             }),
             machines: (1..=count).map(|id| (NodeId(id), machine())).collect(),
             settings,
@@ -350,7 +350,7 @@ impl Cluster {
             directories,
             unopened,
             metadata: seen,
-            alter_isr: Arc::new(Way(Arc::clone(&self.controller), id)),
+            alter_isr: Arc::new(Peers(Arc::clone(&self.controller), id)),
             network: Arc::new(TcpNetwork),
             offload: Arc::clone(&machine.offload) as _,
             clock,

@@ -35,7 +35,7 @@ fn log_starts(cluster: &Cluster, nodes: &[i32]) -> Vec<i64> {
 }
 
 #[tokio::test]
-async fn what_is_deleted_is_gone_from_every_replica_when_it_is_answered() {
+async fn delete_records_responds_once_every_replica_has_deleted() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 10, -1).await.unwrap();
     for (offset, expected) in [(4, 4), (2, 4), (0, 4), (-1, 10), (10, 10)] {
@@ -47,7 +47,7 @@ async fn what_is_deleted_is_gone_from_every_replica_when_it_is_answered() {
 }
 
 #[tokio::test]
-async fn followers_hear_of_it_although_they_wait_for_records() {
+async fn delete_records_reaches_followers_in_a_long_poll() {
     let fetch_wait_max = Duration::from_secs(600);
     let options = ReplicaOptions { fetch_wait_max, ..ReplicaOptions::default() };
     let mut cluster = Cluster::start_with(3, settings(3), options).await;
@@ -59,7 +59,7 @@ async fn followers_hear_of_it_although_they_wait_for_records() {
 }
 
 #[tokio::test]
-async fn what_may_not_be_deleted_is_refused() {
+async fn delete_records_refuses_bad_offsets_partitions_and_policies() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 10, -1).await.unwrap();
     for (node, offset, error) in [
@@ -93,7 +93,7 @@ async fn what_may_not_be_deleted_is_refused() {
 }
 
 #[tokio::test]
-async fn nothing_beyond_the_high_watermark_is_deleted() {
+async fn delete_records_deletes_nothing_beyond_high_watermark() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 4, -1).await.unwrap();
     cluster.kill(3).await;
@@ -103,7 +103,7 @@ async fn nothing_beyond_the_high_watermark_is_deleted() {
 }
 
 #[tokio::test]
-async fn a_replica_that_is_down_is_waited_for_until_it_is_known_to_be() {
+async fn delete_records_waits_for_a_dead_replica_until_it_is_known_to_be_down() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 10, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
@@ -125,7 +125,7 @@ async fn a_replica_that_is_down_is_waited_for_until_it_is_known_to_be() {
 
 /// KAFKA-6975: a follower whose log begins where the leader's does gets the whole batch.
 #[tokio::test]
-async fn a_follower_that_begins_within_a_batch_catches_up() {
+async fn follower_catches_up_from_a_log_start_within_a_batch() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.kill(3).await;
     cluster.fence(3);
@@ -144,7 +144,7 @@ async fn a_follower_that_begins_within_a_batch_catches_up() {
 }
 
 #[tokio::test]
-async fn a_deletion_outlives_the_nodes_that_made_it() {
+async fn delete_records_survives_restarts() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 10, -1).await.unwrap();
     assert_eq!(delete(&cluster, 1, 7).await, Ok(Offset(7)));
@@ -159,9 +159,9 @@ async fn a_deletion_outlives_the_nodes_that_made_it() {
 }
 
 #[tokio::test]
-async fn retention_on_the_leader_moves_its_followers() {
+async fn retention_on_leader_advances_log_start_of_followers() {
     let mut with_small_segments = settings(1);
-    with_small_segments.log.segment_bytes = 300;
+    with_small_segments.segment_bytes = 300;
     let mut cluster = Cluster::start(3, with_small_segments).await;
     cluster.create("orders", &[1, 2, 3]);
     cluster.until_leading(1).await;

@@ -26,7 +26,7 @@ async fn until_in(cluster: &Cluster, node: i32, path: &str) {
 }
 
 #[tokio::test]
-async fn replicas_move_while_they_serve() {
+async fn replicas_move_between_log_dirs_while_they_serve() {
     let mut cluster = Cluster::with_orders(2).await;
     cluster.record_directories();
     cluster.produce(1, 50, -1).await.unwrap();
@@ -70,7 +70,7 @@ async fn replicas_move_while_they_serve() {
 }
 
 #[tokio::test]
-async fn a_throttled_move_leaves_time_for_others() {
+async fn throttled_log_dir_move_leaves_time_for_others() {
     let cluster = Cluster::with_orders(1).await;
     cluster.set_moving_rate(1, 1);
     for _ in 0..20 {
@@ -92,7 +92,7 @@ async fn a_throttled_move_leaves_time_for_others() {
 }
 
 #[tokio::test]
-async fn what_cannot_move_is_refused_as_kafka_does() {
+async fn alter_replica_log_dirs_refuses_with_kafkas_errors() {
     let mut cluster = Cluster::start(2, settings(1)).await;
     cluster.create("orders", &[1]);
     cluster.until_leading(1).await;
@@ -111,7 +111,7 @@ async fn what_cannot_move_is_refused_as_kafka_does() {
 }
 
 #[tokio::test]
-async fn a_move_that_was_begun_goes_on_after_a_restart_and_ends_with_its_topic() {
+async fn log_dir_move_resumes_after_restart_and_ends_with_its_topic() {
     let mut cluster = Cluster::start(1, settings(1)).await;
     let topic = cluster.create("orders", &[1]);
     cluster.until_leading(1).await;
@@ -132,7 +132,7 @@ async fn a_move_that_was_begun_goes_on_after_a_restart_and_ends_with_its_topic()
 }
 
 #[tokio::test]
-async fn one_directory_fails_and_the_other_serves_on() {
+async fn one_log_dir_fails_and_the_other_keeps_serving() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.create("more", &[1]);
     let more = TopicPartition::new("more", 0);
@@ -155,7 +155,7 @@ async fn one_directory_fails_and_the_other_serves_on() {
 }
 
 #[tokio::test]
-async fn a_replica_waits_for_its_directory_and_catches_up_in_it() {
+async fn replica_waits_for_its_offline_log_dir_and_catches_up_in_it() {
     let mut cluster = Cluster::with_orders(2).await;
     move_to(&cluster, 3, MORE).await.unwrap();
     until_in(&cluster, 3, MORE).await;
@@ -181,7 +181,7 @@ async fn a_replica_waits_for_its_directory_and_catches_up_in_it() {
 }
 
 #[tokio::test]
-async fn a_log_that_came_back_with_its_directory_does_not_take_the_place_of_the_present_one() {
+async fn old_log_in_returning_log_dir_does_not_replace_the_current_one() {
     let mut cluster = Cluster::start(1, settings(1)).await;
     let topic = cluster.create("orders", &[1]);
     cluster.until_leading(1).await;

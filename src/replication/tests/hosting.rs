@@ -7,7 +7,7 @@ use crate::log::TopicConfig;
 use crate::types::{ErrorCode, Offset};
 
 #[tokio::test]
-async fn a_topic_made_again_under_its_name_begins_empty() {
+async fn recreated_topic_begins_empty() {
     let mut cluster = Cluster::start(3, settings(1)).await;
     let old = cluster.create("orders", &[1, 2, 3]);
     cluster.until_leading(1).await;
@@ -27,7 +27,7 @@ async fn a_topic_made_again_under_its_name_begins_empty() {
 }
 
 #[tokio::test]
-async fn a_topic_that_was_replaced_while_the_node_was_down_is_not_mistaken_for_the_new_one() {
+async fn topic_recreated_while_node_was_down_does_not_get_the_old_log() {
     let mut cluster = Cluster::start(3, settings(1)).await;
     let old = cluster.create("orders", &[1, 2, 3]);
     cluster.until_leading(1).await;
@@ -49,7 +49,7 @@ async fn a_topic_that_was_replaced_while_the_node_was_down_is_not_mistaken_for_t
 }
 
 #[tokio::test]
-async fn logs_of_unknown_topics_are_set_aside() {
+async fn logs_of_unknown_topics_are_set_aside_as_stray() {
     let mut cluster = Cluster::start(1, settings(1)).await;
     let old = cluster.create("orders", &[1]);
     cluster.until_leading(1).await;
@@ -93,7 +93,7 @@ async fn with_flush_messages_1_nothing_unsynced_is_acknowledged() {
 }
 
 #[tokio::test]
-async fn new_settings_reach_the_leader() {
+async fn changed_min_insync_replicas_reaches_the_leader() {
     let cluster = Cluster::with_orders(1).await;
     cluster.change(Some(1), &[1]);
     cluster.controller_refuses(Some(ErrorCode::IneligibleReplica));
@@ -108,7 +108,7 @@ async fn new_settings_reach_the_leader() {
 }
 
 #[tokio::test]
-async fn many_partitions_move_at_once() {
+async fn many_partitions_are_led_and_replicated_at_once() {
     let mut cluster = Cluster::start(3, settings(2)).await;
     cluster.create("orders", &[1, 2, 3]);
     for topic in 0..40 {

@@ -13,7 +13,7 @@ use crate::replication::Service;
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 #[tokio::test]
-async fn rule_reigns_a_reign_without_writes_is_in_the_history() {
+async fn rule_reigns_leader_epoch_without_writes_is_in_the_history() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 3, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
@@ -49,7 +49,7 @@ async fn rule_cuts_a_deposed_leader_drops_what_only_it_had() {
 }
 
 #[tokio::test]
-async fn rule_cuts_missed_reigns_are_found() {
+async fn rule_cuts_missed_leader_epochs_are_found() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 3, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
@@ -68,7 +68,7 @@ async fn rule_cuts_missed_reigns_are_found() {
 }
 
 #[tokio::test]
-async fn a_reign_that_goes_on_under_a_new_epoch_keeps_its_promises() {
+async fn pending_produce_is_acknowledged_in_a_later_epoch_if_its_records_remain() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.kill(3).await;
     let partition = cluster.orders_on(1);
@@ -87,7 +87,7 @@ async fn a_reign_that_goes_on_under_a_new_epoch_keeps_its_promises() {
 }
 
 #[tokio::test]
-async fn a_promise_is_not_kept_by_another_leaders_records() {
+async fn pending_produce_is_not_acknowledged_by_another_leaders_records() {
     let cluster = Cluster::with_orders(1).await;
     cluster.change(Some(2), &[2, 3]);
     cluster.publish_to(2);
@@ -107,7 +107,7 @@ async fn a_promise_is_not_kept_by_another_leaders_records() {
 }
 
 #[tokio::test]
-async fn a_node_that_may_have_been_deposed_does_not_answer() {
+async fn node_with_expired_session_does_not_respond_as_leader() {
     let cluster = Cluster::with_orders(1).await;
     let partition = cluster.orders_on(1);
     let produced = partition.produce(batch(1), 1).unwrap();
@@ -122,17 +122,17 @@ async fn a_node_that_may_have_been_deposed_does_not_answer() {
     cluster.until_same(&[1, 2, 3]).await;
 }
 
-/// A batch waits to be written together with others. Meanwhile the reign ends.
+/// A batch waits to be written together with others. Meanwhile the leader epoch ends.
 #[tokio::test]
-async fn a_batch_that_waits_is_refused_once_another_leads() {
+async fn queued_batch_is_refused_after_leader_change() {
     let cluster = Cluster::with_orders(1).await;
     let partition = cluster.orders_on(1);
     let mut appended = 0;
     let waiting = loop {
-        let mut asked = Box::pin(partition.produce_together(batch(1), 1, AppendOrigin::Client));
-        match futures::poll!(&mut asked) {
+        let mut producing = Box::pin(partition.produce_together(batch(1), 1, AppendOrigin::Client));
+        match futures::poll!(&mut producing) {
             Poll::Ready(produced) => assert_eq!(produced.unwrap().base_offset, Offset(appended)),
-            Poll::Pending => break asked,
+            Poll::Pending => break producing,
         }
         appended += 1;
         assert!(appended < 1_000, "none has waited");
@@ -170,7 +170,7 @@ async fn rule_divergence_a_follower_behind_the_leaders_log_start_begins_anew_the
 }
 
 #[tokio::test]
-async fn who_asks_a_leader_before_it_has_taken_over_waits_for_that_and_nobody_else_does() {
+async fn only_requests_to_a_leader_that_is_taking_over_wait_for_it() {
     let mut cluster = Cluster::start(3, settings(1)).await;
     let places = || vec![orders()];
     let asks = |node: i32| {
@@ -202,7 +202,7 @@ async fn who_asks_a_leader_before_it_has_taken_over_waits_for_that_and_nobody_el
 }
 
 #[tokio::test]
-async fn who_asks_a_member_of_the_isr_while_its_leader_is_given_up_waits_for_the_next_one() {
+async fn request_to_isr_member_waits_for_next_leader_while_old_one_is_given_up() {
     let cluster = Cluster::with_orders(1).await;
     let replicas = Arc::clone(&cluster.node(2).replicas);
     let mut applied = replicas.applied();
@@ -221,17 +221,17 @@ async fn who_asks_a_member_of_the_isr_while_its_leader_is_given_up_waits_for_the
 }
 
 #[tokio::test]
-async fn the_replica_of_a_topic_that_is_gone_takes_nothing_even_before_it_is_given_up() {
+async fn replica_of_deleted_topic_is_not_served_even_before_it_is_removed() {
     let mut cluster = Cluster::start(1, settings(1)).await;
     let old = cluster.create("orders", &[1]);
     cluster.until_leading(1).await;
     let replicas = Arc::clone(&cluster.node(1).replicas);
-    let asked = || replicas.partition(&orders()).map(|partition| partition.topic_id());
-    assert_eq!(asked(), Ok(old));
+    let hosted_id = || replicas.partition(&orders()).map(|partition| partition.topic_id());
+    assert_eq!(hosted_id(), Ok(old));
     cluster.remove(old);
-    assert_eq!(asked(), Err(ErrorCode::UnknownTopicOrPartition));
+    assert_eq!(hosted_id(), Err(ErrorCode::UnknownTopicOrPartition));
     let new = cluster.create("orders", &[1]);
-    assert_eq!(asked(), Err(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(hosted_id(), Err(ErrorCode::NotLeaderOrFollower));
     cluster.until_leading(1).await;
-    assert_eq!(asked(), Ok(new));
+    assert_eq!(hosted_id(), Ok(new));
 }

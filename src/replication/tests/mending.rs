@@ -118,7 +118,7 @@ async fn consume_from(
 }
 
 #[tokio::test]
-async fn known_damage_is_not_sent_behind_what_is_held() {
+async fn known_damage_is_not_sent_in_the_unread_part_of_a_fetch_response() {
     let cluster = filled(&[1], small_segments(1)).await;
     let base = second(&cluster);
     let place = position_of_batch(&cluster, 1, base, 2);
@@ -131,7 +131,7 @@ async fn known_damage_is_not_sent_behind_what_is_held() {
 }
 
 #[tokio::test]
-async fn a_reader_hears_of_damage_in_records_that_would_not_be_held() {
+async fn fetch_gets_storage_error_for_damage_in_records_not_held_in_memory() {
     let cluster = filled(&[1], small_segments(1)).await;
     let base = second(&cluster);
     rot(&cluster, 1, base, 3);
@@ -159,7 +159,7 @@ async fn a_damaged_segment_of_any_replica_is_mended_byte_for_byte() {
 }
 
 #[tokio::test]
-async fn a_batch_that_claims_offsets_of_others_does_not_take_them_with_it() {
+async fn batch_with_damaged_last_offset_delta_is_mended_alone() {
     let cluster = filled(&[1, 2], small_segments(1)).await;
     let base = second(&cluster);
     let original = bytes_on(&cluster, 1, base);
@@ -178,7 +178,7 @@ async fn a_batch_that_claims_offsets_of_others_does_not_take_them_with_it() {
 }
 
 #[tokio::test]
-async fn what_is_mended_survives_a_restart() {
+async fn mended_segment_survives_a_restart() {
     let mut cluster = filled(&[1, 2, 3], small_segments(1)).await;
     let base = second(&cluster);
     let original = bytes_on(&cluster, 2, base);
@@ -278,7 +278,7 @@ async fn replicas_that_are_not_in_sync_help_too_but_not_with_compacted_logs() {
 }
 
 #[tokio::test]
-async fn what_nobody_has_stays_damaged_and_all_else_is_served() {
+async fn batches_that_no_replica_has_stay_damaged_and_the_rest_is_served() {
     let cluster = filled(&[1], small_segments(1)).await;
     let base = second(&cluster);
     rot(&cluster, 1, base, HEADER_BYTES + 4);
@@ -299,7 +299,7 @@ async fn what_nobody_has_stays_damaged_and_all_else_is_served() {
 }
 
 #[tokio::test]
-async fn what_is_damaged_everywhere_is_refused_everywhere() {
+async fn batch_damaged_on_all_replicas_is_refused_by_all() {
     let cluster = filled(&[1, 2], small_segments(1)).await;
     let base = second(&cluster);
     for node in [1, 2] {
@@ -381,7 +381,7 @@ async fn a_crash_in_the_middle_of_a_mending_leaves_the_damage_to_be_found_again(
 }
 
 #[tokio::test]
-async fn batches_that_were_never_written_there_are_not_taken() {
+async fn mending_refuses_batches_that_were_never_written_there() {
     let cluster = filled(&[1, 2, 3], small_segments(2)).await;
     let base = second(&cluster);
     rot(&cluster, 2, base, HEADER_BYTES + 2);
@@ -395,8 +395,8 @@ async fn batches_that_were_never_written_there_are_not_taken() {
     let right = batches(&right).next().unwrap().unwrap();
     let elsewhere = cluster.log_on(1).read(to, to.plus(5), 1 << 20, true).unwrap().records;
     let elsewhere = batches(&elsewhere).next().unwrap().unwrap();
-    let mut later_reign = right.clone();
-    later_reign.header.partition_leader_epoch = LeaderEpoch(9);
+    let mut later_epoch = right.clone();
+    later_epoch.header.partition_leader_epoch = LeaderEpoch(9);
     let mut rotten = right.clone();
     rotten.bytes = {
         let mut bytes = right.bytes.to_vec();
@@ -404,7 +404,7 @@ async fn batches_that_were_never_written_there_are_not_taken() {
         bytes.into()
     };
     for (what, wrong) in
-        [("elsewhere", &elsewhere), ("later reign", &later_reign), ("rotten", &rotten)]
+        [("elsewhere", &elsewhere), ("later leader epoch", &later_epoch), ("rotten", &rotten)]
     {
         assert!(mending.fill(wrong).is_err(), "{what}");
     }
@@ -416,7 +416,7 @@ async fn batches_that_were_never_written_there_are_not_taken() {
 }
 
 #[tokio::test]
-async fn a_compacted_log_is_taken_as_it_is_elsewhere() {
+async fn damaged_compacted_log_is_copied_whole_from_another_replica() {
     let config = TopicConfig { cleanup_compact: true, ..small_segments(1) };
     let cluster = filled(&[1, 2], config).await;
     let leader = cluster.log_on(1);

@@ -62,7 +62,7 @@ async fn a_long_poll_ends_with_the_first_committed_record() {
 }
 
 #[tokio::test]
-async fn an_answer_holds_only_the_first_of_many_records() {
+async fn fetch_response_holds_only_its_first_records_in_memory() {
     let cluster = Cluster::with_orders(1).await;
     for _ in 0..20 {
         cluster.produce(1, 5, -1).await.unwrap();
@@ -129,7 +129,7 @@ async fn a_fetch_does_not_wait_for_min_bytes_that_its_limit_cannot_hold() {
 }
 
 #[tokio::test]
-async fn a_consumers_fetch_takes_in_an_idle_partition_once_its_records_are_committed() {
+async fn consumer_fetch_includes_idle_partition_once_its_records_are_committed() {
     let cluster = Cluster::with_orders(1).await;
     assert!(fetch_now(&cluster, 1, wanted(0)).await.is_idle);
     let idle = IdleWatch::new(false);
@@ -143,7 +143,7 @@ async fn a_consumers_fetch_takes_in_an_idle_partition_once_its_records_are_commi
 }
 
 #[tokio::test]
-async fn a_long_poll_ends_in_time_and_leaves_nobody_behind() {
+async fn long_poll_times_out_and_leaves_no_waiter() {
     let cluster = Cluster::start(1, settings(1)).await;
     let mut cluster = cluster;
     cluster.create("orders", &[1]);
@@ -173,7 +173,7 @@ async fn a_long_poll_ends_when_the_leader_changes() {
 }
 
 #[tokio::test]
-async fn consumers_see_what_is_committed_and_followers_everything() {
+async fn consumers_fetch_committed_records_and_followers_all() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 2, -1).await.unwrap();
     cluster.kill(3).await;
@@ -193,7 +193,7 @@ async fn consumers_see_what_is_committed_and_followers_everything() {
 }
 
 #[tokio::test]
-async fn a_followers_fetch_takes_in_an_idle_partition_once_it_moves() {
+async fn follower_fetch_includes_idle_partition_once_it_changes() {
     let cluster = Cluster::with_orders(1).await;
     let replicas = &cluster.node(1).replicas;
     let following = FetchPartition { current_leader_epoch: LeaderEpoch(0), ..wanted(0) };
@@ -225,7 +225,7 @@ async fn a_followers_fetch_takes_in_an_idle_partition_once_it_moves() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_fetch() {
+async fn invalid_fetches_get_their_error_codes() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 2, -1).await.unwrap();
     cluster.change(Some(2), &[1, 2, 3]);
@@ -257,7 +257,7 @@ async fn what_is_wrong_with_a_fetch() {
 }
 
 #[tokio::test]
-async fn rule_divergence_divergence_is_told_and_is_no_progress() {
+async fn rule_divergence_diverging_epoch_is_returned_and_is_no_progress() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 2, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
@@ -271,14 +271,14 @@ async fn rule_divergence_divergence_is_told_and_is_no_progress() {
         ..consumer(diverged, Duration::from_secs(60))
     };
     let fetched = cluster.node(1).replicas.fetch(spec).await.remove(0);
-    let told = fetched.diverging_epoch.unwrap();
-    assert_eq!((told.epoch, told.end_offset), (LeaderEpoch(0), Offset(2)));
+    let diverging = fetched.diverging_epoch.unwrap();
+    assert_eq!((diverging.epoch, diverging.end_offset), (LeaderEpoch(0), Offset(2)));
     let known = &cluster.orders_on(1).describe().followers[0];
     assert_eq!(known.log_end_offset, Offset(2), "KAFKA-13141");
 }
 
 #[tokio::test]
-async fn rule_joining_a_fetch_of_an_ended_incarnation_is_rejected() {
+async fn rule_joining_fetch_with_stale_broker_epoch_is_rejected() {
     let cluster = Cluster::with_orders(1).await;
     let partition = FetchPartition { current_leader_epoch: LeaderEpoch(0), ..wanted(0) };
     let stale = BrokerEpoch(cluster.broker_epoch(2).0 - 1);
@@ -289,12 +289,12 @@ async fn rule_joining_a_fetch_of_an_ended_incarnation_is_rejected() {
 }
 
 #[tokio::test]
-async fn offsets_by_time_and_by_name() {
+async fn list_offsets_finds_offsets_by_timestamp_earliest_and_latest() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 2, -1).await.unwrap();
     cluster.produce(1, 3, -1).await.unwrap();
     let partition = cluster.orders_on(1);
-    let ask = |timestamp, current| {
+    let params = |timestamp, current| {
         let listed = partition.list_offset(ListOffset {
             timestamp,
             current_leader_epoch: LeaderEpoch(current),
@@ -312,9 +312,9 @@ async fn offsets_by_time_and_by_name() {
         (ListOffset::LATEST, 1, Err(ErrorCode::UnknownLeaderEpoch)),
     ];
     for (timestamp, current, answer) in table {
-        assert_eq!(ask(timestamp, current), answer, "{timestamp:?} {current}");
+        assert_eq!(params(timestamp, current), answer, "{timestamp:?} {current}");
     }
-    assert!(ask(ListOffset::MAX_TIMESTAMP, -1).unwrap() >= 0);
+    assert!(params(ListOffset::MAX_TIMESTAMP, -1).unwrap() >= 0);
     cluster.until_same(&[1, 2, 3]).await;
     let latest = |asker| ListOffset {
         timestamp: ListOffset::LATEST,
@@ -331,7 +331,7 @@ async fn offsets_by_time_and_by_name() {
 }
 
 #[tokio::test]
-async fn rule_reading_the_end_is_not_told_before_it_is_known() {
+async fn rule_reading_list_offsets_gives_no_latest_offset_before_it_is_known() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 2, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
@@ -345,12 +345,12 @@ async fn rule_reading_the_end_is_not_told_before_it_is_known() {
     cluster.until_leading(2).await;
     let consumer = Asker::Consumer(Isolation::ReadUncommitted);
     let latest = |cluster: &Cluster, asker| {
-        let asked = ListOffset {
+        let request = ListOffset {
             timestamp: ListOffset::LATEST,
             current_leader_epoch: LeaderEpoch(1),
             asker,
         };
-        cluster.orders_on(2).list_offset(asked).map(|listed| listed.offset.0)
+        cluster.orders_on(2).list_offset(request).map(|listed| listed.offset.0)
     };
     assert_eq!(latest(&cluster, consumer), Err(ErrorCode::OffsetNotAvailable));
     assert_eq!(latest(&cluster, Asker::Replica), Ok(3), "replicas see the log's end");
@@ -371,7 +371,7 @@ async fn rule_reading_a_follower_serves_consumers_that_name_their_rack() {
 }
 
 #[tokio::test]
-async fn rule_reading_the_leader_names_a_nearer_replica_only_if_it_is_configured_to() {
+async fn rule_reading_preferred_read_replica_is_named_only_if_configured() {
     for rack_aware_reads in [false, true] {
         let options = ReplicaOptions { rack_aware_reads, ..ReplicaOptions::default() };
         let mut cluster = Cluster::start_with(3, settings(1), options).await;
@@ -390,7 +390,7 @@ async fn rule_reading_the_leader_names_a_nearer_replica_only_if_it_is_configured
 }
 
 #[tokio::test]
-async fn rule_ends_where_an_epoch_ends_is_told_by_the_leader() {
+async fn rule_ends_offset_for_leader_epoch_is_answered_by_the_leader() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 2, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
@@ -398,22 +398,22 @@ async fn rule_ends_where_an_epoch_ends_is_told_by_the_leader() {
     cluster.publish();
     cluster.until_leading(2).await;
     cluster.produce(2, 3, -1).await.unwrap();
-    let ask = |current, requested| {
+    let params = |current, requested| {
         let partition = cluster.orders_on(2);
         let end = partition.offset_for_leader_epoch(LeaderEpoch(current), LeaderEpoch(requested));
         end.map(|end| (end.epoch.0, end.end_offset.0))
     };
-    assert_eq!(ask(1, 0), Ok((0, 2)));
-    assert_eq!(ask(-1, 1), Ok((1, 5)));
-    assert_eq!(ask(1, 2), Ok((-1, -1)), "above all known");
-    assert_eq!(ask(0, 0), Err(ErrorCode::FencedLeaderEpoch));
-    assert_eq!(ask(2, 0), Err(ErrorCode::UnknownLeaderEpoch));
+    assert_eq!(params(1, 0), Ok((0, 2)));
+    assert_eq!(params(-1, 1), Ok((1, 5)));
+    assert_eq!(params(1, 2), Ok((-1, -1)), "above all known");
+    assert_eq!(params(0, 0), Err(ErrorCode::FencedLeaderEpoch));
+    assert_eq!(params(2, 0), Err(ErrorCode::UnknownLeaderEpoch));
 }
 
 /// Compaction may leave a batch without records. Consumers cannot use it, and librdkafka gives up
 /// on a partition after eleven responses with nothing else.
 #[tokio::test]
-async fn a_consumer_goes_past_batches_without_records_where_others_follow() {
+async fn consumer_fetch_skips_empty_batches_if_others_follow() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 5, -1).await.unwrap();
     let log = cluster.log_on(1);

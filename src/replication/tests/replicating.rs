@@ -9,7 +9,7 @@ use crate::types::{ErrorCode, Offset, TopicPartition};
 const SOON: Duration = Duration::from_secs(20);
 
 #[tokio::test]
-async fn what_is_acknowledged_is_on_every_replica() {
+async fn acknowledged_records_are_on_every_replica() {
     let cluster = Cluster::with_orders(2).await;
     for round in 0..20 {
         assert_eq!(cluster.produce(1, 5, -1).await, Ok(Offset(round * 5)));
@@ -19,7 +19,7 @@ async fn what_is_acknowledged_is_on_every_replica() {
 }
 
 #[tokio::test]
-async fn large_batches_travel_whole() {
+async fn large_batches_are_replicated_whole() {
     let cluster = Cluster::with_orders(3).await;
     for _ in 0..4 {
         cluster.produce(1, 20_000, -1).await.unwrap();
@@ -28,7 +28,7 @@ async fn large_batches_travel_whole() {
 }
 
 #[tokio::test]
-async fn acknowledgements_by_what_was_asked() {
+async fn produce_is_acknowledged_according_to_acks() {
     let cluster = Cluster::with_orders(1).await;
     for acks in [0, 1, -1] {
         assert!(cluster.produce(1, 1, acks).await.is_ok(), "acks={acks}");
@@ -62,7 +62,7 @@ async fn rule_acks_an_acknowledgement_that_does_not_come_times_out() {
 }
 
 #[tokio::test]
-async fn rule_joining_a_restarted_follower_catches_up_and_rejoins_with_its_new_incarnation() {
+async fn rule_joining_restarted_follower_rejoins_isr_with_new_broker_epoch() {
     let mut cluster = Cluster::with_orders(2).await;
     cluster.produce(1, 3, -1).await.unwrap();
     cluster.kill(3).await;
@@ -75,43 +75,47 @@ async fn rule_joining_a_restarted_follower_catches_up_and_rejoins_with_its_new_i
     cluster.produce(1, 1, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
     let epoch = cluster.broker_epoch(3);
-    let asked = cluster.controller.asked.lock();
-    let joined = asked.last().unwrap().isr.iter().find(|member| member.node.0 == 3).unwrap();
+    let proposals = cluster.controller.proposals.lock();
+    let joined = proposals.last().unwrap().isr.iter().find(|member| member.node.0 == 3).unwrap();
     assert_eq!(joined.broker_epoch, epoch);
 }
 
 #[tokio::test]
-async fn rule_proposals_a_refused_change_is_proposed_again_but_not_in_a_hurry() {
+async fn rule_proposals_refused_isr_change_is_proposed_again_after_backoff() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.kill(3).await;
     cluster.change(Some(1), &[1, 2]);
     cluster.controller_refuses(Some(ErrorCode::IneligibleReplica));
     let begun = Instant::now();
     cluster.run(3).await;
-    let asked = || cluster.controller.asked.lock().len();
-    eventually("a proposal", || asked() > 0).await;
+    let proposals = || cluster.controller.proposals.lock().len();
+    eventually("a proposal", || proposals() > 0).await;
     for _ in 0..50 {
         cluster.produce(1, 1, 1).await.unwrap();
         tokio::task::yield_now().await;
     }
-    let asked_for = begun.elapsed();
-    assert!(asked() <= 2 + asked_for.as_millis() as usize / 250, "{} in {asked_for:?}", asked());
+    let elapsed = begun.elapsed();
+    assert!(
+        proposals() <= 2 + elapsed.as_millis() as usize / 250,
+        "{} in {elapsed:?}",
+        proposals()
+    );
     cluster.controller_refuses(None);
     eventually("the ISR to be whole", || cluster.isr() == [1, 2, 3]).await;
 }
 
 #[tokio::test]
-async fn rule_proposals_a_change_of_unknown_fate_is_put_again() {
+async fn rule_proposals_isr_change_with_unknown_outcome_is_sent_again() {
     let mut cluster = Cluster::with_orders(1).await;
     cluster.kill(3).await;
     cluster.change(Some(1), &[1, 2]);
     cluster.controller_refuses(Some(ErrorCode::RequestTimedOut));
     cluster.run(3).await;
-    eventually("a second attempt", || cluster.controller.asked.lock().len() > 1).await;
+    eventually("a second attempt", || cluster.controller.proposals.lock().len() > 1).await;
     cluster.controller_refuses(None);
     eventually("the ISR to be whole", || cluster.isr() == [1, 2, 3]).await;
-    let asked = cluster.controller.asked.lock();
-    assert_eq!(asked[0], asked[1], "the same proposal");
+    let proposals = cluster.controller.proposals.lock();
+    assert_eq!(proposals[0], proposals[1], "the same proposal");
 }
 
 #[tokio::test]
@@ -134,7 +138,7 @@ async fn rule_lag_a_silent_follower_is_dropped_from_the_isr_and_the_rest_goes_on
 /// leader learns of the smaller ISR from the answer to its proposal, before it learns of the
 /// minimum.
 #[tokio::test]
-async fn rule_eligible_a_leader_that_has_not_heard_of_a_higher_minimum_commits_nothing_below_it() {
+async fn rule_eligible_leader_unaware_of_higher_min_isr_commits_nothing_below_it() {
     let options = ReplicaOptions {
         lag_max: Duration::from_millis(600),
         fetch_wait_max: Duration::from_millis(100),
@@ -189,7 +193,7 @@ async fn rule_sequences_the_next_leader_knows_the_producers() {
 }
 
 #[tokio::test]
-async fn rule_sequences_a_producer_goes_on_when_its_topic_was_made_again() {
+async fn rule_sequences_producer_continues_after_its_topic_is_recreated() {
     let mut cluster = Cluster::start(3, settings(2)).await;
     cluster.give_out_producer_ids(1_000);
     for was_there_before in [false, true] {
@@ -208,7 +212,7 @@ async fn rule_sequences_a_producer_goes_on_when_its_topic_was_made_again() {
 }
 
 #[tokio::test]
-async fn partitions_that_come_to_a_leader_do_not_wait_behind_its_long_polls() {
+async fn newly_followed_partitions_do_not_wait_behind_long_polls() {
     let fetch_wait_max = Duration::from_secs(600);
     let options = ReplicaOptions { fetch_wait_max, ..ReplicaOptions::default() };
     let mut cluster = Cluster::start_with(3, settings(3), options).await;
@@ -266,7 +270,7 @@ async fn a_throttled_replica_catches_up_slowly_and_one_in_sync_is_not_held_back(
 
 /// Clients wait for the replicas in sync, and would wait for everything that is read and written beside these.
 #[tokio::test]
-async fn a_replica_that_catches_up_beside_others_in_sync_gets_small_portions() {
+async fn replica_catching_up_beside_in_sync_ones_uses_small_fetches() {
     for is_any_in_sync in [true, false] {
         let mut cluster = Cluster::start(3, settings(1)).await;
         if is_any_in_sync {

@@ -48,16 +48,16 @@ impl Service for ReplicaService {
             let version = header.api_version;
             let mut reader = Reader::new(body);
             match ApiKey::from_i16(header.api_key) {
-                Some(ApiKey::ApiVersions) => Handled::Now(answer(&header, &versions())),
+                Some(ApiKey::ApiVersions) => Handled::Now(encoded(&header, &versions())),
                 Some(ApiKey::Fetch) => {
                     let request = FetchRequest::decode(&mut reader, version).unwrap();
                     fetches.lock().push(request.clone());
-                    let fetched = async move { answer(&header, &fetch(&replicas, request).await) };
+                    let fetched = async move { encoded(&header, &fetch(&replicas, request).await) };
                     Handled::Later(Box::pin(fetched), Begins::InTurn)
                 }
                 Some(ApiKey::ListOffsets) => {
                     let request = ListOffsetsRequest::decode(&mut reader, version).unwrap();
-                    Handled::Now(answer(&header, &list_offsets(&replicas, &request)))
+                    Handled::Now(encoded(&header, &list_offsets(&replicas, &request)))
                 }
                 other => panic!("nobody asks for {other:?}"),
             }
@@ -65,7 +65,7 @@ impl Service for ReplicaService {
     }
 }
 
-fn answer<M: Message>(header: &RequestHeader, response: &M) -> Answer {
+fn encoded<M: Message>(header: &RequestHeader, response: &M) -> Answer {
     let mut writer = Writer::new();
     let api = ApiKey::from_i16(header.api_key).unwrap();
     encode_response_header(api, header.api_version, header.correlation_id, &mut writer);

@@ -45,7 +45,7 @@ async fn consume(cluster: &Cluster, node: i32, from: i64) -> (ErrorCode, bool) {
 }
 
 #[tokio::test]
-async fn a_follower_without_room_is_not_waited_for_and_comes_back() {
+async fn follower_with_full_disk_is_not_waited_for_and_comes_back() {
     let cluster = Cluster::with_orders(2).await;
     cluster.produce(1, 5, -1).await.unwrap();
     cluster.until_same(&[1, 2, 3]).await;
@@ -57,7 +57,7 @@ async fn a_follower_without_room_is_not_waited_for_and_comes_back() {
     for _ in 0..20 {
         cluster.produce(1, 5, -1).await.expect("nobody waits for node 3");
     }
-    assert_eq!((cluster.isr(), cluster.controller.asked.lock().len()), (vec![1, 2], 0));
+    assert_eq!((cluster.isr(), cluster.controller.proposals.lock().len()), (vec![1, 2], 0));
     assert_eq!(cluster.log_on(3).log_end_offset(), Offset(5));
 
     assert_eq!(consume(&cluster, 3, 4).await, (ErrorCode::None, true), "what it has can be read");
@@ -78,7 +78,7 @@ async fn a_follower_without_room_is_not_waited_for_and_comes_back() {
 }
 
 #[tokio::test]
-async fn a_leader_without_room_serves_those_who_read() {
+async fn leader_with_full_disk_serves_fetches() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 5, -1).await.unwrap();
     cluster.change(Some(1), &[1]);

@@ -1,5 +1,5 @@
-//! One reign of this node over a partition, as a coordinator sees it: the committed offset, and
-//! notice when that moves.
+//! This node's leadership of a partition in one leader epoch, as a coordinator sees it: the
+//! committed offset, and notice when that moves.
 
 use std::sync::Arc;
 
@@ -8,18 +8,19 @@ use crate::replication::waiters::{Interest, Waiter};
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
 
 impl Partition {
-    /// The reign in which this node leads the partition, even if its session with the controller
-    /// has expired; none if it does not lead.
+    /// The leader epoch in which this node leads the partition, even if its session with the
+    /// controller has expired; none if it does not lead.
     pub fn reign(&self) -> Option<LeaderEpoch> {
         let standing = self.role.read();
         standing.leading().ok().map(|_| standing.leader_epoch)
     }
 
-    /// The offset up to which appends of the reign `leader_epoch` may be acknowledged: the high
+    /// The offset up to which appends of the epoch `leader_epoch` may be acknowledged: the high
     /// watermark, or the synced offset if that is lower and `flush.messages` is 1.
     ///
     /// # Errors
-    /// NOT_LEADER_OR_FOLLOWER once the reign is over, KAFKA_STORAGE_ERROR if the log has failed.
+    /// NOT_LEADER_OR_FOLLOWER once the leader epoch is over, KAFKA_STORAGE_ERROR if the log has
+    /// failed.
     pub fn committed_in_reign(&self, leader_epoch: LeaderEpoch) -> Result<Offset, ErrorCode> {
         let standing = self.role.read();
         let state = standing.leading()?;
