@@ -22,6 +22,7 @@
 //! - [`tally`]: the counts of leader and ISR changes, by cause
 //! - [`unsafe_recovery`]: the recovery from a lost majority, which may lose data
 //! - [`raft`]: all code that uses openraft: store, state machine, network
+//! - `test_support`, `test_network`: for tests, clusters in one process and a network that can be cut
 
 pub mod admission;
 #[cfg(test)]
