@@ -174,7 +174,7 @@ impl Transactional {
             Ok(answer) => {
                 let producer = ProducerIdAndEpoch::new(answer.producer_id, answer.producer_epoch);
                 self.around.trace.note(&self.name, format_args!("is {producer:?}"));
-                self.init_producer_id(Some(producer));
+                self.set_producer(Some(producer));
             }
             Err(setback) => {
                 self.around.trace.note(&self.name, format_args!("is nobody: {setback:?}"));
@@ -183,7 +183,7 @@ impl Transactional {
         }
     }
 
-    fn init_producer_id(&mut self, producer: Option<ProducerIdAndEpoch>) {
+    fn set_producer(&mut self, producer: Option<ProducerIdAndEpoch>) {
         if producer != self.producer {
             self.sequences.clear();
         }
@@ -454,7 +454,7 @@ impl Transactional {
                     self.around.recorder.answered();
                     let next = ProducerIdAndEpoch::new(answer.producer_id, answer.producer_epoch);
                     let next = if self.generation == Generation::New { next } else { producer };
-                    self.init_producer_id(Some(next));
+                    self.set_producer(Some(next));
                     result = Some(Outcome::Acknowledged(()));
                     break;
                 }
@@ -475,7 +475,7 @@ impl Transactional {
         self.last_end = Some(request);
         let outcome = result.unwrap_or(Outcome::Unknown);
         if outcome != Outcome::Acknowledged(()) {
-            self.init_producer_id(None);
+            self.set_producer(None);
         }
         let what = format_args!("{transaction:?}, commit: {commit}: {outcome:?}");
         self.around.trace.note(&self.name, what);
