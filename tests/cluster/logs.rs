@@ -132,7 +132,7 @@ impl Replica {
         Some((header.producer_id.0, header.producer_epoch.0))
     }
 
-    /// Describes the origin of the batch that holds an offset: reign, producer, sequence.
+    /// Describes the origin of the batch that holds an offset: leader epoch, producer, sequence.
     pub fn origin(&self, offset: i64) -> String {
         let Some(header) = self.header_at(offset) else { return "no batch".to_owned() };
         let (epoch, first) = (header.partition_leader_epoch.0, header.base_offset.0);

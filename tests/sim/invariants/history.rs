@@ -47,18 +47,18 @@ pub struct History {
     /// The batches below it, by offset, as the first replica had them that knew them to be
     /// committed.
     batches: Vec<Known>,
-    /// The leader of each reign, with its last high watermark.
-    reigns: BTreeMap<LeaderEpoch, (i32, Offset)>,
+    /// The leader of each leader epoch, with its last high watermark.
+    leaders_by_epoch: BTreeMap<LeaderEpoch, (i32, Offset)>,
     replicas: BTreeMap<i32, Replica>,
     /// The time since which two nodes have answered as the leader, and true if the earlier one is
     /// fenced.
     two_answer_since: Option<(Duration, bool)>,
     /// The time since which some replica lacks records below that offset.
     waiting: Option<(Duration, Offset)>,
-    /// The time since which a leader's records below that offset are not committed, and its reign.
+    /// The time since which a leader's records below that offset are not committed, and its leader epoch.
     stuck: Option<(Duration, LeaderEpoch, Offset)>,
     writers: Writers,
-    /// The step at which the latest reign was first seen, and the end of its leader's log then.
+    /// The step at which the latest leader epoch was first seen, and the end of its leader's log then.
     reign_seen: (u64, Offset),
 }
 
@@ -82,7 +82,7 @@ struct Replica {
     partition: Weak<Partition>,
     step: u64,
     ends: Ends,
-    reign: Option<LeaderEpoch>,
+    led_epoch: Option<LeaderEpoch>,
     /// The end of its log when the process was first looked at.
     found: Offset,
     /// Below this its batches are known to be the committed ones.
@@ -122,7 +122,7 @@ impl History {
             name,
             committed: Offset::ZERO,
             batches: Vec::new(),
-            reigns: BTreeMap::new(),
+            leaders_by_epoch: BTreeMap::new(),
             replicas: BTreeMap::new(),
             two_answer_since: None,
             waiting: None,
@@ -143,8 +143,8 @@ impl History {
         moment: &Moment<'_>,
     ) -> Result<Option<String>, String> {
         let log = partition.log();
-        let (ends, reign) = (Ends::of(&log), partition.reign());
-        if reign.is_some() {
+        let (ends, led_epoch) = (Ends::of(&log), partition.reign());
+        if led_epoch.is_some() {
             self.look_at_leader(node, partition, ends, moment)?;
         }
         let process = Arc::downgrade(moment.server);
@@ -156,7 +156,7 @@ impl History {
             && known.partition.ptr_eq(&Arc::downgrade(partition))
         {
             known.step = moment.step;
-            if (known.ends, known.reign) == (ends, reign) {
+            if (known.ends, known.led_epoch) == (ends, led_epoch) {
                 return Ok(None);
             }
             if ends.high_watermark < known.ends.high_watermark {
@@ -174,8 +174,8 @@ impl History {
         if !ends.are_ordered() {
             return Err(format!("is not in order: {ends:?}"));
         }
-        let news = match reign {
-            Some(reign) => self.leads(node, partition, reign, ends.high_watermark)?,
+        let news = match led_epoch {
+            Some(led_epoch) => self.leads(node, partition, led_epoch, ends.high_watermark)?,
             None => None,
         };
         if news.is_some() {
@@ -187,17 +187,17 @@ impl History {
         let compared = self.compare(&log, ends, compared)?;
         self.committed = self.committed.max(ends.high_watermark);
         let (step, partition) = (moment.step, Arc::downgrade(partition));
-        let replica = Replica { process, partition, step, ends, reign, found, compared };
+        let replica = Replica { process, partition, step, ends, led_epoch, found, compared };
         self.replicas.insert(node, replica);
         Ok(news)
     }
 
-    /// A reign has one leader. It is in the ISR, and its high watermark does not fall.
+    /// A leader epoch has one leader. It is in the ISR, and its high watermark does not fall.
     fn leads(
         &mut self,
         node: i32,
         partition: &Partition,
-        reign: LeaderEpoch,
+        led_epoch: LeaderEpoch,
         high_watermark: Offset,
     ) -> Result<Option<String>, String> {
         let described = partition.describe();
@@ -205,20 +205,22 @@ impl History {
             return Err("is led by a node that is not in the ISR".to_owned());
         }
         let noted = partition.log().latest_epoch();
-        if noted != Some(reign) {
-            return Err(format!("leads in {reign}, and its log knows of {noted:?}"));
+        if noted != Some(led_epoch) {
+            return Err(format!("leads in {led_epoch}, and its log knows of {noted:?}"));
         }
-        let Some((leader, before)) = self.reigns.get_mut(&reign) else {
-            self.reigns.insert(reign, (node, high_watermark));
+        let Some((leader, before)) = self.leaders_by_epoch.get_mut(&led_epoch) else {
+            self.leaders_by_epoch.insert(led_epoch, (node, high_watermark));
             let name = &self.name;
-            return Ok(Some(format!("leads {name} in {reign}, high watermark {high_watermark}")));
+            return Ok(Some(format!(
+                "leads {name} in {led_epoch}, high watermark {high_watermark}"
+            )));
         };
         if *leader != node {
-            return Err(format!("is led here in {reign}, and by n{leader}"));
+            return Err(format!("is led here in {led_epoch}, and by n{leader}"));
         }
         if high_watermark < *before {
             return Err(format!(
-                "fell back to high watermark {high_watermark} from {before} in {reign}"
+                "fell back to high watermark {high_watermark} from {before} in {led_epoch}"
             ));
         }
         *before = high_watermark;
@@ -236,7 +238,7 @@ impl History {
     ) -> Result<(), String> {
         let answers = |partition: &Partition| partition.reign().is_some() && partition.may_answer();
         let others = self.replicas.iter().filter(|(other, it)| {
-            **other != node && it.reign.is_some() && it.step + 1 >= moment.step
+            **other != node && it.led_epoch.is_some() && it.step + 1 >= moment.step
         });
         let mut others = others.filter_map(|(other, it)| Some((*other, it.partition.upgrade()?)));
         let other = others.find(|(_, partition)| answers(partition));
@@ -348,7 +350,7 @@ impl History {
         // What the leader before has told may come shortly after the first look at its successor.
         let (seen, inherited) = self.reign_seen;
         let is_old = step <= seen + ON_THE_WAY && response.offset() < inherited;
-        let leaders = self.reigns.values().rev().take(if is_old { 2 } else { 1 });
+        let leaders = self.leaders_by_epoch.values().rev().take(if is_old { 2 } else { 1 });
         let mut leaders = leaders.map(|(node, _)| self.replicas.get(node));
         if leaders.any(|leader| leader.is_none_or(|replica| replica.step != step)) {
             return Ok(());
@@ -392,17 +394,17 @@ impl History {
             self.stuck = None;
             return Ok(());
         }
-        let leaders = self.replicas.values().filter_map(|it| Some((it.reign?, it.ends.end)));
-        let Some((reign, end)) = leaders.max() else { return Ok(()) };
+        let leaders = self.replicas.values().filter_map(|it| Some((it.led_epoch?, it.ends.end)));
+        let Some((led_epoch, end)) = leaders.max() else { return Ok(()) };
         let is_so =
-            |(_, then, end): &(_, LeaderEpoch, Offset)| *then == reign && self.committed < *end;
+            |(_, then, end): &(_, LeaderEpoch, Offset)| *then == led_epoch && self.committed < *end;
         match self.stuck.filter(is_so) {
             Some((since, _, end)) if now - since > GOES_ON => {
                 Err(format!("{}: {end} is not committed since {since:?}", self.name))
             }
             Some(_) => Ok(()),
             None => {
-                self.stuck = (self.committed < end).then_some((now, reign, end));
+                self.stuck = (self.committed < end).then_some((now, led_epoch, end));
                 Ok(())
             }
         }
@@ -412,8 +414,8 @@ impl History {
     /// process does not know whether the records that it found at its start were synced.
     fn check_synced(&self, offset: Offset, step: u64) -> Result<(), String> {
         let here = || self.replicas.iter().filter(|(_, replica)| replica.step == step);
-        let leader = here().filter(|(_, replica)| replica.reign.is_some());
-        let leader = leader.max_by_key(|(_, replica)| replica.reign);
+        let leader = here().filter(|(_, replica)| replica.led_epoch.is_some());
+        let leader = leader.max_by_key(|(_, replica)| replica.led_epoch);
         let Some(leader) = leader.and_then(|(_, replica)| replica.partition.upgrade()) else {
             return Ok(());
         };

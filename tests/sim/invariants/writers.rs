@@ -1,5 +1,5 @@
 //! Checks the producers in a log. An idempotent producer's batches follow each other, and a log
-//! remembers only producers and reigns of records that it has.
+//! remembers only producers and leader epochs of records that it has.
 
 use std::collections::BTreeMap;
 
@@ -108,8 +108,8 @@ impl Writers {
 
 fn remembers_no_more_than_it_has(log: &Log) -> Result<(), String> {
     let end = log.log_end_offset();
-    if let Some(reign) = log.epochs().last().filter(|reign| reign.start_offset > end) {
-        return Err(format!("ends at {end} and knows of {reign:?}"));
+    if let Some(entry) = log.epochs().last().filter(|entry| entry.start_offset > end) {
+        return Err(format!("ends at {end} and knows of {entry:?}"));
     }
     for (producer, state) in log.producer_states() {
         if let Some(batch) = state.batches.back().filter(|batch| batch.last_offset >= end) {

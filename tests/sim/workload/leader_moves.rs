@@ -1,5 +1,5 @@
 //! Moves leaders while all clients go on. A leader that seemed gone for a moment soon leads again,
-//! while messages of earlier reigns are still on their way.
+//! while messages of earlier leader epochs are still on their way.
 
 use std::time::Duration;
 

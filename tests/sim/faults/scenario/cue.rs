@@ -125,14 +125,14 @@ impl<'a> View<'a> {
         self.world.server(id)?.replicas()?.partition(&self.cast.place).ok()
     }
 
-    /// Returns the leader of the latest reign.
+    /// Returns the leader of the latest leader epoch.
     fn leader(&self) -> Option<(i32, PartitionDescription)> {
         let replicas = self.cast.replicas.iter();
         let leading = replicas.filter_map(|id| {
             let replica = self.replica(*id)?;
             Some((replica.reign()?, *id, replica))
         });
-        let (_, id, replica) = leading.max_by_key(|(reign, id, _)| (*reign, *id))?;
+        let (_, id, replica) = leading.max_by_key(|(led_epoch, id, _)| (*led_epoch, *id))?;
         Some((id, replica.describe()))
     }
 

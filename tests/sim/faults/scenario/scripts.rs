@@ -87,7 +87,7 @@ fn late(from: i32, to: i32, load: Load, which: Which) -> Kind {
 }
 
 /// A leader takes over records that its successor lacks. When it comes back under that successor,
-/// more than its own reign is cut from its log.
+/// more than its own leader epoch is cut from its log.
 fn tail(cast: &Cast, draws: &Draws<'_>) -> Script {
     let [first, second, third] = cast.replicas;
     let held = without_records(&[(first, third), (second, third)]);
@@ -157,7 +157,7 @@ fn fetch_in_later_epoch(cast: &Cast, draws: &Draws<'_>) -> Script {
     ]
 }
 
-/// A follower asks where to cut its log, and the answer arrives two reigns later.
+/// A follower asks where to cut its log, and the answer arrives two leader epochs later.
 fn late_answer(cast: &Cast, draws: &Draws<'_>) -> Script {
     let [first, second, follower] = cast.replicas;
     let ahead = without_records(&[(first, second)]);
