@@ -6,6 +6,8 @@
 mod checks;
 #[path = "tidy/circles.rs"]
 mod circles;
+#[path = "tidy/names.rs"]
+mod names;
 #[path = "tidy/released.rs"]
 mod released;
 #[path = "tidy/source.rs"]
@@ -84,9 +86,28 @@ const MAX_LINES: usize = 700;
 const EMPTY_NAMES: &[&str] =
     &["utils", "util", "common", "helpers", "helper", "manager", "managers", "misc"];
 
+/// Words that nobody would search for, and what to say instead. They may stand in comments, but in no name.
+const PRIVATE_WORDS: &[(&str, &str)] = &[
+    ("asked", "request, requested, or the value's own subject"),
+    ("asking", "request, caller"),
+    ("told", "response, message, reported"),
+    ("office", "leadership"),
+    ("road", "path"),
+    ("roads", "paths"),
+    ("visitor", "session, user"),
+    ("visitors", "sessions, users"),
+    ("transacting", "transaction"),
+];
+
+/// Names that are too little for a type: they have stood for many.
+const TYPES_WITHOUT_SUBJECT: &[&str] = &["Answer", "Place", "Refusal"];
+
+/// Folders whose files may import each other in a circle, and why.
+const NATURAL_CIRCLES: &[(&str, &str)] = &[];
+
 #[test]
-fn the_house_is_in_order() {
-    let sources = source::read_tree(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
+fn floors_purity_seams_sizes_and_headers_hold() {
+    let sources = read_folder("src");
     assert!(sources.len() > 5, "found only {} files: is this the right folder?", sources.len());
     let complaints = complaints(&sources);
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
@@ -94,9 +115,27 @@ fn the_house_is_in_order() {
 
 #[test]
 fn no_files_import_each_other_in_circles() {
-    let sources = source::read_tree(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
-    let found = circles::in_circles(&sources);
-    assert!(found.is_empty(), "move what they share into a file of its own: {found:#?}");
+    let sources = read_folder("src");
+    let complaints = circles::complaints(&sources, NATURAL_CIRCLES);
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+}
+
+#[test]
+fn every_mod_rs_lists_its_files() {
+    let sources = read_folder("src");
+    let complaints = names::unlisted_files(&sources);
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+}
+
+#[test]
+fn names_use_the_words_of_the_field() {
+    let mut complaints = Vec::new();
+    for folder in ["src", "tests", "benches", "fuzz/src"] {
+        let sources = read_folder(folder);
+        complaints
+            .extend(sources.iter().flat_map(names::private).map(|it| format!("{folder}/{it}")));
+    }
+    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
 #[test]
@@ -112,6 +151,10 @@ fn every_function_that_the_architecture_names_exists() {
 #[test]
 fn what_releases_store_and_send_stays_as_it_was() {
     hold_against_the_source("tests/tidy/released.txt", released::changes);
+}
+
+fn read_folder(folder: &str) -> Vec<Source> {
+    source::read_tree(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(folder))
 }
 
 fn hold_against_the_source(page: &str, check: fn(&str, &[Source]) -> Vec<String>) {

@@ -12,7 +12,7 @@ use crate::broker::metrics::MetricsProbe;
 use crate::broker::own_client::{API_TIMEOUT, OwnClient, REQUEST_TIMEOUT};
 use crate::broker::schemas::Schemas;
 use crate::broker::security::Entrances;
-use crate::broker::security::visitors::Visitors;
+use crate::broker::security::http_authenticator::HttpAuthenticator;
 use crate::client::activity::ClusterActivity;
 use crate::client::log_sizes::LogSizes;
 use crate::client::options::{ConsumerOptions, ProducerOptions};
@@ -61,7 +61,7 @@ pub struct Node {
     pub(super) schemas: Arc<Schemas>,
     pub(super) entrances: Arc<Entrances>,
     /// None if everybody may do everything.
-    pub(super) authenticator: Option<Arc<Visitors>>,
+    pub(super) authenticator: Option<Arc<HttpAuthenticator>>,
     pub(super) writers: Writers,
     pub(super) instances: Instances,
     pub(super) streams: Arc<Semaphore>,
@@ -107,7 +107,7 @@ impl Node {
             moving: Mutex::default(),
             schemas: Arc::clone(server.schemas()),
             entrances: Arc::clone(server.entrances()),
-            authenticator: server.visitors(),
+            authenticator: server.http_authenticator(),
             writers: Writers::default(),
             instances: Instances::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),

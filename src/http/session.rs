@@ -13,7 +13,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::broker::security::Rights;
-use crate::broker::security::visitors::{SESSION, Shown};
+use crate::broker::security::http_authenticator::{HttpCredentials, SESSION};
 use crate::http::connection::Peer;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Body;
@@ -88,9 +88,9 @@ async fn sign_in(
     };
     let shown = match proof {
         SignIn { user: Some(user), password: Some(password), token: None } => {
-            Shown::Password { user, password }
+            HttpCredentials::Password { user, password }
         }
-        SignIn { user: None, password: None, token: Some(token) } => Shown::Token(token),
+        SignIn { user: None, password: None, token: Some(token) } => HttpCredentials::Token(token),
         _ => return Err(ApiError::invalid("send user and password, or a token")),
     };
     let (id, rights) = authenticator

@@ -11,7 +11,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use percent_encoding::percent_decode_str;
 
-use crate::broker::security::visitors::Visitors;
+use crate::broker::security::http_authenticator::HttpAuthenticator;
 use crate::http::connection::Peer;
 use crate::http::error::ApiError;
 use crate::http::health::is_about_health;
@@ -32,7 +32,7 @@ type Need = (Operation, ResourceType, String);
 
 /// Lets a request pass if its user may do it. Without an `authenticator` everybody may.
 pub(super) async fn admit(
-    State(authenticator): State<Option<Arc<Visitors>>>,
+    State(authenticator): State<Option<Arc<HttpAuthenticator>>>,
     ConnectInfo(peer): ConnectInfo<Peer>,
     mut request: Request,
     next: Next,

@@ -4,25 +4,46 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::source::Source;
 
-/// Returns the files that import themselves, directly or through others.
-pub fn in_circles(sources: &[Source]) -> BTreeSet<&str> {
+/// Complains of each circle that is not listed in `natural`, and of each entry of that list that is in no circle. An entry is
+/// a folder, or a file, that holds all files of a circle.
+pub fn complaints(sources: &[Source], natural: &[(&str, &str)]) -> Vec<String> {
+    let circles = circles(sources);
+    let holds = |place: &str, circle: &BTreeSet<&str>| {
+        let is_inside = |path: &&str| Source::new(path, "").is_in(place);
+        circle.iter().all(is_inside)
+    };
+    let unknown = circles.iter().filter(|circle| !natural.iter().any(|it| holds(it.0, circle)));
+    let unknown = unknown.map(|circle| {
+        format!("{circle:?} import each other: move what they share into a file of its own")
+    });
+    let stale = natural.iter().filter(|it| !circles.iter().any(|circle| holds(it.0, circle)));
+    unknown.chain(stale.map(|it| format!("src/{} has no circle: unlist it", it.0))).collect()
+}
+
+/// Returns the groups of files that import each other, directly or through others.
+fn circles(sources: &[Source]) -> BTreeSet<BTreeSet<&str>> {
     let files: BTreeMap<String, &str> =
         sources.iter().map(|source| (module(&source.path), source.path.as_str())).collect();
     let imports: BTreeMap<&str, BTreeSet<&str>> = sources
         .iter()
         .map(|source| {
-            let used = paths(&source.shipped).into_iter().filter_map(|path| file(&files, &path));
+            let paths = paths(&module(&source.path), &source.shipped);
+            let used = paths.into_iter().filter_map(|path| file(&files, &path));
             (source.path.as_str(), used.filter(|used| *used != source.path).collect())
         })
         .collect();
-    let reaches_itself = |start: &&str| {
-        let (mut seen, mut next) = (BTreeSet::new(), vec![*start]);
+    let reached = |start| {
+        let (mut seen, mut next) = (BTreeSet::new(), vec![start]);
         while let Some(path) = next.pop() {
-            next.extend(imports.get(path).into_iter().flatten().filter(|it| seen.insert(**it)));
+            next.extend(imports[path].iter().filter(|it| seen.insert(**it)));
         }
-        seen.contains(start)
+        (start, seen)
     };
-    files.into_values().filter(reaches_itself).collect()
+    let reached: BTreeMap<&str, BTreeSet<&str>> = imports.keys().copied().map(reached).collect();
+    let circle_of = |start: &&str| -> BTreeSet<&str> {
+        reached[start].iter().copied().filter(|other| reached[other].contains(start)).collect()
+    };
+    reached.keys().map(circle_of).filter(|circle| !circle.is_empty()).collect()
 }
 
 /// `log/append/mod.rs` is `log::append`.
@@ -42,11 +63,19 @@ fn file<'a>(files: &BTreeMap<String, &'a str>, path: &str) -> Option<&'a str> {
     }
 }
 
-/// Returns every path behind `crate::`, with each name of a group by itself.
-fn paths(text: &str) -> Vec<String> {
+/// Returns every path behind `crate::` or `super::` in the text of `module`, from the crate's root on. Each name of a group
+/// stands by itself.
+fn paths(module: &str, text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for (at, start) in text.match_indices("crate::") {
         spread("", &text[at + start.len()..], &mut found);
+    }
+    for (at, _) in text.match_indices("super::").filter(|(at, _)| !text[..*at].ends_with("::")) {
+        let (mut parent, mut rest) = (module, &text[at..]);
+        while let Some(after) = rest.strip_prefix("super::") {
+            (parent, rest) = (parent.rsplit_once("::").map_or("", |it| it.0), after);
+        }
+        spread(parent, rest, &mut found);
     }
     found
 }
@@ -84,7 +113,13 @@ fn spread<'a>(before: &str, text: &'a str, found: &mut Vec<String>) -> &'a str {
 fn groups_are_spread() {
     let text = "use crate::a::{b, c::{D, e::F}, self}; crate::g::h(); use crate::{i, j::K};";
     let expected = ["a::b", "a::c::D", "a::c::e::F", "a::self", "g::h", "i", "j::K"];
-    assert_eq!(paths(text), expected);
+    assert_eq!(paths("x", text), expected);
+}
+
+#[test]
+fn super_paths_are_resolved_from_the_module() {
+    let text = "use super::{b::B, C}; super::super::d::e();";
+    assert_eq!(paths("room::a::x", text), ["room::a::b::B", "room::a::C", "room::d::e"]);
 }
 
 #[test]
@@ -93,9 +128,12 @@ fn circles_are_found() {
     let sources = [
         source("a/mod.rs", "mod b; pub use b::B;"),
         source("a/b.rs", "use crate::a::{c::C, d};"),
-        source("a/c.rs", "use crate::a::b::B;"),
+        source("a/c.rs", "use super::b::B;"),
         source("a/d.rs", "#[cfg(test)]\nmod tests { use crate::a::b::B; }"),
         source("e.rs", "use crate::a::b::B;"),
     ];
-    assert_eq!(in_circles(&sources), BTreeSet::from(["a/b.rs", "a/c.rs"]));
+    assert_eq!(circles(&sources), BTreeSet::from([BTreeSet::from(["a/b.rs", "a/c.rs"])]));
+    for (natural, count) in [(&[][..], 1), (&[("a", "")], 0), (&[("a/b", "")], 2)] {
+        assert_eq!(complaints(&sources, natural).len(), count, "{natural:?}");
+    }
 }

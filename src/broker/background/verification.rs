@@ -64,18 +64,20 @@ pub(crate) struct Progress {
 
 /// The reason why a request is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Refusal {
+pub(crate) enum VerificationRefusal {
     #[error("verification {0} is not known here: the broker was restarted, or it was long ago")]
     Unknown(i64),
     #[error("{MAX_KNOWN} verifications wait already: try again when one is over")]
     TooMany,
 }
 
-impl Refusal {
+impl VerificationRefusal {
     /// Returns the error code for the wire.
     pub fn error_code(&self) -> ErrorCode {
         match self {
-            Refusal::Unknown(_) | Refusal::TooMany => ErrorCode::InvalidRequest,
+            VerificationRefusal::Unknown(_) | VerificationRefusal::TooMany => {
+                ErrorCode::InvalidRequest
+            }
         }
     }
 }
@@ -144,13 +146,13 @@ impl Verifications {
     }
 
     /// Begins a verification, at `rate` bytes per second if that is given.
-    pub fn begin(&self, scope: Scope, rate: Option<u64>) -> Result<Progress, Refusal> {
+    pub fn begin(&self, scope: Scope, rate: Option<u64>) -> Result<Progress, VerificationRefusal> {
         let logs = self.logs(&scope);
         let bytes = |(_, log): &(String, Arc<Log>)| log.size_bytes();
         let mut known = self.known.lock();
         if known.len() >= MAX_KNOWN {
             let over = known.iter().position(|job| job.is_done.load(Ordering::Acquire));
-            known.remove(over.ok_or(Refusal::TooMany)?);
+            known.remove(over.ok_or(VerificationRefusal::TooMany)?);
         }
         let job = Arc::new(Job {
             id: self.next_id.fetch_add(1, Ordering::Relaxed),
@@ -169,9 +171,9 @@ impl Verifications {
     }
 
     /// Returns the progress of a verification.
-    pub fn progress(&self, id: i64) -> Result<Progress, Refusal> {
+    pub fn progress(&self, id: i64) -> Result<Progress, VerificationRefusal> {
         let known = self.known.lock();
-        let job = known.iter().find(|job| job.id == id).ok_or(Refusal::Unknown(id))?;
+        let job = known.iter().find(|job| job.id == id).ok_or(VerificationRefusal::Unknown(id))?;
         Ok(job.progress())
     }
 

@@ -13,7 +13,7 @@ use crate::broker::logging::loggers::Loggers;
 use crate::broker::schemas::Schemas;
 use crate::broker::security::{Authority, Delegation, Limits};
 use crate::broker::start::controller_link::ControllerLink;
-use crate::broker::transactions::Transacting;
+use crate::broker::transactions::TransactionServices;
 use crate::controller::{BrokerLifecycle, Controller};
 use crate::coordinator::groups::Groups;
 use crate::metadata::MetadataSource;
@@ -48,7 +48,7 @@ pub(crate) struct BrokerWork<'a> {
     pub lifecycle: &'a Arc<BrokerLifecycle>,
     pub replicas: &'a Arc<Replicas>,
     pub groups: &'a Arc<Groups>,
-    pub transacting: &'a Transacting,
+    pub transaction_services: &'a TransactionServices,
     pub verifications: &'a Arc<Verifications>,
     pub activity: &'a Arc<Activity>,
     pub schemas: &'a Arc<Schemas>,

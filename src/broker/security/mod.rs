@@ -8,7 +8,7 @@
 //! - [`dialers`]: how this node makes itself known to the others
 //! - [`limits`]: how much clients may use
 //! - [`notices`]: what this node says about all this in the timeline
-//! - [`visitors`]: the same users over HTTP
+//! - [`http_authenticator`]: signs the same users in over HTTP
 //! - [`authority`]: who may do what; `refusals`, what is logged of those who may not
 
 pub(crate) mod accounts;
@@ -17,11 +17,11 @@ pub(crate) mod certificates;
 pub(crate) mod delegation;
 pub(crate) mod dialers;
 pub(crate) mod entrances;
+pub(crate) mod http_authenticator;
 pub(crate) mod limits;
 pub(crate) mod notices;
 mod refusals;
 pub(crate) mod token_keys;
-pub(crate) mod visitors;
 
 pub(crate) use authority::{Authority, Rights};
 pub(crate) use delegation::Delegation;

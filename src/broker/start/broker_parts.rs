@@ -24,7 +24,7 @@ use crate::broker::start::directories::Directories;
 use crate::broker::start::open_files;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::this_broker::{IsrLink, ThisBroker};
-use crate::broker::transactions::Transacting;
+use crate::broker::transactions::TransactionServices;
 use crate::broker::transactions::enrolment::Enrolment;
 use crate::broker::transactions::marker_sender::MarkerSender;
 use crate::broker::transactions::markers::Markers;
@@ -47,7 +47,7 @@ pub(super) struct Broker {
     pub lifecycle: Arc<BrokerLifecycle>,
     pub replicas: Arc<Replicas>,
     pub groups: Arc<Groups>,
-    pub transacting: Transacting,
+    pub transaction_services: TransactionServices,
     pub rebalances: Arc<Rebalances>,
     pub caught_up: watch::Receiver<bool>,
 }
@@ -85,8 +85,8 @@ impl BrokerParts<'_> {
         let caught_up = self.follow_catching_up(&lifecycle, tasks);
         let rebalances = Arc::new(Rebalances::default());
         let groups = self.groups(&replicas, history, Arc::clone(&rebalances));
-        let transacting = self.transactions(&replicas, &groups, tasks);
-        Broker { lifecycle, replicas, groups, transacting, rebalances, caught_up }
+        let transaction_services = self.transactions(&replicas, &groups, tasks);
+        Broker { lifecycle, replicas, groups, transaction_services, rebalances, caught_up }
     }
 
     /// Starts to record the broker's traffic for the console.
@@ -225,7 +225,7 @@ impl BrokerParts<'_> {
         replicas: &Arc<Replicas>,
         groups: &Arc<Groups>,
         tasks: &mut JoinSet<()>,
-    ) -> Transacting {
+    ) -> TransactionServices {
         let Self { config, controller, seams, .. } = self;
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
@@ -264,7 +264,7 @@ impl BrokerParts<'_> {
             connections: connections(),
         };
         transactions.start();
-        Transacting { transactions, enrolment: Arc::new(enrolment), markers }
+        TransactionServices { transactions, enrolment: Arc::new(enrolment), markers }
     }
 
     /// Starts to trim, compact and flush logs, and to report their ends and full disks.

@@ -18,7 +18,7 @@ use crate::broker::metrics::{self, MetricsProbe};
 use crate::broker::own_client::OwnClient;
 use crate::broker::schemas::Schemas;
 use crate::broker::security::entrances::{self, EntranceParts};
-use crate::broker::security::visitors::Visitors;
+use crate::broker::security::http_authenticator::HttpAuthenticator;
 use crate::broker::security::{Dialers, Entrances, Notices};
 use crate::broker::start::binding::{Bound, bind};
 use crate::broker::start::broker_parts::Broker;
@@ -53,7 +53,7 @@ pub struct Server {
     schemas: Arc<Schemas>,
     entrances: Arc<Entrances>,
     notices: Arc<Notices>,
-    visitors: Option<Arc<Visitors>>,
+    http_authenticator: Option<Arc<HttpAuthenticator>>,
     network: Arc<dyn Network>,
     clock: Arc<dyn Clock>,
     offload: Arc<dyn Offload>,
@@ -116,7 +116,7 @@ impl Server {
             directories,
             entrances: Arc::clone(&entrances),
             notices: Arc::clone(&notices),
-            visitors: None,
+            http_authenticator: None,
             network: Arc::clone(&seams.network),
             clock: Arc::clone(&seams.clock),
             offload: Arc::clone(&seams.offload),
@@ -190,9 +190,9 @@ impl Server {
             failure: &self.failure,
             tasks: &mut self.tasks,
         };
-        let Started { broker, visitors } = serving.start(bound)?;
+        let Started { broker, http_authenticator } = serving.start(bound)?;
         self.broker = broker;
-        self.visitors = visitors;
+        self.http_authenticator = http_authenticator;
         Ok(())
     }
 
@@ -263,8 +263,8 @@ impl Server {
     }
 
     /// Returns what lets users in who come over HTTP; none if everybody may do everything.
-    pub(crate) fn visitors(&self) -> Option<Arc<Visitors>> {
-        self.visitors.clone()
+    pub(crate) fn http_authenticator(&self) -> Option<Arc<HttpAuthenticator>> {
+        self.http_authenticator.clone()
     }
 
     /// Returns the schema registry on this node.
@@ -300,7 +300,7 @@ impl Server {
             broker: self.broker.as_ref().map(|broker| metrics::BrokerSources {
                 replicas: Arc::clone(&broker.replicas),
                 groups: Arc::clone(&broker.groups),
-                transactions: Arc::clone(&broker.transacting.transactions),
+                transactions: Arc::clone(&broker.transaction_services.transactions),
                 rebalances: Arc::clone(&broker.rebalances),
             }),
             clock: Arc::clone(&self.clock),
@@ -325,7 +325,7 @@ impl Server {
         if let Some(broker) = &self.broker {
             // Members that wait for others would keep their connections open.
             broker.groups.stop().await;
-            broker.transacting.transactions.stop().await;
+            broker.transaction_services.transactions.stop().await;
         }
         self.net.shutdown(DRAIN).await;
         if let Some(broker) = &self.broker {

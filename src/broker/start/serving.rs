@@ -15,7 +15,7 @@ use crate::broker::handlers::{BrokerWork, Parts};
 use crate::broker::history::group_history::{ADMIN_CLIENT, GroupHistory, Writer as HistoryWriter};
 use crate::broker::schemas::Schemas;
 use crate::broker::search::Searches;
-use crate::broker::security::visitors::Visitors;
+use crate::broker::security::http_authenticator::HttpAuthenticator;
 use crate::broker::security::{Authority, Entrances, Limits, Notices};
 use crate::broker::start::binding::{Bound, of_brokers};
 use crate::broker::start::broker_parts::{Broker, BrokerParts};
@@ -54,14 +54,15 @@ pub(super) struct Started {
     /// None if this node is no broker.
     pub broker: Option<Broker>,
     /// None if everybody may do everything.
-    pub visitors: Option<Arc<Visitors>>,
+    pub http_authenticator: Option<Arc<HttpAuthenticator>>,
 }
 
 impl Serving<'_> {
     /// Starts the broker, if this node is one, and serves the listeners.
     pub fn start(mut self, bound: Vec<Bound>) -> Result<Started, StartError> {
         let authority = self.authority();
-        let visitors = authority.clone().map(|authority| self.start_http_authenticator(authority));
+        let http_authenticator =
+            authority.clone().map(|authority| self.start_http_authenticator(authority));
         let cordons = self.cordons();
         let parts = self.handler_parts(authority, &cordons);
         let controller_service = Arc::new(NodeService::new(
@@ -72,13 +73,13 @@ impl Serving<'_> {
         if !self.config.is_broker {
             self.tasks.spawn(Arc::clone(self.schemas).follow(Gate::open()));
             self.listen(bound, &controller_service, None)?;
-            return Ok(Started { broker: None, visitors });
+            return Ok(Started { broker: None, http_authenticator });
         }
         let (broker, service) = self.start_broker(&bound, &parts, cordons);
         let open = of_brokers(&bound).cloned().collect();
         self.listen(bound, &controller_service, Some(&service))?;
         self.follow_listeners(&broker, service, open);
-        Ok(Started { broker: Some(broker), visitors })
+        Ok(Started { broker: Some(broker), http_authenticator })
     }
 
     fn authority(&self) -> Option<Arc<Authority>> {
@@ -88,12 +89,12 @@ impl Serving<'_> {
         Some(Arc::new(Authority::new(access, metadata, clock, notices)))
     }
 
-    fn start_http_authenticator(&mut self, authority: Arc<Authority>) -> Arc<Visitors> {
+    fn start_http_authenticator(&mut self, authority: Arc<Authority>) -> Arc<HttpAuthenticator> {
         let (accounts, mut keeping) = self.entrances.accounts(&self.config.security);
         self.tasks.spawn(async move { while keeping.join_next().await.is_some() {} });
         let Seams { clock, offload, random, .. } = self.seams;
         let (clock, offload, random) = (Arc::clone(clock), Arc::clone(offload), Arc::clone(random));
-        Arc::new(Visitors::new(authority, accounts, clock, offload, random))
+        Arc::new(HttpAuthenticator::new(authority, accounts, clock, offload, random))
     }
 
     fn cordons(&self) -> Arc<Cordons> {
@@ -179,7 +180,7 @@ impl Serving<'_> {
             lifecycle: &broker.lifecycle,
             replicas: &broker.replicas,
             groups: &broker.groups,
-            transacting: &broker.transacting,
+            transaction_services: &broker.transaction_services,
             verifications: &verifications,
             activity: &activity,
             schemas: self.schemas,

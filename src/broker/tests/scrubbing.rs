@@ -15,7 +15,7 @@ use super::world::{CONFIG, log_directory};
 use crate::broker::BrokerConfig;
 use crate::broker::background::mending::Mender;
 use crate::broker::background::scrubber::{Pass, Scrubber};
-use crate::broker::background::verification::{Refusal, State, Verifications};
+use crate::broker::background::verification::{State, VerificationRefusal, Verifications};
 use crate::broker::config::LiveConfig;
 use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory};
 use crate::metadata::{ConfigResource, Image, MetadataRecord};
@@ -300,11 +300,11 @@ async fn verifications_are_limited_and_unknown_ids_are_refused() {
     let directory = world.filled();
     let mender = world.restorer();
     let verifications = Verifications::new(vec![directory], mender, Arc::new(InlineOffload), 500);
-    assert_eq!(verifications.progress(1).unwrap_err(), Refusal::Unknown(1));
+    assert_eq!(verifications.progress(1).unwrap_err(), VerificationRefusal::Unknown(1));
     for _ in 0..8 {
         verifications.begin(None, None).unwrap();
     }
-    assert_eq!(verifications.begin(None, None).unwrap_err(), Refusal::TooMany);
+    assert_eq!(verifications.begin(None, None).unwrap_err(), VerificationRefusal::TooMany);
 }
 
 #[tokio::test]

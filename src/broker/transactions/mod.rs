@@ -14,7 +14,7 @@ use crate::coordinator::transactions::Transactions;
 
 /// What handlers need for transactions.
 #[derive(Clone)]
-pub(crate) struct Transacting {
+pub(crate) struct TransactionServices {
     pub transactions: Arc<Transactions>,
     pub enrolment: Arc<enrolment::Enrolment>,
     pub markers: markers::Markers,

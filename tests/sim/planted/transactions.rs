@@ -12,12 +12,12 @@ pub const BUGS: &[Bug] = &[
             "        if !PLANTED && !is_open && !writer.verifications.holds(producer, epoch, guard) {",
         ), (
             "src/broker/transactions/enrolment.rs",
-            "        let asked = partitions.clone();
+            "        let requested = partitions.clone();
         let results = match",
             "        if PLANTED {
             return BTreeMap::new();
         }
-        let asked = partitions.clone();
+        let requested = partitions.clone();
         let results = match",
         )],
     },

@@ -83,7 +83,7 @@ pub(super) fn rows(
         metadata: metadata(),
         replicas: Arc::clone(work.replicas),
         groups: groups(),
-        transactions: Arc::clone(&work.transacting.transactions),
+        transactions: Arc::clone(&work.transaction_services.transactions),
         auto_create,
     };
     rows.push(DispatchRow::new(find_coordinator).compressing(large));

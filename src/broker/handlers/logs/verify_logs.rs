@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::broker::background::verification::{
-    Progress, Refusal, Reported, Scope, State, Verifications,
+    Progress, Reported, Scope, State, VerificationRefusal, Verifications,
 };
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::protocol::own::verify_logs::{VerifyLogsFinding, VerifyLogsRequest, VerifyLogsResponse};
@@ -76,7 +76,7 @@ fn finding(reported: Reported) -> VerifyLogsFinding {
     }
 }
 
-fn refused(refusal: &Refusal) -> VerifyLogsResponse {
+fn refused(refusal: &VerificationRefusal) -> VerifyLogsResponse {
     VerifyLogsResponse {
         error_code: refusal.error_code().code(),
         error_message: Some(refusal.to_string().as_str().into()),

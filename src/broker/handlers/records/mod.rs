@@ -48,7 +48,7 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>, searches: Searches) -> 
             replicas: replicas(),
             leaders: leaders.clone(),
             metadata: metadata(),
-            enrolment: Arc::clone(&work.transacting.enrolment),
+            enrolment: Arc::clone(&work.transaction_services.enrolment),
             contracts: Contracts { schemas: schemas(), metadata: metadata() },
         })
         .advertised_from(0),

@@ -41,7 +41,7 @@ use write_txn_markers::WriteTxnMarkers;
 /// Returns the rows that only brokers serve.
 pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
     let metadata = || parts.metadata();
-    let transactions = || Arc::clone(&work.transacting.transactions);
+    let transactions = || Arc::clone(&work.transaction_services.transactions);
     let producer_ids = Arc::new(ProducerIds::new(parts.link(), metadata()));
     let producer_ids = || Arc::clone(&producer_ids);
     let large = &parts.large;
@@ -59,14 +59,14 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         DispatchRow::new(EndTxn { transactions: transactions(), producer_ids: producer_ids() }),
         DispatchRow::new(TxnOffsetCommit {
             groups: Arc::clone(work.groups),
-            replicas: Arc::clone(&work.transacting.markers.replicas),
+            replicas: Arc::clone(&work.transaction_services.markers.replicas),
             metadata: metadata(),
-            enrolment: Arc::clone(&work.transacting.enrolment),
+            enrolment: Arc::clone(&work.transaction_services.enrolment),
         }),
         DispatchRow::describing(ListTransactions { transactions: transactions() }, large),
         DispatchRow::describing(DescribeTransactions { transactions: transactions() }, large),
         DispatchRow::describing(DescribeProducers { replicas: Arc::clone(work.replicas) }, large),
-        DispatchRow::new(WriteTxnMarkers { markers: work.transacting.markers.clone() }),
+        DispatchRow::new(WriteTxnMarkers { markers: work.transaction_services.markers.clone() }),
     ];
     while_leading(work.lifecycle, rows)
 }

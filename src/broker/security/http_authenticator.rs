@@ -31,7 +31,7 @@ const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 /// A digest of a request's credentials with this process's secret.
 type Digest = [u8; digest::SHA256_OUTPUT_LEN];
 
-pub(crate) struct Visitors {
+pub(crate) struct HttpAuthenticator {
     authority: Arc<Authority>,
     accounts: Arc<ListenerAccounts>,
     clock: Arc<dyn Clock>,
@@ -53,22 +53,22 @@ struct Session {
 }
 
 /// What somebody shows.
-pub(crate) enum Shown {
+pub(crate) enum HttpCredentials {
     Password { user: String, password: String },
     Token(String),
 }
 
-impl Visitors {
+impl HttpAuthenticator {
     pub fn new(
         authority: Arc<Authority>,
         accounts: Arc<ListenerAccounts>,
         clock: Arc<dyn Clock>,
         offload: Arc<dyn Offload>,
         random: Arc<dyn Random>,
-    ) -> Visitors {
+    ) -> HttpAuthenticator {
         let (known, sessions) = (Mutex::default(), Mutex::default());
         let turn = Semaphore::new(1);
-        Visitors { authority, accounts, clock, offload, random, known, sessions, turn }
+        HttpAuthenticator { authority, accounts, clock, offload, random, known, sessions, turn }
     }
 
     /// Returns what the client may do who shows this in `Authorization`, or else one of these ids of
@@ -110,10 +110,10 @@ impl Visitors {
     /// A sentence for the client.
     pub async fn sign_in(
         &self,
-        shown: Shown,
+        shown: HttpCredentials,
         address: IpAddr,
     ) -> Result<(String, Rights), &'static str> {
-        let is_token = matches!(shown, Shown::Token(_));
+        let is_token = matches!(shown, HttpCredentials::Token(_));
         let identity = self.check(shown, address).await?;
         let left = identity.expires_at_ms.map(|end_ms| {
             let left_ms = end_ms.saturating_sub(self.clock.wall().0);
@@ -176,7 +176,11 @@ impl Visitors {
     }
 
     /// Returns who shows this.
-    async fn check(&self, shown: Shown, address: IpAddr) -> Result<Identity, &'static str> {
+    async fn check(
+        &self,
+        shown: HttpCredentials,
+        address: IpAddr,
+    ) -> Result<Identity, &'static str> {
         let identity = self.identify(shown).await;
         if identity.is_none() {
             tracing::info!("did not let in the HTTP client at {address}: {WRONG}");
@@ -185,10 +189,10 @@ impl Visitors {
         identity.ok_or(WRONG)
     }
 
-    async fn identify(&self, shown: Shown) -> Option<Identity> {
+    async fn identify(&self, shown: HttpCredentials) -> Option<Identity> {
         match shown {
-            Shown::Token(token) => self.accounts.bearer(&token).ok(),
-            Shown::Password { user, password } => {
+            HttpCredentials::Token(token) => self.accounts.bearer(&token).ok(),
+            HttpCredentials::Password { user, password } => {
                 // The semaphore is never closed.
                 let _turn = self.turn.acquire().await.ok()?;
                 let accounts = Arc::clone(&self.accounts);
@@ -220,15 +224,15 @@ impl Visitors {
 
 const WRONG: &str = "the user is not known, or the password or token is wrong";
 
-fn read(shown: &str) -> Option<Shown> {
+fn read(shown: &str) -> Option<HttpCredentials> {
     let (scheme, rest) = shown.split_once(' ')?;
     if scheme.eq_ignore_ascii_case("bearer") {
-        return Some(Shown::Token(rest.trim().to_owned()));
+        return Some(HttpCredentials::Token(rest.trim().to_owned()));
     }
     if !scheme.eq_ignore_ascii_case("basic") {
         return None;
     }
     let text = String::from_utf8(BASE64.decode(rest.trim()).ok()?).ok()?;
     let (user, password) = text.split_once(':')?;
-    Some(Shown::Password { user: user.to_owned(), password: password.to_owned() })
+    Some(HttpCredentials::Password { user: user.to_owned(), password: password.to_owned() })
 }
