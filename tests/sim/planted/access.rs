@@ -37,9 +37,9 @@ pub const BUGS: &[Bug] = &[
         breaks: "a broker acknowledges a rule before it has applied it",
         edits: &[(
             "src/broker/handlers/access/create_acls.rs",
-            "                self.link.await_image(PATIENCE, all).await;",
+            "                self.link.await_image(CONTROLLER_TIMEOUT, all).await;",
             "                if !PLANTED {
-                    self.link.await_image(PATIENCE, all).await;
+                    self.link.await_image(CONTROLLER_TIMEOUT, all).await;
                 }",
         )],
     },
