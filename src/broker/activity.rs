@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::groups::{CommittedOffset, Groups};
+use crate::coordinator::group_coordinator::{CommittedOffset, GroupCoordinator};
 use crate::meters::Averages;
 use crate::meters::traffic::{Counted, Flow, Totals};
 use crate::protocol::own::describe_activity::{ActivitySample, LagSample};
@@ -169,7 +169,7 @@ fn nearest_multiple(wall: TimestampMs) -> i64 {
 pub(crate) struct Sampler {
     pub activity: Arc<Activity>,
     pub replicas: Arc<Replicas>,
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub clock: Arc<dyn Clock>,
     pub offload: Arc<dyn Offload>,
 }

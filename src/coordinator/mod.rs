@@ -3,18 +3,18 @@
 //!
 //! - [`shard`]: one partition of such a topic, with its machine
 //! - [`shards`]: all partitions of one topic that this broker leads
-//! - [`group`]: groups and committed offsets (no I/O); [`groups`]: the interface for handlers
-//! - [`transaction`]: transactions (no I/O); [`transactions`]: the interface for handlers
+//! - [`group`]: groups and committed offsets (no I/O); [`group_coordinator`]: the interface for handlers
+//! - [`transaction`]: transactions (no I/O); [`transaction_coordinator`]: the interface for handlers
 //! - [`history`]: the stored form of rebalances (no I/O)
 //! - `names`: the macro behind the types of ids that clients choose
 
 pub mod group;
-pub mod groups;
+pub mod group_coordinator;
 pub mod history;
 mod names;
 pub mod shard;
 pub mod shards;
 pub mod transaction;
-pub mod transactions;
+pub mod transaction_coordinator;
 
 pub use shards::partition_of;

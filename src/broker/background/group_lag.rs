@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::client::Cluster;
 use crate::client::log_offsets::LogPoint;
 use crate::client::options::{ClusterOptions, Endpoints};
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::net::secure::ClientSecurity;
 use crate::net::transport::{HostPort, Network};
 use crate::storage::{Offload, offload};
@@ -21,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Asks the leaders for log ends.
 pub(crate) struct FarEnds {
-    groups: Arc<Groups>,
+    groups: Arc<GroupCoordinator>,
     cluster: Cluster,
     offload: Arc<dyn Offload>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct FarEnds {
 impl FarEnds {
     /// For the broker `node`, which other brokers reach at `itself`.
     pub fn new(
-        groups: Arc<Groups>,
+        groups: Arc<GroupCoordinator>,
         (node, itself): (NodeId, HostPort),
         network: Arc<dyn Network>,
         clock: Arc<dyn Clock>,
@@ -54,7 +54,7 @@ impl FarEnds {
         loop {
             tokio::time::sleep(INTERVAL).await;
             let groups = Arc::clone(&self.groups);
-            let read = offload(&*self.offload, move || groups.read_elsewhere()).await;
+            let read = offload(&*self.offload, move || groups.remote_partitions()).await;
             let places = match read {
                 Ok(places) => places,
                 Err(error) => {
@@ -66,7 +66,7 @@ impl FarEnds {
                 true => BTreeMap::new(),
                 false => self.cluster.log_offsets_now(&places, LogPoint::End, PATIENCE).await,
             };
-            self.groups.note_far_ends(&places, ends);
+            self.groups.note_remote_ends(&places, ends);
         }
     }
 }

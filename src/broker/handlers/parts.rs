@@ -15,7 +15,7 @@ use crate::broker::security::{Authority, Delegation, Limits};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::broker::transactions::TransactionServices;
 use crate::controller::{BrokerLifecycle, Controller};
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::metadata::MetadataSource;
 use crate::replication::Replicas;
 use crate::types::{Clock, Random};
@@ -47,7 +47,7 @@ pub(crate) struct Parts {
 pub(crate) struct BrokerWork<'a> {
     pub lifecycle: &'a Arc<BrokerLifecycle>,
     pub replicas: &'a Arc<Replicas>,
-    pub groups: &'a Arc<Groups>,
+    pub groups: &'a Arc<GroupCoordinator>,
     pub transaction_services: &'a TransactionServices,
     pub verifications: &'a Arc<Verifications>,
     pub activity: &'a Arc<Activity>,

@@ -5,7 +5,7 @@ use std::fmt;
 use super::families::{COMMITTED, GROUP_LAG, GROUPS, REBALANCES};
 use super::page::{Page, Value};
 use super::rebalances::Rebalances;
-use crate::coordinator::groups::{CommittedOffset, Groups, GroupsOverview};
+use crate::coordinator::group_coordinator::{CommittedOffset, GroupCoordinator, GroupsOverview};
 
 /// The states of groups of both protocols.
 const STATES: [&str; 7] = [
@@ -20,7 +20,7 @@ const STATES: [&str; 7] = [
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,
-    groups: Option<(&Groups, &Rebalances)>,
+    groups: Option<(&GroupCoordinator, &Rebalances)>,
 ) -> fmt::Result {
     let overview = groups.map_or_else(GroupsOverview::default, |(groups, _)| groups.overview());
     let mut states = page.family(&GROUPS)?;

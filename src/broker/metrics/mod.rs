@@ -32,8 +32,8 @@ use prometheus_client::registry::Registry;
 use crate::broker::health::{HealthProbe, HealthState};
 use crate::broker::security::Entrances;
 use crate::broker::start::directories::Directories;
-use crate::coordinator::groups::Groups;
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::group_coordinator::GroupCoordinator;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::net::server::Server as NetServer;
 use crate::replication::Replicas;
 use crate::storage::{Offload, OffloadError, offload};
@@ -62,8 +62,8 @@ pub(super) struct Sources {
 /// The same for a broker.
 pub(super) struct BrokerSources {
     pub replicas: Arc<Replicas>,
-    pub groups: Arc<Groups>,
-    pub transactions: Arc<Transactions>,
+    pub groups: Arc<GroupCoordinator>,
+    pub transactions: Arc<TransactionCoordinator>,
     pub rebalances: Arc<Rebalances>,
 }
 

@@ -5,15 +5,16 @@ use std::fmt;
 use super::families::{OLDEST_TRANSACTION, TRANSACTIONS};
 use super::page::{Page, Value};
 use crate::coordinator::transaction::State;
-use crate::coordinator::transactions::{Transactions, TransactionsOverview};
+use crate::coordinator::transaction_coordinator::{TransactionCoordinator, TransactionsOverview};
 use crate::types::TimestampMs;
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,
-    transactions: Option<&Transactions>,
+    transactions: Option<&TransactionCoordinator>,
     now: TimestampMs,
 ) -> fmt::Result {
-    let overview = transactions.map_or_else(TransactionsOverview::default, Transactions::overview);
+    let overview =
+        transactions.map_or_else(TransactionsOverview::default, TransactionCoordinator::overview);
     let mut states = page.family(&TRANSACTIONS)?;
     for state in State::ALL {
         let count = overview.states.get(state.name()).copied().unwrap_or_default();

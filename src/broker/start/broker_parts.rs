@@ -33,9 +33,9 @@ use crate::controller::lifecycle::{BrokerLifecycle, LifecycleOptions};
 use crate::controller::machine::RegisterBroker;
 use crate::coordinator::group::GroupConfig;
 use crate::coordinator::group::command::Effect;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::shard::ShardSeams;
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::Endpoint;
 use crate::net::HostPort;
 use crate::net::server::Server as NetServer;
@@ -46,7 +46,7 @@ use crate::types::watch;
 pub(super) struct Broker {
     pub lifecycle: Arc<BrokerLifecycle>,
     pub replicas: Arc<Replicas>,
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub transaction_services: TransactionServices,
     pub rebalances: Arc<Rebalances>,
     pub caught_up: watch::Receiver<bool>,
@@ -199,7 +199,7 @@ impl BrokerParts<'_> {
         replicas: &Arc<Replicas>,
         history: GroupHistory,
         rebalances: Arc<Rebalances>,
-    ) -> Arc<Groups> {
+    ) -> Arc<GroupCoordinator> {
         let Self { config, seams, .. } = self;
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
@@ -207,7 +207,7 @@ impl BrokerParts<'_> {
             rebalances.note(rebalance.cause);
             history.remember(rebalance);
         };
-        let groups = Groups::new(
+        let groups = GroupCoordinator::new(
             Arc::clone(replicas),
             shards,
             config.groups.shard.clone(),
@@ -223,14 +223,14 @@ impl BrokerParts<'_> {
     fn transactions(
         &self,
         replicas: &Arc<Replicas>,
-        groups: &Arc<Groups>,
+        groups: &Arc<GroupCoordinator>,
         tasks: &mut JoinSet<()>,
     ) -> TransactionServices {
         let Self { config, controller, seams, .. } = self;
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
         let (queue, markings) = mpsc::unbounded_channel();
-        let transactions = Transactions::new(
+        let transactions = TransactionCoordinator::new(
             Arc::clone(replicas),
             shards,
             config.transactions.shard.clone(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::broker::connections::BrokerConnections;
 use crate::coordinator::transaction::command::{AddPartitions, VerifyPartitions};
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::{MetadataSource, topic_name};
 use crate::protocol::Str;
 use crate::protocol::messages::add_partitions_to_txn::{
@@ -22,7 +22,7 @@ use crate::types::{ErrorCode, NodeId, ProducerIdAndEpoch, TopicPartition};
 pub(crate) struct Enrolment {
     pub node_id: NodeId,
     pub metadata: Arc<dyn MetadataSource>,
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
     pub connections: BrokerConnections,
 }
 

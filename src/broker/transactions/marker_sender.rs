@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use crate::broker::connections::BrokerConnections;
 use crate::broker::transactions::markers::{Markers, RAISES_EPOCH};
 use crate::coordinator::transaction::command::Marking;
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::MetadataSource;
 use crate::protocol::Str;
 use crate::protocol::messages::write_txn_markers::{
@@ -42,7 +42,7 @@ pub(crate) type Markings = mpsc::UnboundedReceiver<Marking>;
 pub(crate) struct MarkerSender {
     pub node_id: NodeId,
     pub metadata: Arc<dyn MetadataSource>,
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
     pub connections: BrokerConnections,
     /// Writes those that this broker leads.
     pub markers: Markers,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::metadata::topic_name;
 use crate::protocol::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
@@ -28,7 +28,7 @@ pub(super) const RAISES_EPOCH: i8 = 2;
 pub(crate) struct Markers {
     pub replicas: Arc<Replicas>,
     /// Their partitions keep what transactions commit.
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub clock: Arc<dyn Clock>,
 }
 

@@ -10,12 +10,12 @@ pub(crate) mod markers;
 
 use std::sync::Arc;
 
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 
 /// What handlers need for transactions.
 #[derive(Clone)]
 pub(crate) struct TransactionServices {
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
     pub enrolment: Arc<enrolment::Enrolment>,
     pub markers: markers::Markers,
 }

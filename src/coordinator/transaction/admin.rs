@@ -1,7 +1,7 @@
 //! Listing and describing transactional ids (KIP-664).
 
 use crate::coordinator::shard::RequestId;
-use crate::coordinator::transaction::command::{Answer, TransactionFilter};
+use crate::coordinator::transaction::command::{TransactionFilter, TransactionResponse};
 use crate::coordinator::transaction::draft::Draft;
 use crate::coordinator::transaction::ids::TransactionalId;
 use crate::coordinator::transaction::interruption::Interruption;
@@ -57,7 +57,7 @@ pub(super) fn list(draft: &mut Draft<'_>, request_id: RequestId, filter: &Transa
         },
     });
     let listed = listed.collect();
-    draft.reply(request_id, Answer::Listed(listed));
+    draft.reply(request_id, TransactionResponse::Listed(listed));
 }
 
 fn listed_interruption(id: &TransactionalId, interruption: &Interruption) -> ToldInterruption {
@@ -67,7 +67,7 @@ fn listed_interruption(id: &TransactionalId, interruption: &Interruption) -> Tol
 /// DescribeTransactions.
 pub(super) fn describe(draft: &mut Draft<'_>, request_id: RequestId, ids: &[TransactionalId]) {
     let described = ids.iter().map(|id| described(draft, id)).collect();
-    draft.reply(request_id, Answer::Described(described));
+    draft.reply(request_id, TransactionResponse::Described(described));
 }
 
 fn described(draft: &Draft<'_>, id: &TransactionalId) -> DescribedTransaction {

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::transaction::command::{Answer, InitProducer, TransactionRequest};
+use crate::coordinator::transaction::command::{
+    InitProducer, TransactionRequest, TransactionResponse,
+};
 use crate::coordinator::transaction::draft::Draft;
 use crate::coordinator::transaction::end;
 use crate::coordinator::transaction::interruption::InterruptionCause;
@@ -24,7 +26,7 @@ use crate::types::{ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, Tim
 pub(super) fn init(draft: &mut Draft<'_>, request: TransactionRequest<InitProducer>) {
     let response = match next(draft, &request) {
         Ok(response) => response,
-        Err(error) => Answer::Refused(error),
+        Err(error) => TransactionResponse::Refused(error),
     };
     draft.reply(request.request_id, response);
 }
@@ -32,14 +34,14 @@ pub(super) fn init(draft: &mut Draft<'_>, request: TransactionRequest<InitProduc
 fn next(
     draft: &mut Draft<'_>,
     request: &TransactionRequest<InitProducer>,
-) -> Result<Answer, ErrorCode> {
+) -> Result<TransactionResponse, ErrorCode> {
     let InitProducer { timeout_ms, known, fresh, ref client } = request.body;
     if timeout_ms <= 0 || timeout(timeout_ms) > draft.machine.config.max_timeout {
         return Err(ErrorCode::InvalidTransactionTimeout);
     }
     let now = draft.now.wall;
     let Some(before) = draft.machine.transactions.get(&request.id) else {
-        let Some(fresh) = fresh else { return Ok(Answer::NeedsProducerId) };
+        let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
         let first = Transaction::new(fresh, timeout_ms, now);
         return Ok(put(draft, request, first));
     };
@@ -69,7 +71,7 @@ fn next(
     }
     let last_epoch = known.map_or(ProducerEpoch::NONE, |_| before.producer.epoch);
     let next = if before.is_exhausted() {
-        let Some(fresh) = fresh else { return Ok(Answer::NeedsProducerId) };
+        let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
         let producer = ProducerIdAndEpoch { id: fresh, epoch: ProducerEpoch(0) };
         Transaction { producer, previous_id: before.producer.id, ..before.clone() }
     } else {
@@ -99,11 +101,11 @@ fn put(
     draft: &mut Draft<'_>,
     request: &TransactionRequest<InitProducer>,
     next: Transaction,
-) -> Answer {
+) -> TransactionResponse {
     let producer = next.producer;
     let client = Some(Arc::clone(&request.body.client));
     draft.record(&request.id, Some(Transaction { client, ..next }));
-    Answer::Producer(producer)
+    TransactionResponse::Producer(producer)
 }
 
 /// What a producer that names its id and epoch is to the present one.

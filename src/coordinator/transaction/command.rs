@@ -28,7 +28,7 @@ pub struct InitProducer {
     pub timeout_ms: i32,
     /// The producer's own id and epoch, if it has some.
     pub known: Option<ProducerIdAndEpoch>,
-    /// An id that no producer has yet, for when one is needed: see [`Answer::NeedsProducerId`].
+    /// An id that no producer has yet, for when one is needed: see [`TransactionResponse::NeedsProducerId`].
     pub fresh: Option<ProducerId>,
     pub client: ClientName,
 }
@@ -107,7 +107,7 @@ pub enum Command {
 
 /// The response to a request.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Answer {
+pub enum TransactionResponse {
     /// The request was refused.
     Refused(ErrorCode),
     /// The request needs a new producer id: it is to be sent again with one.

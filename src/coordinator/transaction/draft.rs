@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::coordinator::shard::RequestId;
-use crate::coordinator::transaction::command::{Answer, Effect};
+use crate::coordinator::transaction::command::{Effect, TransactionResponse};
 use crate::coordinator::transaction::ids::TransactionalId;
 use crate::coordinator::transaction::record::TransactionRecord;
 use crate::coordinator::transaction::state::{Note, Transaction, TransactionMachine};
@@ -13,7 +13,7 @@ use crate::types::machine::{Decision, Now};
 pub(super) struct Draft<'a> {
     pub machine: &'a TransactionMachine,
     pub now: Now,
-    decision: Decision<TransactionRecord, Note, (RequestId, Answer), Effect>,
+    decision: Decision<TransactionRecord, Note, (RequestId, TransactionResponse), Effect>,
 }
 
 impl<'a> Draft<'a> {
@@ -21,7 +21,9 @@ impl<'a> Draft<'a> {
         Self { machine, now, decision: Decision::default() }
     }
 
-    pub fn finish(self) -> Decision<TransactionRecord, Note, (RequestId, Answer), Effect> {
+    pub fn finish(
+        self,
+    ) -> Decision<TransactionRecord, Note, (RequestId, TransactionResponse), Effect> {
         self.decision
     }
 
@@ -34,7 +36,7 @@ impl<'a> Draft<'a> {
         self.decision.notes.push(note);
     }
 
-    pub fn reply(&mut self, request_id: RequestId, response: Answer) {
+    pub fn reply(&mut self, request_id: RequestId, response: TransactionResponse) {
         self.decision.replies.push((request_id, response));
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::coordinator::transaction::command::{
-    Answer, Effect, EndTransaction, Marking, TransactionRequest,
+    Effect, EndTransaction, Marking, TransactionRequest, TransactionResponse,
 };
 use crate::coordinator::transaction::draft::Draft;
 use crate::coordinator::transaction::ids::TransactionalId;
@@ -28,7 +28,7 @@ use crate::types::{
 pub(super) fn end(draft: &mut Draft<'_>, request: TransactionRequest<EndTransaction>) {
     let response = match decide(draft, &request) {
         Ok(response) => response,
-        Err(error) => Answer::Refused(error),
+        Err(error) => TransactionResponse::Refused(error),
     };
     draft.reply(request.request_id, response);
 }
@@ -36,7 +36,7 @@ pub(super) fn end(draft: &mut Draft<'_>, request: TransactionRequest<EndTransact
 fn decide(
     draft: &mut Draft<'_>,
     request: &TransactionRequest<EndTransaction>,
-) -> Result<Answer, ErrorCode> {
+) -> Result<TransactionResponse, ErrorCode> {
     let EndTransaction { producer, committed, raises_epoch, fresh, ref client } = request.body;
     let known = draft.machine.transactions.get(&request.id);
     let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
@@ -63,7 +63,7 @@ fn decide(
     }
     if is_repeated {
         return match committed == (known.state == State::CompleteCommit) {
-            true => Ok(Answer::Producer(present)),
+            true => Ok(TransactionResponse::Producer(present)),
             false => Err(ErrorCode::InvalidTxnState),
         };
     }
@@ -77,13 +77,13 @@ fn decide(
     }
     if raises_epoch {
         if known.is_exhausted() {
-            let Some(fresh) = fresh else { return Ok(Answer::NeedsProducerId) };
+            let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
             ending.next_id = fresh;
         }
         ending.last_epoch = known.producer.epoch;
         ending.producer.epoch = epoch_after(known.producer.epoch);
     }
-    let response = Answer::Producer(ending.producer_after());
+    let response = TransactionResponse::Producer(ending.producer_after());
     prepare(draft, &request.id, ending, committed);
     Ok(response)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::coordinator::transaction::command::{Answer, Command, Effect};
+use crate::coordinator::transaction::command::{Command, Effect, TransactionResponse};
 use crate::coordinator::transaction::draft::Draft;
 use crate::coordinator::transaction::record::TransactionRecord;
 use crate::coordinator::transaction::state::{Note, State, TransactionMachine, timeout};
@@ -37,14 +37,14 @@ impl Machine for TransactionMachine {
     type Command = Command;
     type Record = TransactionRecord;
     type Note = Note;
-    type Reply = (RequestId, Answer);
+    type Reply = (RequestId, TransactionResponse);
     type Effect = Effect;
 
     fn decide(
         &self,
         now: Now,
         command: Command,
-    ) -> Decision<TransactionRecord, Note, (RequestId, Answer), Effect> {
+    ) -> Decision<TransactionRecord, Note, (RequestId, TransactionResponse), Effect> {
         let mut draft = Draft::new(self, now);
         match command {
             Command::Tick => expiry::tick(&mut draft),
@@ -56,7 +56,7 @@ impl Machine for TransactionMachine {
             Command::End(request) => end::end(&mut draft, request),
             Command::MarkersWritten { request_id, id, producer, partitions } => {
                 end::markers_written(&mut draft, &id, producer, &partitions);
-                draft.reply(request_id, Answer::Done);
+                draft.reply(request_id, TransactionResponse::Done);
             }
             Command::List(request_id, filter) => admin::list(&mut draft, request_id, &filter),
             Command::Describe(request_id, ids) => admin::describe(&mut draft, request_id, &ids),
@@ -89,7 +89,7 @@ impl Machine for TransactionMachine {
 }
 
 impl ShardMachine for TransactionMachine {
-    type Response = Answer;
+    type Response = TransactionResponse;
 
     fn encode(record: &TransactionRecord) -> (Bytes, Option<Bytes>) {
         encoding::encode(record)

@@ -1,7 +1,7 @@
 //! The partitions that a transaction includes.
 
 use crate::coordinator::transaction::command::{
-    AddPartitions, Answer, TransactionRequest, VerifyPartitions,
+    AddPartitions, TransactionRequest, TransactionResponse, VerifyPartitions,
 };
 use crate::coordinator::transaction::draft::Draft;
 use crate::coordinator::transaction::state::{State, Transaction, timeout};
@@ -12,7 +12,7 @@ pub(super) fn add(draft: &mut Draft<'_>, request: TransactionRequest<AddPartitio
     let TransactionRequest { request_id, id, body } = request;
     let before = match of_producer(draft.machine.transactions.get(&id), body.producer) {
         Ok(before) => before,
-        Err(error) => return draft.reply(request_id, Answer::Refused(error)),
+        Err(error) => return draft.reply(request_id, TransactionResponse::Refused(error)),
     };
     let is_open = before.state == State::Ongoing;
     if !is_open || !body.partitions.is_subset(&before.partitions) {
@@ -30,7 +30,7 @@ pub(super) fn add(draft: &mut Draft<'_>, request: TransactionRequest<AddPartitio
         }
         draft.record(&id, Some(next));
     }
-    draft.reply(request_id, Answer::Done);
+    draft.reply(request_id, TransactionResponse::Done);
 }
 
 /// Tells for each partition whether the producer's open transaction includes it (KIP-890).
@@ -42,9 +42,9 @@ pub(super) fn verify(draft: &mut Draft<'_>, request: TransactionRequest<VerifyPa
                 true => (partition, ErrorCode::None),
                 false => (partition, ErrorCode::TransactionAbortable),
             };
-            Answer::Verified(body.partitions.into_iter().map(one).collect())
+            TransactionResponse::Verified(body.partitions.into_iter().map(one).collect())
         }
-        Err(error) => Answer::Refused(error),
+        Err(error) => TransactionResponse::Refused(error),
     };
     draft.reply(request_id, response);
 }

@@ -12,7 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 use crate::http::error::Refused;
 use crate::http::extract::Params;
 use crate::http::node::Node;
-use crate::metadata::timeline::{Event, Part, Question};
+use crate::metadata::timeline::{Event, TimelinePage, TimelineQuery};
 use crate::types::watch;
 
 const DEFAULT_LIMIT: usize = 200;
@@ -63,7 +63,7 @@ pub(super) struct EventView {
 
 impl EventView {
     fn of(event: &Event, in_bursts: bool) -> EventView {
-        let topic = event.topic().filter(|_| !in_bursts || event.told_burst().is_none());
+        let topic = event.topic().filter(|_| !in_bursts || event.collapsed_burst().is_none());
         EventView {
             id: event.id,
             at_ms: event.at.0,
@@ -91,7 +91,7 @@ pub(super) async fn show(
     let image = node.image();
     let topic = params.topic.as_deref();
     let in_bursts = params.bursts && topic.is_none();
-    let Part { events, has_more } = image.events(&Question {
+    let TimelinePage { events, has_more } = image.events(&TimelineQuery {
         before: params.before,
         after: None,
         topic,

@@ -94,7 +94,7 @@ impl Burst {
 
 impl Event {
     /// The burst to show in the event's place, if there is one.
-    pub fn told_burst(&self) -> Option<&Burst> {
+    pub fn collapsed_burst(&self) -> Option<&Burst> {
         match &self.burst {
             InBurst::Last(burst) if burst.is_collapsed() => Some(burst),
             _ => None,

@@ -39,7 +39,7 @@ pub(super) enum Weight {
 impl Weight {
     fn of(event: &Event) -> Weight {
         match &event.fact {
-            _ if event.told_burst().is_some() => Self::Deletions,
+            _ if event.collapsed_burst().is_some() => Self::Deletions,
             Fact::Controller { .. }
             | Fact::Broker { .. }
             | Fact::Feature { .. }

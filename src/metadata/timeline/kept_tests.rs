@@ -22,7 +22,8 @@ impl World {
     }
 
     fn sentences(&self, topic: Option<&str>, in_bursts: bool) -> Vec<String> {
-        let query = Question { before: None, after: None, topic, in_bursts, limit: usize::MAX };
+        let query =
+            TimelineQuery { before: None, after: None, topic, in_bursts, limit: usize::MAX };
         let mut events = self.image.events(&query).events;
         events.reverse();
         events.iter().map(|event| event.sentence(in_bursts)).collect()
@@ -173,8 +174,8 @@ fn paging_before_and_after_counts_a_burst_as_one_event() {
         world.ask(CLIENT, 0, creation(&format!("t-{round}"), 1));
     }
     let ids = |before, after, limit| {
-        let query = Question { before, after, topic: None, in_bursts: true, limit };
-        let Part { events, has_more } = world.image.events(&query);
+        let query = TimelineQuery { before, after, topic: None, in_bursts: true, limit };
+        let TimelinePage { events, has_more } = world.image.events(&query);
         (events.iter().map(|event| event.id).collect::<Vec<_>>(), has_more)
     };
     assert_eq!(ids(None, None, 2), (vec![34, 4], true));

@@ -33,7 +33,7 @@ use serde::{Deserialize, Serialize};
 pub use burst::{Burst, InBurst};
 pub use event::{BrokerChange, Event, Fact, Touched, Whose};
 pub(super) use observe::Observed;
-pub use query::{Existence, Part, Question};
+pub use query::{Existence, TimelinePage, TimelineQuery};
 
 use crate::metadata::Cause;
 use crate::types::{NodeId, TimestampMs, TopicName};

@@ -11,7 +11,7 @@ use crate::types::{LeaderEpoch, NodeId, PartitionId};
 
 /// A query of the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Question<'a> {
+pub struct TimelineQuery<'a> {
     /// Only events older than the one with this id.
     pub before: Option<i64>,
     /// Only events newer than the one with this id, the oldest first.
@@ -27,7 +27,7 @@ pub struct Question<'a> {
 
 /// A part of the timeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Part {
+pub struct TimelinePage {
     /// The events, the newest first unless `after` was given.
     pub events: Vec<Arc<Event>>,
     /// True if more events match the query.
@@ -47,8 +47,8 @@ pub enum Existence {
 
 impl Image {
     /// Finds the events that match a query.
-    pub fn events(&self, query: &Question<'_>) -> Part {
-        let Question { before, after, topic, in_bursts, limit } = *query;
+    pub fn events(&self, query: &TimelineQuery<'_>) -> TimelinePage {
+        let TimelineQuery { before, after, topic, in_bursts, limit } = *query;
         let is_meant = |event: &Arc<Event>| {
             before.is_none_or(|id| event.id < id) && after.is_none_or(|id| event.id > id)
         };
@@ -67,7 +67,7 @@ impl Image {
         };
         let has_more = events.len() > limit;
         events.truncate(limit);
-        Part { events, has_more }
+        TimelinePage { events, has_more }
     }
 
     /// Tells if there is or was a topic of that name.

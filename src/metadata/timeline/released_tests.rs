@@ -88,7 +88,7 @@ fn previous_release_reads_todays_snapshots() {
     let dead = Cause::ProcessDied(NodeId(1));
     world.fold(names.iter().map(|name| partition(name, 0, 2, &[2, 3], 1, dead)));
     let events: Vec<_> = world.image.timeline.after(0).cloned().collect();
-    assert!(events.iter().any(|event| event.told_burst().is_some()));
+    assert!(events.iter().any(|event| event.collapsed_burst().is_some()));
     assert!(events.iter().any(|event| !event.touched.is_empty()));
 
     let mut reader = Reader::new(world.image.to_records().remove(0).encode().unwrap());

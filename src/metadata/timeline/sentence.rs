@@ -22,7 +22,7 @@ impl Event {
     /// Describes the event in words. With `in_bursts` the last event of a burst describes the whole
     /// burst.
     pub fn sentence(&self, in_bursts: bool) -> String {
-        match self.told_burst().filter(|_| in_bursts) {
+        match self.collapsed_burst().filter(|_| in_bursts) {
             Some(burst) => format!("{}{}", self.burst(burst), self.by()),
             None => self.to_string(),
         }

@@ -7,7 +7,7 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::large::Describe;
 use crate::broker::handlers::topics::metadata::topic_bytes;
 use crate::metadata::MetadataSource;
-use crate::metadata::timeline::{Burst, Existence, Part, Question};
+use crate::metadata::timeline::{Burst, Existence, TimelinePage, TimelineQuery};
 use crate::protocol::Estimate;
 use crate::protocol::own::describe_timeline::{
     DescribeTimelineRequest, DescribeTimelineResponse, DescribedEvent, TimelineEvent,
@@ -34,7 +34,7 @@ impl Handler for DescribeTimeline {
         let DescribeTimelineRequest { before_id, after_id, limit, topic, in_bursts } = call.request;
         let topic = topic.as_deref();
         let in_bursts = in_bursts && topic.is_none();
-        let Part { events, has_more } = image.events(&Question {
+        let TimelinePage { events, has_more } = image.events(&TimelineQuery {
             before: Some(before_id).filter(|id| *id >= 0),
             after: Some(after_id).filter(|id| *id >= 0),
             topic,
@@ -42,7 +42,7 @@ impl Handler for DescribeTimeline {
             limit: usize::try_from(limit).unwrap_or(0).min(MOST_EVENTS),
         });
         let events = events.iter().map(|event| {
-            let burst = event.told_burst().filter(|_| in_bursts).map(Burst::to_facts);
+            let burst = event.collapsed_burst().filter(|_| in_bursts).map(Burst::to_facts);
             let facts = match burst {
                 None => event.to_facts(),
                 // An event about many topics names none of them.

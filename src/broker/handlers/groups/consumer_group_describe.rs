@@ -7,7 +7,7 @@ use crate::broker::handlers::groups::consumer_protocol::ConsumerProtocol;
 use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::large::{Describe, keep_first};
 use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_REQUESTED};
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::protocol::Estimate;
 use crate::protocol::codec::Str;
 use crate::protocol::messages::consumer_group_describe::{
@@ -16,7 +16,7 @@ use crate::protocol::messages::consumer_group_describe::{
 use crate::types::ErrorCode;
 
 pub(crate) struct ConsumerGroupDescribe {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub protocol: ConsumerProtocol,
 }
 

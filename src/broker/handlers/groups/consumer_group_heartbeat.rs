@@ -5,14 +5,14 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::consumer_protocol::ConsumerProtocol;
 use crate::broker::handlers::groups::lookup::caller;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 use crate::types::ErrorCode;
 
 pub(crate) struct ConsumerGroupHeartbeat {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub protocol: ConsumerProtocol,
 }
 

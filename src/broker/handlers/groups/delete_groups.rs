@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::caller;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::protocol::messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
 
 pub(crate) struct DeleteGroups {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
 }
 
 impl Handler for DeleteGroups {

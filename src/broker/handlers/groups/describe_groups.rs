@@ -6,12 +6,12 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::large::{Describe, keep_first};
 use crate::broker::handlers::operations::{GROUP_OPERATIONS, NOT_REQUESTED};
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::protocol::Estimate;
 use crate::protocol::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
 
 pub(crate) struct DescribeGroups {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
 }
 
 impl Handler for DescribeGroups {

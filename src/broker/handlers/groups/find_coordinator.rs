@@ -15,8 +15,8 @@ use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::election_wait::once_elected;
 use crate::broker::handlers::leaders::endpoint;
-use crate::coordinator::groups::Groups;
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::group_coordinator::GroupCoordinator;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::{BrokerRegistration, Image, MetadataSource, features, topic_name};
 use crate::net::server::RequestContext;
 use crate::protocol::Str;
@@ -30,8 +30,8 @@ pub(crate) struct FindCoordinator {
     pub metadata: Arc<dyn MetadataSource>,
     /// They notice first that a leader is gone.
     pub replicas: Arc<Replicas>,
-    pub groups: Arc<Groups>,
-    pub transactions: Arc<Transactions>,
+    pub groups: Arc<GroupCoordinator>,
+    pub transactions: Arc<TransactionCoordinator>,
     /// Creates the coordinators' topics.
     pub auto_create: AutoCreate,
 }

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::caller;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use crate::types::ErrorCode;
 
 pub(crate) struct Heartbeat {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
 }
 
 impl Handler for Heartbeat {

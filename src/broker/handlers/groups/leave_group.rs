@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::caller;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::protocol::messages::leave_group::{
     LeaveGroupRequest, LeaveGroupResponse, MemberIdentity,
 };
 use crate::types::ErrorCode;
 
 pub(crate) struct LeaveGroup {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
 }
 
 /// The first version with several members.

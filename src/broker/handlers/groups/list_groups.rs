@@ -7,12 +7,12 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::ListFilter;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::protocol::Estimate;
 use crate::protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse};
 
 pub(crate) struct ListGroups {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
 }
 
 impl Handler for ListGroups {

@@ -1,16 +1,16 @@
 //! Finds the client behind a request to a group's coordinator, and the topics that it names.
 
 use crate::coordinator::group::command::Client;
-use crate::coordinator::groups::Asker;
+use crate::coordinator::group_coordinator::GroupCaller;
 use crate::metadata::{Image, Topic};
 use crate::net::server::RequestContext;
 use crate::types::{ErrorCode, TopicId};
 
 /// Returns the client behind a request, with its host as Kafka writes it.
-pub(crate) fn caller(context: &RequestContext, version: i16) -> Asker {
+pub(crate) fn caller(context: &RequestContext, version: i16) -> GroupCaller {
     let id = context.client_id.as_deref().unwrap_or_default();
     let host = format!("/{}", context.peer.ip());
-    Asker { client: Client { id: id.into(), host: host.into() }, version }
+    GroupCaller { client: Client { id: id.into(), host: host.into() }, version }
 }
 
 /// Returns the topic with that id or, if the id is zero, with that name.

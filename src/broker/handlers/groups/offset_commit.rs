@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::{caller, topic};
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::metadata::{Image, MetadataSource};
 use crate::protocol::Str;
 use crate::protocol::messages::offset_commit::{
@@ -18,7 +18,7 @@ use crate::protocol::messages::offset_commit::{
 use crate::types::{ErrorCode, PartitionId, TopicId};
 
 pub(crate) struct OffsetCommit {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub metadata: Arc<dyn MetadataSource>,
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::caller;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::metadata::{Image, MetadataSource};
 use crate::protocol::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse,
@@ -13,7 +13,7 @@ use crate::protocol::messages::offset_delete::{
 use crate::types::{ErrorCode, TopicPartition};
 
 pub(crate) struct OffsetDelete {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub metadata: Arc<dyn MetadataSource>,
 }
 

@@ -13,7 +13,7 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::{caller, topic};
 use crate::broker::handlers::large::Describe;
 use crate::coordinator::group::command::RequireStable;
-use crate::coordinator::groups::{Asker, Groups};
+use crate::coordinator::group_coordinator::{GroupCaller, GroupCoordinator};
 use crate::metadata::{Image, MetadataSource};
 use crate::protocol::Estimate;
 use crate::protocol::Str;
@@ -25,7 +25,7 @@ use crate::protocol::messages::offset_fetch::{
 use crate::types::{ErrorCode, TopicId, TopicName, TopicPartition};
 
 pub(crate) struct OffsetFetch {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub metadata: Arc<dyn MetadataSource>,
 }
 
@@ -99,7 +99,7 @@ impl Describe for OffsetFetch {
 impl OffsetFetch {
     fn fetch(
         &self,
-        caller: &Asker,
+        caller: &GroupCaller,
         mut group: OffsetFetchRequestGroup,
         stable: RequireStable,
     ) -> impl Future<Output = OffsetFetchResponseGroup> + Send + use<> {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::transactions::fencing;
-use crate::coordinator::groups::Groups;
+use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::transaction::command::AddPartitions;
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::topic_name;
 use crate::net::server::RequestContext;
 use crate::protocol::messages::add_offsets_to_txn::{
@@ -18,8 +18,8 @@ use crate::protocol::messages::add_offsets_to_txn::{
 use crate::types::{ErrorCode, ProducerIdAndEpoch, TopicName, TopicPartition};
 
 pub(crate) struct AddOffsetsToTxn {
-    pub transactions: Arc<Transactions>,
-    pub groups: Arc<Groups>,
+    pub transactions: Arc<TransactionCoordinator>,
+    pub groups: Arc<GroupCoordinator>,
     /// Creates the topic of the groups.
     pub auto_create: AutoCreate,
 }

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::transactions::fencing;
 use crate::coordinator::transaction::command::{AddPartitions, VerifyPartitions};
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::MetadataSource;
 use crate::protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -19,7 +19,7 @@ use crate::protocol::messages::add_partitions_to_txn::{
 use crate::types::{ErrorCode, ProducerIdAndEpoch, TopicPartition};
 
 pub(crate) struct AddPartitionsToTxn {
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
     pub metadata: Arc<dyn MetadataSource>,
 }
 

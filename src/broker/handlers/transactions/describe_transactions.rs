@@ -6,14 +6,14 @@ use futures::future::join_all;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::large::{Describe, keep_first};
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::protocol::Estimate;
 use crate::protocol::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, DescribedTransaction,
 };
 
 pub(crate) struct DescribeTransactions {
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
 }
 
 impl Handler for DescribeTransactions {

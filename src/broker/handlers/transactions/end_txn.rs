@@ -7,14 +7,14 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::transactions::client::client;
 use crate::broker::handlers::transactions::fencing;
 use crate::broker::producer_ids::ProducerIds;
-use crate::coordinator::transaction::command::{Answer, EndTransaction};
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction::command::{EndTransaction, TransactionResponse};
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::net::server::RequestContext;
 use crate::protocol::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 use crate::types::{ErrorCode, ProducerIdAndEpoch};
 
 pub(crate) struct EndTxn {
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
     pub producer_ids: Arc<ProducerIds>,
 }
 
@@ -61,8 +61,8 @@ impl EndTxn {
         };
         loop {
             match self.transactions.end(&request.transactional_id, body.clone()).await? {
-                Answer::Producer(producer) => return Ok(producer),
-                Answer::NeedsProducerId if body.fresh.is_none() => {
+                TransactionResponse::Producer(producer) => return Ok(producer),
+                TransactionResponse::NeedsProducerId if body.fresh.is_none() => {
                     body.fresh = Some(self.producer_ids.next(context).await?);
                 }
                 _ => return Err(ErrorCode::UnknownServerError),

@@ -10,15 +10,15 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::transactions::client::client;
 use crate::broker::handlers::transactions::fencing;
 use crate::broker::producer_ids::ProducerIds;
-use crate::coordinator::transaction::command::{Answer, InitProducer};
-use crate::coordinator::transactions::Transactions;
+use crate::coordinator::transaction::command::{InitProducer, TransactionResponse};
+use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::net::server::RequestContext;
 use crate::protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch};
 
 pub(crate) struct InitProducerId {
     pub producer_ids: Arc<ProducerIds>,
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
 }
 
 /// The first version that knows PRODUCER_FENCED.
@@ -64,8 +64,8 @@ impl InitProducerId {
         let mut body = InitProducer { timeout_ms, known, fresh: None, client: client(context) };
         loop {
             match self.transactions.init(id, body.clone()).await? {
-                Answer::Producer(producer) => return Ok(producer),
-                Answer::NeedsProducerId if body.fresh.is_none() => {
+                TransactionResponse::Producer(producer) => return Ok(producer),
+                TransactionResponse::NeedsProducerId if body.fresh.is_none() => {
                     body.fresh = Some(self.producer_ids.next(context).await?);
                 }
                 _ => return Err(ErrorCode::UnknownServerError),

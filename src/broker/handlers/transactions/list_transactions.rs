@@ -7,7 +7,7 @@ use regex::{Regex, RegexBuilder};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::large::Describe;
 use crate::coordinator::transaction::command::TransactionFilter;
-use crate::coordinator::transactions::{Transactions, is_state};
+use crate::coordinator::transaction_coordinator::{TransactionCoordinator, is_state};
 use crate::protocol::Estimate;
 use crate::protocol::messages::list_transactions::{
     ListTransactionsRequest, ListTransactionsResponse, ListedTransaction,
@@ -15,7 +15,7 @@ use crate::protocol::messages::list_transactions::{
 use crate::types::{ErrorCode, ProducerId};
 
 pub(crate) struct ListTransactions {
-    pub transactions: Arc<Transactions>,
+    pub transactions: Arc<TransactionCoordinator>,
 }
 
 /// The largest compiled expression, in bytes.

@@ -8,7 +8,7 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::groups::offset_commit::{self, Results};
 use crate::broker::transactions::enrolment::{Enrolling, Enrolment};
-use crate::coordinator::groups::{Asker, Groups};
+use crate::coordinator::group_coordinator::{GroupCaller, GroupCoordinator};
 use crate::metadata::{MetadataSource, topic_name};
 use crate::protocol::Request;
 use crate::protocol::messages::offset_commit::{
@@ -23,7 +23,7 @@ use crate::replication::Replicas;
 use crate::types::{ErrorCode, ProducerIdAndEpoch, TopicPartition};
 
 pub(crate) struct TxnOffsetCommit {
-    pub groups: Arc<Groups>,
+    pub groups: Arc<GroupCoordinator>,
     pub replicas: Arc<Replicas>,
     pub metadata: Arc<dyn MetadataSource>,
     pub enrolment: Arc<Enrolment>,
@@ -68,7 +68,7 @@ impl TxnOffsetCommit {
         &self,
         request: TxnOffsetCommitRequest,
         version: i16,
-        caller: Asker,
+        caller: GroupCaller,
         topics: Vec<OffsetCommitRequestTopic>,
     ) -> Result<OffsetCommitResponse, ErrorCode> {
         let producer = ProducerIdAndEpoch::new(request.producer_id, request.producer_epoch);

@@ -6,15 +6,19 @@ use super::*;
 fn v1_transactions_share_a_producer_epoch() {
     let mut bench = Bench::new();
     let first = producer(101, 0);
-    assert_eq!(bench.init(None), Answer::Producer(first));
+    assert_eq!(bench.init(None), TransactionResponse::Producer(first));
     for committed in [true, false] {
-        assert_eq!(bench.add(first, 0, OLD), Answer::Done);
-        assert_eq!(bench.add(first, 1, OLD), Answer::Done);
-        assert_eq!(bench.end(first, committed, OLD), Answer::Producer(first));
+        assert_eq!(bench.add(first, 0, OLD), TransactionResponse::Done);
+        assert_eq!(bench.add(first, 1, OLD), TransactionResponse::Done);
+        assert_eq!(bench.end(first, committed, OLD), TransactionResponse::Producer(first));
         let next = bench.add(first, 0, OLD);
         assert_eq!(next, refused(ErrorCode::ConcurrentTransactions), "markers are missing");
         assert_eq!(bench.write_markers(), [(first, committed)]);
-        assert_eq!(bench.end(first, committed, OLD), Answer::Producer(first), "asked again");
+        assert_eq!(
+            bench.end(first, committed, OLD),
+            TransactionResponse::Producer(first),
+            "asked again"
+        );
     }
     assert_eq!(bench.state(), State::CompleteAbort);
     assert_eq!(bench.transaction().partitions, [].into());
@@ -26,12 +30,16 @@ fn v2_transactions_bump_the_producer_epoch_at_each_end_txn() {
     bench.init(None);
     for epoch in 0..5 {
         let (present, next) = (producer(101, epoch), producer(101, epoch + 1));
-        assert_eq!(bench.add(present, 0, NEW), Answer::Done);
-        assert_eq!(bench.end(present, true, NEW), Answer::Producer(next));
+        assert_eq!(bench.add(present, 0, NEW), TransactionResponse::Done);
+        assert_eq!(bench.end(present, true, NEW), TransactionResponse::Producer(next));
         let early = bench.add(next, 0, NEW);
         assert_eq!(early, refused(ErrorCode::ConcurrentTransactions));
         assert_eq!(bench.write_markers(), [(next, true)], "the marker fences what is late");
-        assert_eq!(bench.end(present, true, NEW), Answer::Producer(next), "the answer got lost");
+        assert_eq!(
+            bench.end(present, true, NEW),
+            TransactionResponse::Producer(next),
+            "the answer got lost"
+        );
         let late = bench.add(present, 0, NEW);
         assert_eq!(late, refused(ErrorCode::ProducerFenced));
     }
@@ -44,10 +52,10 @@ fn empty_v2_transaction_can_be_aborted_but_not_committed() {
     let (first, second) = (producer(101, 0), producer(101, 1));
     let commit = bench.end(first, true, NEW);
     assert_eq!(commit, refused(ErrorCode::InvalidTxnState));
-    assert_eq!(bench.end(first, false, NEW), Answer::Producer(second));
+    assert_eq!(bench.end(first, false, NEW), TransactionResponse::Producer(second));
     assert_eq!((bench.state(), bench.write_markers()), (State::CompleteAbort, vec![]));
-    assert_eq!(bench.end(first, false, NEW), Answer::Producer(second), "asked again");
-    assert_eq!(bench.end(second, false, NEW), Answer::Producer(producer(101, 2)));
+    assert_eq!(bench.end(first, false, NEW), TransactionResponse::Producer(second), "asked again");
+    assert_eq!(bench.end(second, false, NEW), TransactionResponse::Producer(producer(101, 2)));
 }
 
 #[test]
@@ -59,13 +67,13 @@ fn init_producer_id_fences_the_old_producer_and_aborts_its_transaction() {
         bench.add(first, 0, protocol);
         assert_eq!(bench.init(None), refused(ErrorCode::ConcurrentTransactions));
         assert_eq!(bench.write_markers(), [(producer(101, 1), false)]);
-        assert_eq!(bench.init(None), Answer::Producer(producer(101, 2)));
+        assert_eq!(bench.init(None), TransactionResponse::Producer(producer(101, 2)));
         for response in [bench.add(first, 0, protocol), bench.end(first, true, protocol)] {
             assert_eq!(response, refused(ErrorCode::ProducerFenced), "{protocol}");
         }
         let again = bench.init(Some(first));
         assert_eq!(again, refused(ErrorCode::ProducerFenced), "nor may it take the id back");
-        assert_eq!(bench.add(producer(101, 2), 0, protocol), Answer::Done);
+        assert_eq!(bench.add(producer(101, 2), 0, protocol), TransactionResponse::Done);
         let in_the_way = bench.init(Some(first));
         assert_eq!(in_the_way, refused(ErrorCode::ProducerFenced));
         assert_eq!(bench.state(), State::Ongoing, "a fenced producer aborts nobody's transaction");
@@ -77,16 +85,24 @@ fn init_producer_id_with_an_epoch_bumps_it_once_despite_retries() {
     let mut bench = Bench::new();
     bench.init(None);
     let (first, second) = (producer(101, 0), producer(101, 1));
-    assert_eq!(bench.init(Some(first)), Answer::Producer(second));
-    assert_eq!(bench.init(Some(first)), Answer::Producer(second), "the answer got lost");
-    assert_eq!(bench.init(Some(second)), Answer::Producer(producer(101, 2)));
+    assert_eq!(bench.init(Some(first)), TransactionResponse::Producer(second));
+    assert_eq!(
+        bench.init(Some(first)),
+        TransactionResponse::Producer(second),
+        "the answer got lost"
+    );
+    assert_eq!(bench.init(Some(second)), TransactionResponse::Producer(producer(101, 2)));
     assert_eq!(bench.init(Some(first)), refused(ErrorCode::ProducerFenced));
 
     bench.add(producer(101, 2), 0, OLD);
     let own = Some(producer(101, 2));
     assert_eq!(bench.init(own), refused(ErrorCode::ConcurrentTransactions));
     bench.write_markers();
-    assert_eq!(bench.init(own), Answer::Producer(producer(101, 3)), "its own transaction was open");
+    assert_eq!(
+        bench.init(own),
+        TransactionResponse::Producer(producer(101, 3)),
+        "its own transaction was open"
+    );
 }
 
 #[test]
@@ -106,7 +122,7 @@ fn transaction_timeout_aborts_and_fences_the_producer() {
         assert_eq!(bench.add(first, 0, protocol), refused(ErrorCode::ProducerFenced));
         assert_ne!(
             bench.end(first, true, protocol),
-            Answer::Producer(first),
+            TransactionResponse::Producer(first),
             "it is not committed"
         );
         bench.advance(Duration::from_secs(3600));
@@ -152,7 +168,7 @@ fn a_new_coordinator_writes_the_markers_again() {
     assert_eq!(bench.state(), State::CompleteCommit);
     bench.note_markers(&marking, vec![topic_partition(1)]);
     assert_eq!(bench.state(), State::CompleteCommit, "late news change nothing");
-    assert_eq!(bench.add(second, 0, NEW), Answer::Done);
+    assert_eq!(bench.add(second, 0, NEW), TransactionResponse::Done);
     bench.note_markers(&marking, vec![topic_partition(0), topic_partition(1)]);
     assert_eq!(bench.state(), State::Ongoing);
 }
@@ -166,24 +182,28 @@ fn exhausted_producer_epoch_gets_a_new_producer_id() {
         bench.end(producer(101, epoch), false, NEW);
     }
     let old = producer(101, last);
-    assert_eq!(bench.add(old, 0, NEW), Answer::Done);
+    assert_eq!(bench.add(old, 0, NEW), TransactionResponse::Done);
     let fresh = producer(102, 0);
-    assert_eq!(bench.end(old, true, NEW), Answer::Producer(fresh));
+    assert_eq!(bench.end(old, true, NEW), TransactionResponse::Producer(fresh));
     assert_eq!(bench.add(fresh, 0, NEW), refused(ErrorCode::ConcurrentTransactions));
     bench.fail_over();
     assert_eq!(bench.write_markers(), [(producer(101, i16::MAX), true)]);
-    assert_eq!(bench.end(old, true, NEW), Answer::Producer(fresh), "the answer got lost");
-    assert_eq!(bench.add(fresh, 0, NEW), Answer::Done);
+    assert_eq!(
+        bench.end(old, true, NEW),
+        TransactionResponse::Producer(fresh),
+        "the answer got lost"
+    );
+    assert_eq!(bench.add(fresh, 0, NEW), TransactionResponse::Done);
     assert_eq!(bench.end(old, true, NEW), refused(ErrorCode::InvalidProducerIdMapping));
 
     let mut bench = Bench::new();
     bench.init(None);
     for epoch in 1..=last {
-        assert_eq!(bench.init(None), Answer::Producer(producer(101, epoch)));
+        assert_eq!(bench.init(None), TransactionResponse::Producer(producer(101, epoch)));
     }
-    assert_eq!(bench.init(Some(old)), Answer::Producer(fresh));
-    assert_eq!(bench.init(Some(old)), Answer::Producer(fresh), "the answer got lost");
-    assert_eq!(bench.init(None), Answer::Producer(producer(102, 1)));
+    assert_eq!(bench.init(Some(old)), TransactionResponse::Producer(fresh));
+    assert_eq!(bench.init(Some(old)), TransactionResponse::Producer(fresh), "the answer got lost");
+    assert_eq!(bench.init(None), TransactionResponse::Producer(producer(102, 1)));
 }
 
 #[test]
@@ -198,5 +218,5 @@ fn unused_transactional_ids_expire() {
     assert_eq!(bench.log.last().unwrap().value, None);
     let late = bench.add(producer(101, 0), 0, OLD);
     assert_eq!(late, refused(ErrorCode::InvalidProducerIdMapping));
-    assert_eq!(bench.init(Some(producer(101, 0))), Answer::Producer(producer(102, 0)));
+    assert_eq!(bench.init(Some(producer(101, 0))), TransactionResponse::Producer(producer(102, 0)));
 }

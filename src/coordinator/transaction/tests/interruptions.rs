@@ -69,7 +69,8 @@ fn list_transactions_describes_interruptions_on_request() {
     let sentences = |bench: &mut Bench, interrupted| {
         let filter = TransactionFilter { interrupted, ..TransactionFilter::default() };
         bench.run(Command::List(RequestId(0), filter));
-        let Some(Answer::Listed(listed)) = bench.responses.remove(&RequestId(0)) else {
+        let Some(TransactionResponse::Listed(listed)) = bench.responses.remove(&RequestId(0))
+        else {
             panic!("no list");
         };
         let interruptions = listed.iter().flat_map(|id| &id.interruptions);
@@ -95,7 +96,7 @@ fn list_transactions_duration_filter_uses_the_last_transaction_start() {
             TransactionFilter { longer_than_ms: Some(limit), ..TransactionFilter::default() };
         bench.run(Command::List(RequestId(0), filter));
         match bench.responses.remove(&RequestId(0)) {
-            Some(Answer::Listed(listed)) => listed.len(),
+            Some(TransactionResponse::Listed(listed)) => listed.len(),
             other => panic!("{other:?}"),
         }
     };

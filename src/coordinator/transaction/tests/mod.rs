@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use crate::coordinator::shard::RequestId;
 use crate::coordinator::transaction::command::{
-    AddPartitions, Answer, Command, Effect, EndTransaction, InitProducer, Marking,
-    TransactionFilter, TransactionRequest, VerifyPartitions,
+    AddPartitions, Command, Effect, EndTransaction, InitProducer, Marking, TransactionFilter,
+    TransactionRequest, TransactionResponse, VerifyPartitions,
 };
 use crate::coordinator::transaction::ids::TransactionalId;
 use crate::coordinator::transaction::record::TransactionRecord;
@@ -50,7 +50,7 @@ struct Bench {
     log: Vec<TransactionRecord>,
     /// The markers that are to be written.
     markings: Vec<Marking>,
-    responses: BTreeMap<RequestId, Answer>,
+    responses: BTreeMap<RequestId, TransactionResponse>,
     last_request_id: u64,
     /// The next id that no producer has.
     next_id: i64,
@@ -129,7 +129,11 @@ impl Bench {
         self.now.wall.0 += i64::try_from(passed.as_millis()).unwrap();
     }
 
-    fn ask<B>(&mut self, command: fn(TransactionRequest<B>) -> Command, body: B) -> Answer {
+    fn ask<B>(
+        &mut self,
+        command: fn(TransactionRequest<B>) -> Command,
+        body: B,
+    ) -> TransactionResponse {
         self.last_request_id += 1;
         let request_id = RequestId(self.last_request_id);
         self.run(command(TransactionRequest { request_id, id: TransactionalId::from(ID), body }));
@@ -137,11 +141,11 @@ impl Bench {
     }
 
     /// InitProducerId, with a new id where one is needed.
-    fn init(&mut self, known: Option<ProducerIdAndEpoch>) -> Answer {
+    fn init(&mut self, known: Option<ProducerIdAndEpoch>) -> TransactionResponse {
         let mut body =
             InitProducer { timeout_ms: TIMEOUT_MS, known, fresh: None, client: APP.into() };
         let response = self.ask(Command::Init, body.clone());
-        if response != Answer::NeedsProducerId {
+        if response != TransactionResponse::NeedsProducerId {
             return response;
         }
         body.fresh = Some(self.fresh());
@@ -153,21 +157,31 @@ impl Bench {
         ProducerId(self.next_id)
     }
 
-    fn add(&mut self, producer: ProducerIdAndEpoch, partition: i32, raises_epoch: bool) -> Answer {
+    fn add(
+        &mut self,
+        producer: ProducerIdAndEpoch,
+        partition: i32,
+        raises_epoch: bool,
+    ) -> TransactionResponse {
         let partitions = [topic_partition(partition)].into();
         self.ask(Command::AddPartitions, AddPartitions { producer, partitions, raises_epoch })
     }
 
-    fn verify(&mut self, producer: ProducerIdAndEpoch, partition: i32) -> Answer {
+    fn verify(&mut self, producer: ProducerIdAndEpoch, partition: i32) -> TransactionResponse {
         let partitions = [topic_partition(partition)].into();
         self.ask(Command::VerifyPartitions, VerifyPartitions { producer, partitions })
     }
 
-    fn end(&mut self, producer: ProducerIdAndEpoch, committed: bool, raises_epoch: bool) -> Answer {
+    fn end(
+        &mut self,
+        producer: ProducerIdAndEpoch,
+        committed: bool,
+        raises_epoch: bool,
+    ) -> TransactionResponse {
         let mut body =
             EndTransaction { producer, committed, raises_epoch, fresh: None, client: APP.into() };
         let response = self.ask(Command::End, body.clone());
-        if response != Answer::NeedsProducerId {
+        if response != TransactionResponse::NeedsProducerId {
             return response;
         }
         body.fresh = Some(self.fresh());
@@ -202,6 +216,6 @@ impl Bench {
     }
 }
 
-fn refused(error: ErrorCode) -> Answer {
-    Answer::Refused(error)
+fn refused(error: ErrorCode) -> TransactionResponse {
+    TransactionResponse::Refused(error)
 }

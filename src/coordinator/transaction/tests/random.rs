@@ -29,7 +29,7 @@ fn acknowledged_outcomes_hold_under_random_clients_and_failovers() {
             highest = present.unwrap_or(highest);
             match random.random_range(0..10) {
                 0 => {
-                    if let Answer::Producer(producer) = bench.init(None) {
+                    if let TransactionResponse::Producer(producer) = bench.init(None) {
                         let protocol = random.random_range(0..2) == 0;
                         clients.push(Client { producer, is_open: false, protocol });
                     }
@@ -47,14 +47,17 @@ fn acknowledged_outcomes_hold_under_random_clients_and_failovers() {
                         5..=7 => {
                             let partition = random.random_range(0..3);
                             let added = bench.add(client.producer, partition, client.protocol);
-                            client.is_open |= added == Answer::Done;
+                            client.is_open |= added == TransactionResponse::Done;
                             let is_latest = at == last;
-                            assert!(is_latest || added != Answer::Done, "seed {seed}: a zombie");
+                            assert!(
+                                is_latest || added != TransactionResponse::Done,
+                                "seed {seed}: a zombie"
+                            );
                         }
                         _ if client.is_open => {
                             let ended = client.producer;
                             let response = bench.end(ended, committed, client.protocol);
-                            if let Answer::Producer(next) = response {
+                            if let TransactionResponse::Producer(next) = response {
                                 let known = outcomes.insert(ended, committed);
                                 let is_new = client.protocol == NEW;
                                 assert!(!is_new || known.is_none_or(|it| it == committed));

@@ -36,7 +36,8 @@ fn end_txn_of_a_v1_transaction_gets_kafkas_code_in_each_state() {
     ] {
         for (committed, expected) in [(true, on_commit), (false, on_abort)] {
             let response = in_state(state, OLD).end(producer(101, 0), committed, OLD);
-            let expected = expected.map_or(Answer::Producer(producer(101, 0)), refused);
+            let expected =
+                expected.map_or(TransactionResponse::Producer(producer(101, 0)), refused);
             assert_eq!(response, expected, "{state:?}, committed: {committed}");
         }
     }
@@ -54,7 +55,8 @@ fn retried_end_txn_of_a_v2_transaction_gets_kafkas_code_in_each_state() {
     ] {
         for (committed, expected) in [(true, on_commit), (false, on_abort)] {
             let response = in_state(state, NEW).end(producer(101, 0), committed, NEW);
-            let expected = expected.map_or(Answer::Producer(producer(101, 1)), refused);
+            let expected =
+                expected.map_or(TransactionResponse::Producer(producer(101, 1)), refused);
             assert_eq!(response, expected, "{state:?}, committed: {committed}");
         }
     }
@@ -109,7 +111,7 @@ fn wrong_producer_is_invalid_producer_id_mapping_or_producer_fenced() {
 #[test]
 fn partition_verification_succeeds_only_in_an_ongoing_transaction() {
     let first = producer(101, 0);
-    let verified = |error| Answer::Verified(vec![(topic_partition(0), error)]);
+    let verified = |error| TransactionResponse::Verified(vec![(topic_partition(0), error)]);
     let open = in_state(State::Ongoing, OLD).verify(first, 0);
     assert_eq!(open, verified(ErrorCode::None));
     let ending = in_state(State::PrepareCommit, OLD).verify(first, 0);
@@ -129,7 +131,7 @@ fn timeout_out_of_range_is_invalid_transaction_timeout() {
         let body = InitProducer { timeout_ms, known: None, fresh, client: APP.into() };
         let response = Bench::new().ask(Command::Init, body);
         let expected = match is_allowed {
-            true => Answer::Producer(producer(5, 0)),
+            true => TransactionResponse::Producer(producer(5, 0)),
             false => refused(ErrorCode::InvalidTransactionTimeout),
         };
         assert_eq!(response, expected, "{timeout_ms}");

@@ -43,7 +43,7 @@ const PORTION: usize = 1_000;
 
 /// The sender of a request, and the request's version.
 #[derive(Debug, Clone)]
-pub struct Asker {
+pub struct GroupCaller {
     pub client: Client,
     pub version: i16,
 }
@@ -69,16 +69,16 @@ pub struct CommittedOffset {
 }
 
 /// The groups that this broker coordinates.
-pub struct Groups {
+pub struct GroupCoordinator {
     coordinator: Arc<Coordinator<GroupMachine>>,
     random: Arc<dyn Random>,
     /// The ends of partitions without a replica on this broker, as last reported by their leaders.
     remote_ends: Mutex<BTreeMap<TopicPartition, Offset>>,
 }
 
-impl std::fmt::Debug for Groups {
+impl std::fmt::Debug for GroupCoordinator {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Groups").finish_non_exhaustive()
+        f.debug_struct("GroupCoordinator").finish_non_exhaustive()
     }
 }
 
@@ -88,7 +88,7 @@ macro_rules! request_methods {
         $($(#[$doc])*
         pub fn $name(
             &self,
-            caller: Asker,
+            caller: GroupCaller,
             request: $request,
         ) -> impl Future<Output = Result<$response, ErrorCode>> + Send + use<> {
             let group = request.group_id.clone();
@@ -104,9 +104,9 @@ macro_rules! request_methods {
     };
 }
 
-impl Groups {
+impl GroupCoordinator {
     /// Coordinates the groups in those partitions of `__consumer_offsets` that this node leads.
-    /// Rebalances are passed to `perform`. Does nothing before [`Groups::start`].
+    /// Rebalances are passed to `perform`. Does nothing before [`GroupCoordinator::start`].
     pub fn new(
         replicas: Arc<Replicas>,
         seams: ShardSeams,
@@ -187,7 +187,7 @@ impl Groups {
     }
 
     /// The partitions with committed offsets whose ends this broker does not know itself.
-    pub fn read_elsewhere(&self) -> BTreeSet<TopicPartition> {
+    pub fn remote_partitions(&self) -> BTreeSet<TopicPartition> {
         let mut partitions = BTreeSet::new();
         self.each_portion(|portion| {
             partitions.extend(portion.into_iter().map(|((_, partition), _)| partition));
@@ -198,7 +198,7 @@ impl Groups {
 
     /// Stores the ends of partitions that their leaders reported. Partitions in `requested` without a
     /// new report keep their last end; others are dropped.
-    pub fn note_far_ends(
+    pub fn note_remote_ends(
         &self,
         requested: &BTreeSet<TopicPartition>,
         reported: BTreeMap<TopicPartition, Offset>,
@@ -227,7 +227,7 @@ impl Groups {
 
     pub fn fetch_offsets(
         &self,
-        caller: Asker,
+        caller: GroupCaller,
         request: OffsetFetchRequestGroup,
         stable: RequireStable,
     ) -> impl Future<Output = Result<OffsetFetchResponseGroup, ErrorCode>> + Send + use<> {
@@ -247,7 +247,7 @@ impl Groups {
     /// decision: the transaction may have ended since it was verified.
     pub fn commit_in_transaction<C: FnOnce() -> bool>(
         &self,
-        caller: Asker,
+        caller: GroupCaller,
         body: OffsetCommitRequest,
         producer: ProducerIdAndEpoch,
         may_commit: C,
@@ -282,7 +282,7 @@ impl Groups {
     /// Lists all groups that this broker coordinates.
     pub fn list(
         &self,
-        caller: &Asker,
+        caller: &GroupCaller,
         filter: &ListFilter,
     ) -> impl Future<Output = Result<Vec<ListedGroup>, ErrorCode>> + Send + use<> {
         let make = |id| Command::List(self.request_maker(caller.clone(), filter.clone())(id));
@@ -302,7 +302,7 @@ impl Groups {
     /// Describes groups. A group that cannot be described has an error of its own.
     pub fn describe(
         &self,
-        caller: &Asker,
+        caller: &GroupCaller,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<DescribedGroup>> + Send + use<> {
         let submitted = self.by_partition(caller, groups, Command::Describe);
@@ -322,7 +322,7 @@ impl Groups {
     /// Describes groups of the consumer protocol.
     pub fn consumer_describe(
         &self,
-        caller: &Asker,
+        caller: &GroupCaller,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<ConsumerGroupDescribedGroup>> + Send + use<> {
         let submitted = self.by_partition(caller, groups, Command::Describe);
@@ -338,7 +338,7 @@ impl Groups {
         collect_results(submitted, take, refused)
     }
 
-    /// Adds the approximate size of [`Groups::list`].
+    /// Adds the approximate size of [`GroupCoordinator::list`].
     pub fn estimate_list(&self, size: &mut Estimate) {
         self.coordinator.look_at_all(|machine| machine.estimate_list(size));
     }
@@ -361,7 +361,7 @@ impl Groups {
 
     pub fn delete(
         &self,
-        caller: &Asker,
+        caller: &GroupCaller,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<DeletableGroupResult>> + Send + use<> {
         let submitted = self.by_partition(caller, groups, Command::Delete);
@@ -390,18 +390,18 @@ impl Groups {
 
     fn request_maker<R>(
         &self,
-        caller: Asker,
+        caller: GroupCaller,
         body: R,
     ) -> impl FnOnce(RequestId) -> GroupRequest<R> + use<R> {
         let fresh = self.random.uuid();
-        let Asker { client, version } = caller;
+        let GroupCaller { client, version } = caller;
         move |request_id| GroupRequest { request_id, client, version, fresh, body }
     }
 
     /// Asks the coordinator of each group, with one command per partition.
     fn by_partition(
         &self,
-        caller: &Asker,
+        caller: &GroupCaller,
         groups: Vec<Str>,
         command: fn(GroupRequest<Vec<Str>>) -> Command,
     ) -> Vec<(Vec<Str>, Submission<GroupMachine>)> {

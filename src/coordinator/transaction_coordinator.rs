@@ -12,8 +12,8 @@ use tokio::time::timeout;
 use super::shard::{Perform, RequestId, ShardOptions, ShardSeams, Submission};
 use super::shards::{Coordinator, all_responses};
 use super::transaction::command::{
-    AddPartitions, Answer, Command, Effect, EndTransaction, InitProducer, Marking,
-    TransactionFilter, TransactionRequest, VerifyPartitions,
+    AddPartitions, Command, Effect, EndTransaction, InitProducer, Marking, TransactionFilter,
+    TransactionRequest, TransactionResponse, VerifyPartitions,
 };
 use super::transaction::ids::TransactionalId;
 use super::transaction::{State, TransactionConfig, TransactionMachine};
@@ -29,16 +29,16 @@ use crate::types::{Clock, ErrorCode, PartitionId, TimestampMs, TopicName, TopicP
 const MARKER_WAIT: Duration = Duration::from_secs(1);
 
 /// The transactions that this broker coordinates.
-pub struct Transactions {
+pub struct TransactionCoordinator {
     coordinator: Arc<Coordinator<TransactionMachine>>,
     clock: Arc<dyn Clock>,
     /// Tells when any transaction is over.
     completed: Arc<Notify>,
 }
 
-impl std::fmt::Debug for Transactions {
+impl std::fmt::Debug for TransactionCoordinator {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Transactions").finish_non_exhaustive()
+        f.debug_struct("TransactionCoordinator").finish_non_exhaustive()
     }
 }
 
@@ -51,10 +51,10 @@ pub struct TransactionsOverview {
     pub oldest_open: Option<TimestampMs>,
 }
 
-impl Transactions {
+impl TransactionCoordinator {
     /// Coordinates the transactions in those partitions of `__transaction_state` that this node
     /// leads. `write_markers` has the markers of ended transactions written. Does nothing before
-    /// [`Transactions::start`].
+    /// [`TransactionCoordinator::start`].
     pub fn new(
         replicas: Arc<Replicas>,
         seams: ShardSeams,
@@ -112,7 +112,11 @@ impl Transactions {
     ///
     /// # Errors
     /// The refusal of the id's transaction, or of its coordinator.
-    pub async fn init(&self, id: &str, body: InitProducer) -> Result<Answer, ErrorCode> {
+    pub async fn init(
+        &self,
+        id: &str,
+        body: InitProducer,
+    ) -> Result<TransactionResponse, ErrorCode> {
         self.submit_with_retry(id, body, Command::Init).await
     }
 
@@ -122,7 +126,7 @@ impl Transactions {
     /// As [`Self::init`].
     pub async fn add_partitions(&self, id: &str, body: AddPartitions) -> Result<(), ErrorCode> {
         match self.submit_with_retry(id, body, Command::AddPartitions).await? {
-            Answer::Done => Ok(()),
+            TransactionResponse::Done => Ok(()),
             other => Err(unexpected_response(&other)),
         }
     }
@@ -137,7 +141,7 @@ impl Transactions {
         body: VerifyPartitions,
     ) -> Result<Vec<(TopicPartition, ErrorCode)>, ErrorCode> {
         match self.submit_with_retry(id, body, Command::VerifyPartitions).await? {
-            Answer::Verified(results) => Ok(results),
+            TransactionResponse::Verified(results) => Ok(results),
             other => Err(unexpected_response(&other)),
         }
     }
@@ -146,7 +150,11 @@ impl Transactions {
     ///
     /// # Errors
     /// As [`Self::init`].
-    pub async fn end(&self, id: &str, body: EndTransaction) -> Result<Answer, ErrorCode> {
+    pub async fn end(
+        &self,
+        id: &str,
+        body: EndTransaction,
+    ) -> Result<TransactionResponse, ErrorCode> {
         self.submit_with_retry(id, body, Command::End).await
     }
 
@@ -183,7 +191,7 @@ impl Transactions {
         let mut listed = Vec::new();
         for response in all_responses(submitted).await? {
             match response {
-                Answer::Listed(some) => listed.extend(some),
+                TransactionResponse::Listed(some) => listed.extend(some),
                 other => return Err(unexpected_response(&other)),
             }
         }
@@ -198,19 +206,19 @@ impl Transactions {
         let ids = vec![TransactionalId::from(id)];
         let submitted = self.submit(id, move |request_id| Command::Describe(request_id, ids));
         match submitted.await? {
-            Answer::Described(mut described) => {
+            TransactionResponse::Described(mut described) => {
                 described.pop().ok_or(ErrorCode::UnknownServerError)
             }
             other => Err(unexpected_response(&other)),
         }
     }
 
-    /// Adds the approximate size of [`Transactions::list`].
+    /// Adds the approximate size of [`TransactionCoordinator::list`].
     pub fn estimate_list(&self, size: &mut Estimate) {
         self.coordinator.look_at_all(|machine| machine.estimate_list(size));
     }
 
-    /// Adds the approximate size of [`Transactions::describe`].
+    /// Adds the approximate size of [`TransactionCoordinator::describe`].
     pub fn estimate_description(&self, id: &str, size: &mut Estimate) {
         self.coordinator.look_at(id, |machine| machine.estimate_description(id, size));
     }
@@ -222,7 +230,7 @@ impl Transactions {
         id: &str,
         body: B,
         command: fn(TransactionRequest<B>) -> Command,
-    ) -> Result<Answer, ErrorCode> {
+    ) -> Result<TransactionResponse, ErrorCode> {
         let deadline = self.clock.monotonic().plus(MARKER_WAIT);
         let key = TransactionalId::from(id);
         loop {
@@ -232,13 +240,13 @@ impl Transactions {
             let (id, body) = (key.clone(), body.clone());
             let make = |request_id| command(TransactionRequest { request_id, id, body });
             match self.submit(&key, make).await? {
-                Answer::Refused(ErrorCode::ConcurrentTransactions) => {
+                TransactionResponse::Refused(ErrorCode::ConcurrentTransactions) => {
                     let left = deadline.since(self.clock.monotonic());
                     if timeout(left, completed).await.is_err() {
                         return Err(ErrorCode::ConcurrentTransactions);
                     }
                 }
-                Answer::Refused(error) => return Err(error),
+                TransactionResponse::Refused(error) => return Err(error),
                 response => return Ok(response),
             }
         }
@@ -263,7 +271,7 @@ pub fn is_state(name: &str) -> bool {
     State::named(name).is_some() || matches!(name, "Dead" | "PrepareEpochFence")
 }
 
-fn unexpected_response(response: &Answer) -> ErrorCode {
+fn unexpected_response(response: &TransactionResponse) -> ErrorCode {
     tracing::error!(answer = ?response, "a transaction's coordinator answered something else");
     ErrorCode::UnknownServerError
 }
