@@ -34,7 +34,7 @@ pub struct Disk {
 
 impl LogSizes {
     /// Asks these brokers, and leaves out those that do not answer in time.
-    pub async fn ask(
+    pub async fn describe(
         cluster: &Cluster,
         brokers: impl IntoIterator<Item = NodeId>,
         patience: Duration,

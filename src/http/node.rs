@@ -154,7 +154,7 @@ impl Node {
         let ask = async move {
             let Ok(cluster) = cluster else { return LogSizes::default() };
             let live = image.brokers.values().filter(|broker| !broker.fenced);
-            LogSizes::ask(&cluster, live.map(|broker| broker.node_id), SIZES_PATIENCE).await
+            LogSizes::describe(&cluster, live.map(|broker| broker.node_id), SIZES_PATIENCE).await
         };
         self.sizes.get(&self.clock, ask).await
     }

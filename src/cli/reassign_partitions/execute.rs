@@ -82,7 +82,7 @@ pub(in crate::cli) async fn start(
     throttle: Option<i64>,
     may_change_factor: bool,
 ) -> anyhow::Result<()> {
-    let sizes = LogSizes::ask(cluster, layout.live(), PATIENCE).await;
+    let sizes = LogSizes::describe(cluster, layout.live(), PATIENCE).await;
     cost(layout, &sizes.largest(), replicas).check_disks(|node| sizes.usable_bytes(node))?;
     if let [first, others @ ..] = &crowded(layout, replicas)[..] {
         let others = match others.len() {
