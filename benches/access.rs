@@ -12,7 +12,7 @@ use std::hint::black_box;
 use std::time::Instant;
 
 use ottla::security::acl::{
-    Acl, AclIndex, Operation, PatternType, Permission, ResourceType, Ruling, Wish,
+    AccessRequest, Acl, AclIndex, Operation, PatternType, Permission, ResourceType, Ruling,
 };
 
 const ROUNDS: usize = 501;
@@ -50,7 +50,7 @@ fn allowing(number: usize, host: String) -> Acl {
 
 fn measure(about: &str, rules: &[Acl]) {
     let index = AclIndex::new(rules);
-    let wishes: Vec<(&str, String)> = rules
+    let requests: Vec<(&str, String)> = rules
         .iter()
         .take(TOPICS)
         .enumerate()
@@ -62,15 +62,15 @@ fn measure(about: &str, rules: &[Acl]) {
     let mut rounds: Vec<f64> = (0..ROUNDS)
         .map(|_| {
             let begun = Instant::now();
-            let allowed = wishes.iter().filter(|(principal, name)| {
-                let wish = Wish {
+            let allowed = requests.iter().filter(|(principal, name)| {
+                let access_request = AccessRequest {
                     principal,
                     host: "10.0.0.7",
                     operation: Operation::Write,
                     resource_type: ResourceType::Topic,
                     name,
                 };
-                matches!(black_box(&index).rule(&wish), Ruling::Allowed(_))
+                matches!(black_box(&index).rule(&access_request), Ruling::Allowed(_))
             });
             assert_eq!(allowed.count(), TOPICS / 2);
             begun.elapsed().as_secs_f64() * 1e9 / TOPICS as f64

@@ -10,7 +10,7 @@ use crate::client::options::ConsumerOptions;
 use crate::client::reading::PageSize;
 use crate::protocol::own::SCHEMAS;
 use crate::protocol::own::alter_schemas::{AlterSchemasRequest, AlterSchemasResponse};
-use crate::schema::registry::{Answer, Change, Record, Registry, RegistryError};
+use crate::schema::registry::{Change, ChangeResponse, Record, Registry, RegistryError};
 use crate::types::{Offset, PartitionId, TopicName, TopicPartition};
 
 /// The most to read of the topic at once.
@@ -20,7 +20,7 @@ const PAGE: PageSize = PageSize { records: 10_000, bytes: 8 << 20 };
 #[derive(Debug, Clone, PartialEq)]
 pub struct SchemasChanged {
     /// The registry's answer or refusal; none if no change was asked for.
-    pub outcome: Option<Result<Answer, RegistryError>>,
+    pub outcome: Option<Result<ChangeResponse, RegistryError>>,
     /// The end of the topic `_schemas` that the outcome is based on.
     pub end: Offset,
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use ottla::client::options::ClusterOptions;
 use ottla::client::properties::Properties;
 use ottla::client::{ClientFailure, Cluster as Client};
-use ottla::schema::registry::{Answer, Change, NewSchema};
+use ottla::schema::registry::{Change, ChangeResponse, NewSchema};
 
 use crate::harness::{Cluster, eventually, free_port};
 
@@ -86,7 +86,7 @@ async fn id_of(client: &Arc<Client>, number: usize) -> Result<i32, ClientFailure
         force: false,
     };
     match client.alter_schemas(Some(&change)).await?.outcome {
-        Some(Ok(Answer::Schema(registered))) => Ok(registered.id),
+        Some(Ok(ChangeResponse::Schema(registered))) => Ok(registered.id),
         other => panic!("the registry answers {other:?}"),
     }
 }

@@ -71,7 +71,7 @@ pub fn sign_in(data: &Bytes) {
                 return;
             }
             Err(refusal) => {
-                assert!(!refusal.told.contains(PASSWORD));
+                assert!(!refusal.error_message.contains(PASSWORD));
                 return;
             }
         }

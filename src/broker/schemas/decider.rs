@@ -12,7 +12,7 @@ use super::{PATIENCE, Schemas};
 use crate::metadata::topic_name::SCHEMAS;
 use crate::record::{BatchBuilder, RecordError};
 use crate::replication::{Partition, Produced, Replicas};
-use crate::schema::registry::{Answer, Change, Record, RegistryError};
+use crate::schema::registry::{Change, ChangeResponse, Record, RegistryError};
 use crate::storage::offload;
 use crate::types::{Clock, ErrorCode, Offset, TimestampMs, TopicPartition};
 
@@ -25,7 +25,7 @@ pub(crate) struct Decider {
 }
 
 /// The outcome of a change, and the end of the log that it is based on.
-pub(crate) type Outcome = (Result<Answer, RegistryError>, Offset);
+pub(crate) type Outcome = (Result<ChangeResponse, RegistryError>, Offset);
 
 impl Decider {
     pub fn new(schemas: Arc<Schemas>, replicas: Arc<Replicas>, clock: Arc<dyn Clock>) -> Decider {
@@ -65,7 +65,7 @@ impl Decider {
             })?;
             let decided = match decided {
                 Ok(decided) if !decided.records.is_empty() => decided,
-                decided => return Ok((decided.map(|decided| decided.answer), end)),
+                decided => return Ok((decided.map(|decided| decided.response), end)),
             };
             let batch = encode(&decided.records, self.clock.wall()).map_err(|error| {
                 tracing::error!(%error, "the records of a schema fit into no batch");
@@ -74,7 +74,7 @@ impl Decider {
             match partition.produce_at(batch, leader_epoch, end) {
                 Ok(produced) => {
                     self.committed(partition, produced).await?;
-                    return Ok((Ok(decided.answer), produced.next_offset));
+                    return Ok((Ok(decided.response), produced.next_offset));
                 }
                 // Another registry has written something in between.
                 Err(error) if error.code == ErrorCode::OffsetOutOfRange => {}

@@ -21,7 +21,7 @@ use crate::client::ClientFailure;
 use crate::client::schemas::SchemasChanged;
 use crate::metadata::MetadataSource;
 use crate::schema::reader::Reader;
-use crate::schema::registry::{Answer, Change, Registry, RegistryError};
+use crate::schema::registry::{Change, ChangeResponse, Registry, RegistryError};
 use crate::storage::Offload;
 use crate::types::{Offset, watch};
 
@@ -96,7 +96,7 @@ impl Schemas {
     ///
     /// # Errors
     /// The registry's refusal, or the reason why its outcome is not known.
-    pub async fn change(&self, change: Change) -> Result<Answer, RegistryError> {
+    pub async fn change(&self, change: Change) -> Result<ChangeResponse, RegistryError> {
         let changed =
             self.call_leader(Some(&change)).await.map_err(|error| not_forwarded(&error))?;
         // The change is made, even if this node does not know of it in time.

@@ -13,7 +13,7 @@ use crate::broker::security::refusals::{Refusals, Refused};
 use crate::metadata::topic_name::is_unlisted;
 use crate::metadata::{Access, Image, MetadataSource};
 use crate::net::server::RequestContext;
-use crate::security::acl::{Acl, AclIndex, Operation, ResourceType, Ruling, Wish};
+use crate::security::acl::{AccessRequest, Acl, AclIndex, Operation, ResourceType, Ruling};
 use crate::types::{Clock, TopicId, TopicName};
 
 /// Keeps the rules of access.
@@ -144,10 +144,15 @@ impl Rights {
 
     /// As [`Rights::may`], for lists that leave out what a client may not see: nothing is refused.
     pub fn sees(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        let wish =
-            Wish { principal: &self.principal, host: &self.host, operation, resource_type, name };
+        let access_request = AccessRequest {
+            principal: &self.principal,
+            host: &self.host,
+            operation,
+            resource_type,
+            name,
+        };
         self.is_super
-            || match self.arranged.rules.rule(&wish) {
+            || match self.arranged.rules.rule(&access_request) {
                 Ruling::Allowed(_) => true,
                 Ruling::Denied(_) | Ruling::NotAllowed => false,
                 Ruling::NoRules => self.authority.config.allows_without_rules,

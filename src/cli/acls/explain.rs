@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::security::acl::{
-    Acl, AclIndex, Operation, PatternType, Permission, ResourceType, Ruling, Wish,
+    AccessRequest, Acl, AclIndex, Operation, PatternType, Permission, ResourceType, Ruling,
 };
 use crate::types::text::printable;
 
@@ -28,9 +28,15 @@ pub(super) struct Question {
 }
 
 impl Question {
-    fn wish<'a>(&'a self, host: &'a str) -> Wish<'a> {
+    fn access_request<'a>(&'a self, host: &'a str) -> AccessRequest<'a> {
         let Question { principal, operation, resource_type, name, .. } = self;
-        Wish { principal, host, operation: *operation, resource_type: *resource_type, name }
+        AccessRequest {
+            principal,
+            host,
+            operation: *operation,
+            resource_type: *resource_type,
+            name,
+        }
     }
 
     /// The rule that would allow it, from any address.
@@ -85,7 +91,7 @@ impl<'a> Explainer<'a> {
             return AclExplanation { is_allowed: true, text };
         }
         let host = question.host.as_deref().unwrap_or(Acl::ANY);
-        let ruling = self.index.rule(&question.wish(host));
+        let ruling = self.index.rule(&question.access_request(host));
         let is_allowed = self.is_allowed(ruling);
         let mut why = match ruling {
             Ruling::Allowed(rule) => format!("{}.", printable(&rule.to_string())),
@@ -128,8 +134,9 @@ impl<'a> Explainer<'a> {
         }
         let hosts: BTreeSet<&str> =
             self.facts.rules.iter().map(|rule| rule.host.as_str()).collect();
-        let differs =
-            |host: &&str| self.is_allowed(self.index.rule(&question.wish(host))) != is_allowed;
+        let differs = |host: &&str| {
+            self.is_allowed(self.index.rule(&question.access_request(host))) != is_allowed
+        };
         hosts.into_iter().find(differs)
     }
 

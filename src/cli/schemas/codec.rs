@@ -15,7 +15,7 @@ use crate::record::Header;
 use crate::schema::Parsed;
 use crate::schema::framing::{self, KEY_HEADER, VALUE_HEADER};
 use crate::schema::reader::Reader;
-use crate::schema::registry::{Answer, Change, Registry, Version};
+use crate::schema::registry::{Change, ChangeResponse, Registry, Version};
 use crate::types::Monotonic;
 
 /// The shortest time between two looks for new schemas.
@@ -41,7 +41,7 @@ impl Encoder {
             let (subject, schema) = (format!("{topic}-{part}"), file::read(path, None)?);
             let change = Change::Register { subject, schema, normalize: false, force: false };
             match decide(cluster, &change).await? {
-                Answer::Schema(registered) => Some(registered),
+                ChangeResponse::Schema(registered) => Some(registered),
                 other => bail!("the registry gave another answer: {other:?}"),
             }
         } else {

@@ -20,7 +20,7 @@ use crate::client::options::ConsumerOptions;
 use crate::client::{Cluster, ClusterOptions};
 use crate::schema::layout::laid_out;
 use crate::schema::registry::{
-    Answer, Change, Deleted, Page, Registry, SchemaFilter, SchemaVersion, Version,
+    Change, ChangeResponse, Deleted, Page, Registry, SchemaFilter, SchemaVersion, Version,
 };
 use crate::types::text::printable;
 use file::FileArgs;
@@ -130,7 +130,7 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
             let schema = file.read()?;
             let change = Change::Register { subject, schema, normalize: false, force: false };
             let registered = match decide(&cluster, &change).await? {
-                Answer::Schema(registered) => registered,
+                ChangeResponse::Schema(registered) => registered,
                 other => bail!("the registry gave another answer: {other:?}"),
             };
             let SchemaVersion { subject, version, id, .. } = registered;
@@ -165,7 +165,10 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// Has a change decided by the leader of `_schemas`.
-pub(in crate::cli) async fn decide(cluster: &Cluster, change: &Change) -> anyhow::Result<Answer> {
+pub(in crate::cli) async fn decide(
+    cluster: &Cluster,
+    change: &Change,
+) -> anyhow::Result<ChangeResponse> {
     let changed = cluster.alter_schemas(Some(change)).await?;
     Ok(changed.outcome.ok_or_else(|| anyhow!("the registry has not answered"))??)
 }
@@ -203,10 +206,10 @@ fn checked(subject: &str, reasons: &[String]) -> String {
     text
 }
 
-fn deleted(answer: &Answer) -> String {
+fn deleted(answer: &ChangeResponse) -> String {
     match answer {
-        Answer::Version(version) => format!("Version {version} is deleted.\n"),
-        Answer::Versions(versions) => {
+        ChangeResponse::Version(version) => format!("Version {version} is deleted.\n"),
+        ChangeResponse::Versions(versions) => {
             let versions: Vec<String> = versions.iter().map(ToString::to_string).collect();
             format!("Deleted versions: {}\n", versions.join(", "))
         }

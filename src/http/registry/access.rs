@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 
 use crate::broker::schemas::Schemas;
-use crate::schema::registry::{Answer, Change, Registry, RegistryError};
+use crate::schema::registry::{Change, ChangeResponse, Registry, RegistryError};
 use crate::storage::{Offload, offload};
 
 /// The registry's code for an error in its store.
@@ -17,7 +17,7 @@ pub(super) trait Access: Send + Sync {
     /// Waits until the node has read the registry once.
     fn loaded(&self) -> BoxFuture<'_, Result<(), RegistryError>>;
     fn view(&self) -> Arc<Registry>;
-    fn change(&self, change: Change) -> BoxFuture<'_, Result<Answer, RegistryError>>;
+    fn change(&self, change: Change) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>>;
     fn catch_up(&self) -> BoxFuture<'_, ()>;
     fn cluster_id(&self) -> String;
     /// Where long work is done, away from other requests.
@@ -33,7 +33,7 @@ impl Access for Schemas {
         Schemas::view(self)
     }
 
-    fn change(&self, change: Change) -> BoxFuture<'_, Result<Answer, RegistryError>> {
+    fn change(&self, change: Change) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>> {
         Box::pin(Schemas::change(self, change))
     }
 

@@ -9,7 +9,7 @@ use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
 use crate::schema::document::Document;
-use crate::schema::registry::{Answer, Change, Config};
+use crate::schema::registry::{Change, ChangeResponse, Config};
 
 /// Shows a configuration.
 pub(super) async fn show(
@@ -29,7 +29,7 @@ pub(super) async fn change(
     Body(config): Body<Document>,
 ) -> Reply<Document> {
     match registry.change(Change::SetConfig { subject: params.scope(), config }).await? {
-        Answer::Config(config) => Ok(Json(config.as_request())),
+        ChangeResponse::Config(config) => Ok(Json(config.as_request())),
         _ => Err(RegistryRefusal::mixed_up()),
     }
 }
@@ -40,7 +40,7 @@ pub(super) async fn delete(
     params: RequestParams,
 ) -> Reply<Config> {
     match registry.change(Change::DeleteConfig { subject: params.scope() }).await? {
-        Answer::Config(config) => Ok(Json(config)),
+        ChangeResponse::Config(config) => Ok(Json(config)),
         _ => Err(RegistryRefusal::mixed_up()),
     }
 }

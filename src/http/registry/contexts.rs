@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use super::access::Access;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
-use crate::schema::registry::{Answer, Change};
+use crate::schema::registry::{Change, ChangeResponse};
 
 /// Lists the contexts.
 pub(super) async fn list(
@@ -25,7 +25,7 @@ pub(super) async fn delete(
 ) -> Result<StatusCode, RegistryRefusal> {
     let context = params.named("context").unwrap_or_default().to_owned();
     match registry.change(Change::DeleteContext { context }).await? {
-        Answer::Nothing => Ok(StatusCode::NO_CONTENT),
+        ChangeResponse::Nothing => Ok(StatusCode::NO_CONTENT),
         _ => Err(RegistryRefusal::mixed_up()),
     }
 }

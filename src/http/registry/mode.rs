@@ -11,7 +11,7 @@ use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
 use crate::schema::document::Document;
-use crate::schema::registry::{Answer, Change, Mode};
+use crate::schema::registry::{Change, ChangeResponse, Mode};
 
 /// A mode in answers.
 #[derive(Debug, Serialize)]
@@ -57,9 +57,9 @@ pub(super) async fn delete(
     )
 }
 
-fn reply_with_mode(response: Answer) -> Reply<ModeBody> {
+fn reply_with_mode(response: ChangeResponse) -> Reply<ModeBody> {
     match response {
-        Answer::Mode(mode) => Ok(Json(ModeBody { mode })),
+        ChangeResponse::Mode(mode) => Ok(Json(ModeBody { mode })),
         _ => Err(RegistryRefusal::mixed_up()),
     }
 }

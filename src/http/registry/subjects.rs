@@ -9,7 +9,7 @@ use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
 use super::schema_body::SchemaBody;
-use crate::schema::registry::{Answer, Change, NewSchema};
+use crate::schema::registry::{Change, ChangeResponse, NewSchema};
 
 /// Lists the subjects.
 pub(super) async fn list(
@@ -57,7 +57,7 @@ pub(super) async fn delete(
     let permanent = params.is_set("permanent")?;
     let change = Change::DeleteSubject { subject: params.subject(), permanent };
     match registry.change(change).await? {
-        Answer::Versions(versions) => Ok(Json(versions)),
+        ChangeResponse::Versions(versions) => Ok(Json(versions)),
         _ => Err(RegistryRefusal::mixed_up()),
     }
 }

@@ -10,7 +10,7 @@ use super::format::formatted;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply, SchemaText};
 use super::schema_body::SchemaBody;
-use crate::schema::registry::{Answer, Change, Deleted, NewSchema};
+use crate::schema::registry::{Change, ChangeResponse, Deleted, NewSchema};
 
 /// Lists the numbers of a subject's versions.
 pub(super) async fn list(
@@ -73,7 +73,7 @@ pub(super) async fn register(
     let (normalize, force) = (params.is_set("normalize")?, params.is_set("force")?);
     let sent = (schema.metadata.clone(), schema.rule_set.clone());
     let change = Change::Register { subject: params.subject(), schema, normalize, force };
-    let Answer::Schema(registered) = registry.change(change).await? else {
+    let ChangeResponse::Schema(registered) = registry.change(change).await? else {
         return Err(RegistryRefusal::mixed_up());
     };
     let body = registry.read(move |registry| {
@@ -94,7 +94,7 @@ pub(super) async fn delete(
     let (version, permanent) = (params.version()?, params.is_set("permanent")?);
     let change = Change::DeleteVersion { subject: params.subject(), version, permanent };
     match registry.change(change).await? {
-        Answer::Version(version) => Ok(Json(version)),
+        ChangeResponse::Version(version) => Ok(Json(version)),
         _ => Err(RegistryRefusal::mixed_up()),
     }
 }

@@ -9,7 +9,7 @@ use crate::broker::schemas::Schemas;
 use crate::http::rest::error::RestError;
 use crate::schema::reader::Reader;
 use crate::schema::registry::{
-    Answer, Change, NewSchema, Registry, RegistryError, SchemaVersion, Version,
+    Change, ChangeResponse, NewSchema, Registry, RegistryError, SchemaVersion, Version,
 };
 use crate::schema::subject_strategy::SubjectStrategy;
 use crate::schema::{Parsed, Rules, SchemaType, framing};
@@ -120,7 +120,7 @@ impl Finder {
         }
         let change = Change::Register { subject, schema, normalize: false, force: false };
         match self.schemas.change(change).await? {
-            Answer::Schema(registered) => Ok(registered),
+            ChangeResponse::Schema(registered) => Ok(registered),
             _ => Err(RestError::new(40_801, "the registry gave the answer to another question")),
         }
     }

@@ -14,7 +14,7 @@ use crate::protocol::messages::sasl_authenticate::{
 };
 use crate::protocol::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use crate::protocol::{ApiKey, Request};
-use crate::security::sasl::server::{Exchange, Refusal, Step};
+use crate::security::sasl::server::{Exchange, SaslRefusal, Step};
 use crate::security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
 use crate::types::{Clock, ErrorCode, Monotonic, Random};
 
@@ -178,10 +178,10 @@ impl Session {
                 };
                 (response, None)
             }
-            Err(Refusal { told, reason }) => {
+            Err(SaslRefusal { error_message, reason }) => {
                 let response = SaslAuthenticateResponse {
                     error_code: ErrorCode::SaslAuthenticationFailed.code(),
-                    error_message: Some(told.into()),
+                    error_message: Some(error_message.into()),
                     ..SaslAuthenticateResponse::default()
                 };
                 (response, Some(reason))
@@ -196,8 +196,9 @@ impl Session {
     }
 
     /// Returns the server's message, and how many milliseconds the session lasts.
-    fn step(&mut self, message: &[u8]) -> Result<(Bytes, i64), Refusal> {
-        let refuse = |text: &str| Refusal { told: text.to_owned(), reason: text.to_owned() };
+    fn step(&mut self, message: &[u8]) -> Result<(Bytes, i64), SaslRefusal> {
+        let refuse =
+            |text: &str| SaslRefusal { error_message: text.to_owned(), reason: text.to_owned() };
         let Some(exchange) = &mut self.exchange else {
             return Err(refuse("SaslAuthenticate came before SaslHandshake"));
         };

@@ -47,7 +47,7 @@ use imbl::{OrdMap, OrdSet};
 pub use compatibility::Compatibility;
 pub use config::Config;
 pub use content::{Content, NewSchema, SchemaVersion};
-pub use decide::{Answer, Change, Decided};
+pub use decide::{Change, ChangeResponse, Decided};
 pub use error::RegistryError;
 pub use level::CompatibilityLevel;
 pub use mode::Mode;

@@ -9,7 +9,7 @@ use super::{Acl, Operation, PatternType, Permission, ResourceType};
 
 /// What a client wants to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Wish<'a> {
+pub struct AccessRequest<'a> {
     /// For example `User:ada`.
     pub principal: &'a str,
     /// The address of the client, written as in the rules. For a range, only those rules apply that
@@ -83,7 +83,7 @@ impl AclIndex {
 
     /// Rules on a request.
     #[must_use]
-    pub fn rule(&self, request: &Wish<'_>) -> Ruling<'_> {
+    pub fn rule(&self, request: &AccessRequest<'_>) -> Ruling<'_> {
         let Some(patterns) = self.patterns.get(&request.resource_type) else {
             return Ruling::NoRules;
         };

@@ -19,6 +19,6 @@ mod rule;
 mod tests;
 
 pub use filter::{AclFilter, PatternFilter};
-pub use index::{AclIndex, Ruling, Wish};
+pub use index::{AccessRequest, AclIndex, Ruling};
 pub use kinds::{Operation, PatternType, Permission, ResourceType};
 pub use rule::Acl;

@@ -16,7 +16,7 @@ enum State {
     Scram(ScramServer),
     /// A token was refused. The client has to answer once more before it is told by an error
     /// (RFC 7628).
-    Refused(Refusal),
+    Refused(SaslRefusal),
     Over,
 }
 
@@ -31,9 +31,9 @@ pub enum Step {
 
 /// Nobody has signed in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct SaslRefusal {
     /// The sentence for the client, which tells nothing about the accounts.
-    pub told: String,
+    pub error_message: String,
     /// The reason, for the server's log.
     pub reason: String,
 }
@@ -67,7 +67,7 @@ impl Exchange {
         message: &[u8],
         nonce: &str,
         accounts: &dyn Accounts,
-    ) -> Result<Step, Refusal> {
+    ) -> Result<Step, SaslRefusal> {
         match std::mem::replace(&mut self.state, State::Over) {
             State::Begins => self.begin(message, nonce, accounts),
             State::Scram(server) => match server.finish(message) {
@@ -84,7 +84,7 @@ impl Exchange {
         message: &[u8],
         nonce: &str,
         accounts: &dyn Accounts,
-    ) -> Result<Step, Refusal> {
+    ) -> Result<Step, SaslRefusal> {
         match self.mechanism {
             Mechanism::Plain => plain(message, accounts),
             Mechanism::ScramSha256 | Mechanism::ScramSha512 => {
@@ -104,31 +104,35 @@ impl Exchange {
     }
 
     /// As in Kafka, the client learns nothing but the mechanism.
-    fn refuse(&self, reason: String) -> Refusal {
-        let told = format!(
+    fn refuse(&self, reason: String) -> SaslRefusal {
+        let error_message = format!(
             "Authentication failed during authentication due to invalid credentials with SASL \
              mechanism {}",
             self.mechanism.name()
         );
-        Refusal { told, reason }
+        SaslRefusal { error_message, reason }
     }
 }
 
-fn plain(message: &[u8], accounts: &dyn Accounts) -> Result<Step, Refusal> {
-    let message =
-        PlainMessage::read(message).map_err(|reason| Refusal { told: reason.clone(), reason })?;
+fn plain(message: &[u8], accounts: &dyn Accounts) -> Result<Step, SaslRefusal> {
+    let message = PlainMessage::read(message)
+        .map_err(|reason| SaslRefusal { error_message: reason.clone(), reason })?;
     let PlainMessage { authorization_id, user, password } = message;
     if !accounts.has_password(user, password) {
-        return Err(Refusal {
-            told: "Authentication failed: Invalid username or password".to_owned(),
+        return Err(SaslRefusal {
+            error_message: "Authentication failed: Invalid username or password".to_owned(),
             reason: format!("the user {user} is not known, or the password is wrong"),
         });
     }
     if !authorization_id.is_empty() && authorization_id != user {
-        let told = "Authentication failed: Client requested an authorization id that is different \
+        let error_message =
+            "Authentication failed: Client requested an authorization id that is different \
                     from username"
-            .to_owned();
-        return Err(Refusal { told, reason: format!("{user} asks to act for another user") });
+                .to_owned();
+        return Err(SaslRefusal {
+            error_message,
+            reason: format!("{user} asks to act for another user"),
+        });
     }
     Ok(Step::Done(Vec::new(), Identity::lasting(user)))
 }
@@ -176,7 +180,7 @@ mod tests {
     }
 
     /// Lets a client and a server talk until one of them is done.
-    fn sign_in(mechanism: Mechanism, credential: &Credential) -> Result<Identity, Refusal> {
+    fn sign_in(mechanism: Mechanism, credential: &Credential) -> Result<Identity, SaslRefusal> {
         let mut server = Exchange::new(mechanism);
         let (mut client, mut message) = ClientExchange::begin(credential, "x");
         loop {
@@ -207,8 +211,8 @@ mod tests {
             let identity = sign_in(mechanism, &credential("right")).unwrap();
             assert_eq!(identity.name, "ada");
             let refusal = sign_in(mechanism, &credential("wrong")).unwrap_err();
-            assert!(refusal.told.starts_with("Authentication failed"), "{refusal:?}");
-            assert!(!refusal.told.contains("ada"), "{refusal:?}");
+            assert!(refusal.error_message.starts_with("Authentication failed"), "{refusal:?}");
+            assert!(!refusal.error_message.contains("ada"), "{refusal:?}");
         }
     }
 
@@ -219,6 +223,6 @@ mod tests {
         assert!(server.answer(b"\0ada\0right", "", &Ada).is_err());
         let mut server = Exchange::new(Mechanism::Plain);
         let refused = server.answer(b"root\0ada\0right", "", &Ada).unwrap_err();
-        assert!(refused.told.contains("authorization id"), "{refused:?}");
+        assert!(refused.error_message.contains("authorization id"), "{refused:?}");
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ottla::protocol::own::SCHEMAS;
 use ottla::protocol::own::alter_schemas::AlterSchemasRequest;
-use ottla::schema::registry::{Answer, Change, NewSchema, RegistryError};
+use ottla::schema::registry::{Change, ChangeResponse, NewSchema, RegistryError};
 use ottla::types::Random;
 use parking_lot::Mutex;
 
@@ -97,10 +97,10 @@ async fn register(client: &mut Client, change: Change) -> Result<Option<i32>, St
         return Ok(None);
     }
     let outcome = answer.outcome.unwrap_or_default();
-    let outcome: Result<Answer, RegistryError> =
+    let outcome: Result<ChangeResponse, RegistryError> =
         serde_json::from_slice(&outcome).map_err(|error| error.to_string())?;
     match outcome {
-        Ok(Answer::Schema(registered)) => Ok(Some(registered.id)),
+        Ok(ChangeResponse::Schema(registered)) => Ok(Some(registered.id)),
         other => Err(format!("a schema was refused: {other:?}")),
     }
 }

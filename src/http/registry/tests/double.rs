@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use futures::future::{BoxFuture, FutureExt, ready};
 
 use crate::http::registry::access::Access;
-use crate::schema::registry::{Answer, Change, Registry, RegistryError};
+use crate::schema::registry::{Change, ChangeResponse, Registry, RegistryError};
 use crate::storage::{InlineOffload, Offload};
 
 #[derive(Default)]
@@ -18,13 +18,13 @@ pub struct InMemory {
 
 impl InMemory {
     /// A change through another node, of which this one has not heard yet.
-    pub fn change_elsewhere(&self, change: Change) -> Result<Answer, RegistryError> {
+    pub fn change_elsewhere(&self, change: Change) -> Result<ChangeResponse, RegistryError> {
         let mut registry = self.decided.lock().unwrap();
         let decided = registry.decide(change)?;
         for record in &decided.records {
             Arc::make_mut(&mut registry).apply(record).unwrap();
         }
-        Ok(decided.answer)
+        Ok(decided.response)
     }
 
     fn hear(&self) {
@@ -41,7 +41,7 @@ impl Access for InMemory {
         Arc::clone(&self.view.lock().unwrap())
     }
 
-    fn change(&self, change: Change) -> BoxFuture<'_, Result<Answer, RegistryError>> {
+    fn change(&self, change: Change) -> BoxFuture<'_, Result<ChangeResponse, RegistryError>> {
         let answer = self.change_elsewhere(change);
         self.hear();
         ready(answer).boxed()

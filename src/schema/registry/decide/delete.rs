@@ -1,7 +1,7 @@
 //! Deletes versions, subjects and contexts. A first deletion hides a version, a second one is
 //! permanent.
 
-use super::Answer;
+use super::ChangeResponse;
 use super::plan::{KeyChange, Plan};
 use crate::schema::registry::Registry;
 use crate::schema::registry::error::RegistryError;
@@ -44,7 +44,7 @@ impl Registry {
         } else {
             vec![KeyChange::Store(key.clone(), Stored { deleted: true, ..stored.clone() })]
         };
-        Ok(Plan { changes, answer: Answer::Version(key.version) })
+        Ok(Plan { changes, response: ChangeResponse::Version(key.version) })
     }
 
     pub(super) fn delete_subject(
@@ -78,7 +78,7 @@ impl Registry {
         } else {
             vec![self.hide_all(&subject)]
         };
-        Ok(Plan { changes, answer: Answer::Versions(numbers) })
+        Ok(Plan { changes, response: ChangeResponse::Versions(numbers) })
     }
 
     /// Hides all versions. The record names the highest of all, also of those that are hidden
@@ -125,6 +125,6 @@ impl Registry {
         }
         let known = self.contexts.contains(context);
         let changes = known.then(|| KeyChange::Delete(Key::Context(context.into())));
-        Ok(Plan { changes: changes.into_iter().collect(), answer: Answer::Nothing })
+        Ok(Plan { changes: changes.into_iter().collect(), response: ChangeResponse::Nothing })
     }
 }

@@ -65,7 +65,7 @@ pub enum Change {
 
 /// What the client is told once the change is stored.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum Answer {
+pub enum ChangeResponse {
     /// The registered version, which may have been there before.
     Schema(SchemaVersion),
     /// The number of the deleted version.
@@ -85,7 +85,7 @@ pub struct Decided {
     /// To be appended in this order, and applied before the next decision. If a crash leaves only
     /// the first ones the state is sound, and the change can be repeated.
     pub records: Vec<Record>,
-    pub answer: Answer,
+    pub response: ChangeResponse,
 }
 
 impl Registry {
@@ -114,6 +114,6 @@ impl Registry {
             }
             Change::DeleteContext { context } => self.delete_context(&context),
         }?;
-        Ok(Decided { records: self.records(plan.changes)?, answer: plan.answer })
+        Ok(Decided { records: self.records(plan.changes)?, response: plan.response })
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::Answer;
+use super::ChangeResponse;
 use crate::schema::SchemaType;
 use crate::schema::document::Document;
 use crate::schema::registry::Registry;
@@ -20,7 +20,7 @@ const LARGEST_RECORD: usize = 1_000_000;
 /// New values of keys, in their order. Without a value a key is deleted.
 pub(super) struct Plan {
     pub changes: Vec<KeyChange>,
-    pub answer: Answer,
+    pub response: ChangeResponse,
 }
 
 pub(super) enum KeyChange {
@@ -32,8 +32,8 @@ pub(super) enum KeyChange {
 
 impl Plan {
     /// Nothing has to be written.
-    pub fn unchanged(answer: Answer) -> Self {
-        Self { changes: Vec::new(), answer }
+    pub fn unchanged(response: ChangeResponse) -> Self {
+        Self { changes: Vec::new(), response }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Answer;
+use super::ChangeResponse;
 use super::plan::{KeyChange, Plan};
 use crate::schema::Rules;
 use crate::schema::registry::Registry;
@@ -194,9 +194,9 @@ impl Registry {
         changes.extend(replaced.map(|(old, _)| KeyChange::Delete(Key::Schema(old.clone()))));
         let other = Vec::new();
         let stored = Stored { id, deleted: false, content: Arc::new(content), other };
-        let answer = Answer::Schema(stored.shown(&key));
+        let response = ChangeResponse::Schema(stored.shown(&key));
         changes.push(KeyChange::Store(key, stored));
-        Plan { changes, answer }
+        Plan { changes, response }
     }
 
     fn new_context(&self, context: &str) -> Vec<KeyChange> {
@@ -215,5 +215,5 @@ fn is_wanted(schema: &NewSchema) -> impl Fn(&Entry<'_>) -> bool {
 }
 
 fn unchanged((key, stored): Entry<'_>) -> Plan {
-    Plan::unchanged(Answer::Schema(stored.shown(key)))
+    Plan::unchanged(ChangeResponse::Schema(stored.shown(key)))
 }

@@ -1,6 +1,6 @@
 //! Changes configurations and modes.
 
-use super::Answer;
+use super::ChangeResponse;
 use super::plan::{KeyChange, Plan};
 use crate::schema::document::Document;
 use crate::schema::registry::Registry;
@@ -22,7 +22,7 @@ impl Registry {
         let config = old.changed_by(request)?;
         let value = with_subject(scope.as_ref(), config.members().to_vec());
         let changes = vec![KeyChange::Set(Key::Config(scope), value)];
-        Ok(Plan { changes, answer: Answer::Config(config) })
+        Ok(Plan { changes, response: ChangeResponse::Config(config) })
     }
 
     pub(super) fn delete_config(&self, subject: Option<&str>) -> Result<Plan, RegistryError> {
@@ -33,8 +33,8 @@ impl Registry {
             return Err(RegistryError::subject_not_found(subject));
         }
         self.check_writable(scope.as_ref())?;
-        let answer = Answer::Config(self.config(subject, false)?);
-        Ok(Plan { changes: vec![KeyChange::Delete(Key::Config(scope))], answer })
+        let response = ChangeResponse::Config(self.config(subject, false)?);
+        Ok(Plan { changes: vec![KeyChange::Delete(Key::Config(scope))], response })
     }
 
     pub(super) fn set_mode(
@@ -61,7 +61,7 @@ impl Registry {
             }
             None => KeyChange::Delete(Key::Mode(scope)),
         });
-        Ok(Plan { changes, answer: Answer::Mode(mode) })
+        Ok(Plan { changes, response: ChangeResponse::Mode(mode) })
     }
 
     /// Imported schemas bring their ids, which others may have: so there must be none, and deleted
@@ -104,7 +104,7 @@ impl Registry {
         };
         let deleted = self.modes.keys().filter(|known| is_deleted(known));
         let changes = deleted.map(|scope| KeyChange::Delete(Key::Mode(scope.clone()))).collect();
-        Ok(Plan { changes, answer: Answer::Mode(mode) })
+        Ok(Plan { changes, response: ChangeResponse::Mode(mode) })
     }
 }
 

@@ -18,7 +18,8 @@ mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Answer, Change, Config, Deleted, Mode, NewSchema, Page, Record, Reference, Registry, Version,
+    Change, ChangeResponse, Config, Deleted, Mode, NewSchema, Page, Record, Reference, Registry,
+    Version,
 };
 use crate::schema::document::Document;
 
@@ -49,8 +50,8 @@ impl Bench {
                     self.registry.apply(record).unwrap();
                 }
                 self.log.extend(decided.records);
-                let answer = serde_json::to_string(&decided.answer).unwrap();
-                describe(&serde_json::from_str(&answer).unwrap())
+                let response = serde_json::to_string(&decided.response).unwrap();
+                describe(&serde_json::from_str(&response).unwrap())
             }
             Err(error) => format!("{} {}", error.code, error.message),
         }
@@ -99,14 +100,14 @@ fn compact(log: &[Record], keeps_deletions: bool) -> Vec<Record> {
     kept.filter(|record| keeps_deletions || record.value.is_some()).cloned().collect()
 }
 
-fn describe(answer: &Answer) -> String {
-    match answer {
-        Answer::Schema(schema) => format!("version {} id {}", schema.version, schema.id),
-        Answer::Version(version) => format!("deleted {version}"),
-        Answer::Versions(versions) => format!("deleted {versions:?}"),
-        Answer::Config(config) => config.as_request().to_string(),
-        Answer::Mode(mode) => format!("mode {}", mode.map_or("none", Mode::name)),
-        Answer::Nothing => "done".to_owned(),
+fn describe(response: &ChangeResponse) -> String {
+    match response {
+        ChangeResponse::Schema(schema) => format!("version {} id {}", schema.version, schema.id),
+        ChangeResponse::Version(version) => format!("deleted {version}"),
+        ChangeResponse::Versions(versions) => format!("deleted {versions:?}"),
+        ChangeResponse::Config(config) => config.as_request().to_string(),
+        ChangeResponse::Mode(mode) => format!("mode {}", mode.map_or("none", Mode::name)),
+        ChangeResponse::Nothing => "done".to_owned(),
     }
 }
 

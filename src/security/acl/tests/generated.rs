@@ -68,7 +68,7 @@ const OPERATIONS: [Operation; 5] = [
     Operation::DescribeConfigs,
 ];
 
-fn is_about_client(rule: &Acl, request: &Wish<'_>) -> bool {
+fn is_about_client(rule: &Acl, request: &AccessRequest<'_>) -> bool {
     let operations = match (request.operation, rule.permission) {
         (Operation::Describe, Permission::Allow) => vec![Operation::Read, Operation::Describe],
         (Operation::DescribeConfigs, Permission::Allow) => {
@@ -81,7 +81,7 @@ fn is_about_client(rule: &Acl, request: &Wish<'_>) -> bool {
         && (rule.operation == Operation::All || operations.contains(&rule.operation))
 }
 
-fn is_about_name(rule: &Acl, request: &Wish<'_>) -> bool {
+fn is_about_name(rule: &Acl, request: &AccessRequest<'_>) -> bool {
     rule.resource_type == request.resource_type
         && match rule.pattern_type {
             PatternType::Literal => rule.name == "*" || rule.name == request.name,
@@ -89,7 +89,7 @@ fn is_about_name(rule: &Acl, request: &Wish<'_>) -> bool {
         }
 }
 
-fn assert_same_ruling(rules: &[Acl], index: &AclIndex, request: &Wish<'_>) {
+fn assert_same_ruling(rules: &[Acl], index: &AclIndex, request: &AccessRequest<'_>) {
     let applying: Vec<&Acl> = rules.iter().filter(|rule| is_about_name(rule, request)).collect();
     let says = |permission| {
         applying.iter().any(|rule| rule.permission == permission && is_about_client(rule, request))
@@ -108,7 +108,7 @@ fn assert_same_ruling(rules: &[Acl], index: &AclIndex, request: &Wish<'_>) {
     assert!(same, "{request:?}: {:?} of {applying:?}", index.rule(request));
 }
 
-fn is_allowed_somewhere(rules: &[Acl], request: &Wish<'_>) -> bool {
+fn is_allowed_somewhere(rules: &[Acl], request: &AccessRequest<'_>) -> bool {
     let about_client = |permission| {
         rules.iter().filter(move |rule| {
             rule.resource_type == request.resource_type
@@ -139,7 +139,7 @@ fn acl_index_agrees_with_a_linear_scan_of_generated_acls() {
         let index = AclIndex::new(&rules);
         for _ in 0..100 {
             let name = numbers.name();
-            let request = Wish {
+            let request = AccessRequest {
                 principal: numbers.pick(&["User:ada", "User:bob", "User:zoe"]),
                 host: numbers.pick(&CLIENTS),
                 operation: numbers.pick(&OPERATIONS),
@@ -147,7 +147,7 @@ fn acl_index_agrees_with_a_linear_scan_of_generated_acls() {
                 name: &name,
             };
             assert_same_ruling(&rules, &index, &request);
-            let Wish { principal, host, operation, resource_type, .. } = request;
+            let AccessRequest { principal, host, operation, resource_type, .. } = request;
             assert_eq!(
                 index.allows_somewhere(principal, host, operation, resource_type),
                 is_allowed_somewhere(&rules, &request),

@@ -6,7 +6,8 @@ use super::*;
 fn is_denied(range: &str, host: &str) -> bool {
     let rules = [acl(&format!("deny User:* {range} Read Topic Literal t"))];
     let (operation, resource_type) = (Operation::Read, ResourceType::Topic);
-    let request = Wish { principal: "User:ada", host, operation, resource_type, name: "t" };
+    let request =
+        AccessRequest { principal: "User:ada", host, operation, resource_type, name: "t" };
     matches!(AclIndex::new(&rules).rule(&request), Ruling::Denied(_))
 }
 

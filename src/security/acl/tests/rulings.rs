@@ -8,7 +8,7 @@ fn ruling(rules: &[&str], request: &str) -> &'static str {
     let [principal, host, operation, resource_type, name] = words[..] else { panic!("{request}") };
     let operation = Operation::from_name(operation).expect(request);
     let resource_type = ResourceType::from_name(resource_type).expect(request);
-    let request = Wish { principal, host, operation, resource_type, name };
+    let request = AccessRequest { principal, host, operation, resource_type, name };
     match AclIndex::new(&acls(rules)).rule(&request) {
         Ruling::Allowed(_) => "allowed",
         Ruling::Denied(_) => "denied",
