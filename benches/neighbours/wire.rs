@@ -33,7 +33,7 @@ pub fn connect(cluster: &Cluster, node: i32) -> TcpStream {
 pub fn receive<R: Request>(stream: &mut TcpStream, version: i16) -> R::Response {
     let mut reader = Reader::new(attacks::answer(stream).into());
     decode_response_header(R::API, version, &mut reader).unwrap();
-    R::Response::decode_all(reader.rest().clone(), version).unwrap()
+    R::Response::decode_all(reader.remaining_bytes().clone(), version).unwrap()
 }
 
 pub fn call<R: Request>(stream: &mut TcpStream, version: i16, request: &R) -> R::Response {

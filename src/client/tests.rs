@@ -17,7 +17,7 @@ use crate::client::producer::{Delivery, Producer, ProducerRecord};
 use crate::client::properties::Properties;
 use crate::client::{Cluster, ClusterOptions};
 use crate::net::server::{
-    Answer, Begins, Class, Handled, RequestContext, Server, ServerLimits, Service,
+    Begins, Class, Handled, RequestContext, Server, ServerLimits, Service, ServiceResponse,
 };
 use crate::net::{HostPort, Network, TcpNetwork};
 use crate::protocol::header::{RequestHeader, encode_response_header};
@@ -217,12 +217,12 @@ fn read<R: Request>(header: &RequestHeader, body: Bytes) -> R {
     R::decode(&mut Reader::new(body), header.api_version).unwrap()
 }
 
-fn write(header: &RequestHeader, response: &impl Message) -> Answer {
+fn write(header: &RequestHeader, response: &impl Message) -> ServiceResponse {
     let mut writer = Writer::new();
     let api = ApiKey::from_i16(header.api_key).unwrap();
     encode_response_header(api, header.api_version, header.correlation_id, &mut writer);
     response.encode(&mut writer, header.api_version).unwrap();
-    Answer::Response(writer.into_parts())
+    ServiceResponse::Frame(writer.into_parts())
 }
 
 fn versions() -> ApiVersionsResponse {
@@ -262,9 +262,9 @@ impl Service for Node {
             ApiKey::Produce => {
                 let request = read::<ProduceRequest>(&header, body);
                 match state.produce(self.id, &request) {
-                    _ if request.acks == 0 => Answer::None,
+                    _ if request.acks == 0 => ServiceResponse::None,
                     Some(response) => write(&header, &response),
-                    None => Answer::Close("the script says so".to_owned()),
+                    None => ServiceResponse::Close("the script says so".to_owned()),
                 }
             }
             ApiKey::Fetch => {

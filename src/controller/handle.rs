@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::controller::admission::{self, AdmissionError};
 use crate::controller::leadership::{ControllerLeadership, Pending};
-use crate::controller::machine::{Command, Refusal, Reply};
+use crate::controller::machine::{Command, ControllerRefusal, Reply};
 use crate::controller::membership::Membership;
 use crate::controller::peer::message::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, Disown, Origin, PeerRequest, PeerResponse,
@@ -237,13 +237,13 @@ impl Controller {
         &self,
         change: QuorumChange,
         deadline: Monotonic,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ControllerRefusal> {
         let request = |remaining: Duration| PeerRequest::ChangeQuorum {
             change: change.clone(),
             // The leader tells its reason before this node gives up.
             remaining_ms: u64::try_from(remaining.as_millis() * 4 / 5).unwrap_or(u64::MAX),
         };
-        let mut last = Refusal::from(ErrorCode::RequestTimedOut);
+        let mut last = ControllerRefusal::from(ErrorCode::RequestTimedOut);
         loop {
             match self.call_active(deadline, request).await {
                 Ok(PeerResponse::ChangeQuorum(Err(refusal)))
@@ -437,6 +437,9 @@ fn is_not_controller(response: &PeerResponse) -> bool {
         response,
         PeerResponse::Submit(Err(ErrorCode::NotController))
             | PeerResponse::DescribeQuorum(Err(ErrorCode::NotController))
-            | PeerResponse::ChangeQuorum(Err(Refusal { code: ErrorCode::NotController, .. }))
+            | PeerResponse::ChangeQuorum(Err(ControllerRefusal {
+                code: ErrorCode::NotController,
+                ..
+            }))
     )
 }

@@ -15,7 +15,7 @@ pub use crate::controller::heartbeat::BrokerState;
 
 use crate::controller::handle::{Controller, Submitter};
 use crate::controller::heartbeat::{Heartbeats, Round, SessionChange, Step, decide};
-use crate::controller::machine::{Command, Refusal, RegisterBroker, Reply};
+use crate::controller::machine::{Command, ControllerRefusal, RegisterBroker, Reply};
 use crate::controller::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use crate::log::LogDirectory;
 use crate::metadata::{Endpoint, Image};
@@ -333,7 +333,7 @@ fn registration_now(options: &LifecycleOptions, shared: &Shared) -> RegisterBrok
 }
 
 /// Returns the problem and the advice in one line.
-fn refused_for_good(options: &LifecycleOptions, refusal: &Refusal) -> String {
+fn refused_for_good(options: &LifecycleOptions, refusal: &ControllerRefusal) -> String {
     let advice = match refusal.code {
         ErrorCode::InconsistentClusterId => {
             let paths = options.directories.iter().map(|it| it.path().display().to_string());

@@ -350,7 +350,7 @@ async fn dial(network: &dyn Network, addresses: &[HostPort], patience: Duration)
         for pause in DIALS_MS {
             dials.push(async move {
                 tokio::time::sleep(Duration::from_millis(pause)).await;
-                (address, network.answers(address).await)
+                (address, network.probe(address).await)
             });
         }
     }

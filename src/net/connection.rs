@@ -18,7 +18,7 @@ use crate::net::frames::{FrameBuffer, FrameError, Progress};
 use crate::net::output::Output;
 use crate::net::responses::ResponseQueue;
 use crate::net::secure::sessions::{SaslReply, Session};
-use crate::net::service::{Answer, Handled, RequestContext, Service};
+use crate::net::service::{Handled, RequestContext, Service, ServiceResponse};
 use crate::net::stopwatch::Stopwatch;
 use crate::net::transport::BoxStream;
 use crate::protocol::codec::Reader;
@@ -255,7 +255,7 @@ impl Connection {
             self.stopwatch.begin(header.api_key);
             if let Some(session) = &mut self.session {
                 if Session::concerns(header.api_key) {
-                    let reply = session.respond(&header, reader.rest().clone());
+                    let reply = session.respond(&header, reader.remaining_bytes().clone());
                     self.respond_to_sign_in(reply)?;
                     continue;
                 }
@@ -265,7 +265,8 @@ impl Connection {
                 }
             }
             let context = self.context_of(&header);
-            let mut phase_one = self.service.handle(context, header, reader.rest().clone());
+            let mut phase_one =
+                self.service.handle(context, header, reader.remaining_bytes().clone());
             drop(reader);
             match futures::poll!(&mut phase_one) {
                 std::task::Poll::Ready(handled) => self.end_phase_one(handled)?,
@@ -278,8 +279,8 @@ impl Connection {
     /// Answers a client that signs in again. If it fails, the connection ends.
     fn respond_to_sign_in(&mut self, reply: SaslReply) -> Result<(), Ended> {
         let (response, refused) = match reply {
-            SaslReply::Response(parts) => (Answer::Response(parts), None),
-            SaslReply::Refused(parts, reason) => (Answer::Response(parts), Some(reason)),
+            SaslReply::Response(parts) => (ServiceResponse::Frame(parts), None),
+            SaslReply::Refused(parts, reason) => (ServiceResponse::Frame(parts), Some(reason)),
             SaslReply::Broken(reason) => return Err(Ended::Closed(reason)),
         };
         self.end_phase_one(Handled::Now(response))?;
@@ -329,7 +330,7 @@ impl Connection {
         self.share = None;
         self.stopwatch.handled(matches!(handled, Handled::Later(..)));
         match handled {
-            Handled::Now(Answer::Close(reason)) => {
+            Handled::Now(ServiceResponse::Close(reason)) => {
                 self.release_responses()?;
                 return Err(Ended::Closed(reason));
             }
@@ -346,19 +347,19 @@ impl Connection {
         while let Some(response) = self.responses.pop() {
             let before = self.output.len();
             let response = match response {
-                Answer::Throttled(response, throttle_time) => {
+                ServiceResponse::Throttled(response, throttle_time) => {
                     self.throttle = Some(Box::pin(tokio::time::sleep(throttle_time)));
                     *response
                 }
                 response => response,
             };
             match response {
-                Answer::Response(parts) => self
+                ServiceResponse::Frame(parts) => self
                     .output
                     .push_frame(parts)
                     .map_err(|error| Ended::Closed(error.to_string()))?,
-                Answer::None | Answer::Throttled(..) => {}
-                Answer::Close(reason) => return Err(Ended::Closed(reason)),
+                ServiceResponse::None | ServiceResponse::Throttled(..) => {}
+                ServiceResponse::Close(reason) => return Err(Ended::Closed(reason)),
             }
             self.stopwatch.responded(self.output.len() - before);
         }
@@ -456,7 +457,7 @@ pub fn context(
         is_delegated: false,
         client_id: None,
         client_software: Arc::new(OnceLock::new()),
-        losses_told: Arc::default(),
+        lost_brokers_reported: Arc::default(),
         requests,
     }
 }

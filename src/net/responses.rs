@@ -12,11 +12,11 @@ use std::task::{Context, Poll};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::net::service::{Answer, Begins};
+use crate::net::service::{Begins, ServiceResponse};
 
 /// A response that is not ready.
 struct Waiting {
-    future: BoxFuture<'static, Answer>,
+    future: BoxFuture<'static, ServiceResponse>,
     begins: Begins,
     has_begun: bool,
     /// The size of its request, if it begins in turn.
@@ -25,7 +25,7 @@ struct Waiting {
 
 /// The state of a request's response.
 enum Slot {
-    Ready(Answer),
+    Ready(ServiceResponse),
     Waiting(Waiting),
 }
 
@@ -41,7 +41,7 @@ pub struct ResponseQueue {
 
 impl ResponseQueue {
     /// Adds the response to the next request.
-    pub fn push(&mut self, response: Answer) {
+    pub fn push(&mut self, response: ServiceResponse) {
         self.ready_bytes += response.size_bytes();
         self.slots.push_back(Slot::Ready(response));
     }
@@ -49,7 +49,7 @@ impl ResponseQueue {
     /// Adds the response to the next request, which is ready once `future` completes.
     pub fn push_later(
         &mut self,
-        future: BoxFuture<'static, Answer>,
+        future: BoxFuture<'static, ServiceResponse>,
         begins: Begins,
         request_bytes: usize,
     ) {
@@ -65,7 +65,7 @@ impl ResponseQueue {
     }
 
     /// Takes the next response in order, if it is ready.
-    pub fn pop(&mut self) -> Option<Answer> {
+    pub fn pop(&mut self) -> Option<ServiceResponse> {
         match self.slots.pop_front()? {
             Slot::Ready(response) => {
                 self.ready_bytes -= response.size_bytes();
@@ -152,17 +152,19 @@ mod tests {
     use super::*;
     use crate::protocol::codec::Part;
 
-    fn response(text: &'static str) -> Answer {
-        Answer::Response(vec![Bytes::from_static(text.as_bytes()).into()])
+    fn response(text: &'static str) -> ServiceResponse {
+        ServiceResponse::Frame(vec![Bytes::from_static(text.as_bytes()).into()])
     }
 
     fn popped(responses: &mut ResponseQueue) -> Vec<String> {
         let mut texts = Vec::new();
         while let Some(next) = responses.pop() {
             texts.push(match next {
-                Answer::Response(parts) => String::from_utf8(Part::join(&parts).into()).unwrap(),
-                Answer::Throttled(..) | Answer::None => "-".to_owned(),
-                Answer::Close(reason) => reason,
+                ServiceResponse::Frame(parts) => {
+                    String::from_utf8(Part::join(&parts).into()).unwrap()
+                }
+                ServiceResponse::Throttled(..) | ServiceResponse::None => "-".to_owned(),
+                ServiceResponse::Close(reason) => reason,
             });
         }
         texts
@@ -176,7 +178,7 @@ mod tests {
         responses.push_later(Box::pin(async { wait_first.await.unwrap() }), Begins::Soon, 1);
         responses.push(response("second"));
         responses.push_later(Box::pin(async { wait_third.await.unwrap() }), Begins::Soon, 1);
-        responses.push(Answer::None);
+        responses.push(ServiceResponse::None);
         assert_eq!((popped(&mut responses), responses.ready_bytes()), (vec![], 6));
         third.send(response("third")).unwrap();
         responses.wait(100).await;

@@ -8,7 +8,9 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 pub use crate::net::admission::{Class, ConnectionRefusal, ServerLimits};
-pub use crate::net::service::{Answer, Begins, ClientSoftware, Handled, RequestContext, Service};
+pub use crate::net::service::{
+    Begins, ClientSoftware, Handled, RequestContext, Service, ServiceResponse,
+};
 
 use crate::meters::Requests;
 use crate::net::admission::{Admission, ConnectionSlot, Eviction};
@@ -83,8 +85,8 @@ impl Server {
             stage
         };
         let admission = Arc::clone(&self.admission);
-        let door = Door { name, class, entrance, service, admission, stage };
-        self.listeners.lock().spawn(door.keep(listener));
+        let acceptor = Acceptor { name, class, entrance, service, admission, stage };
+        self.listeners.lock().spawn(acceptor.accept_connections(listener));
     }
 
     /// Closes one listener. Its connections finish the requests that have started, then end.
@@ -193,7 +195,7 @@ fn note_panic(ended: Result<(), tokio::task::JoinError>) {
 
 /// A listener with all that its connections need.
 #[derive(Clone)]
-struct Door {
+struct Acceptor {
     name: Arc<str>,
     class: Class,
     entrance: SharedEntrance,
@@ -202,9 +204,9 @@ struct Door {
     stage: watch::Receiver<Stage>,
 }
 
-impl Door {
+impl Acceptor {
     /// Accepts connections until the server stops, then waits for them to end.
-    async fn keep(mut self, listener: Box<dyn Listener>) {
+    async fn accept_connections(mut self, listener: Box<dyn Listener>) {
         let mut connections = JoinSet::new();
         let mut full = false;
         loop {
@@ -303,7 +305,7 @@ impl Door {
                 }
             }
         }
-        let Door { name, service, admission, stage, .. } = self;
+        let Acceptor { name, service, admission, stage, .. } = self;
         let connection =
             Connection::new(stream, frames, service, admission, context, stage, slot, session);
         log_end(&name, peer, &connection.run().await);

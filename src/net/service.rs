@@ -32,7 +32,7 @@ pub struct RequestContext {
     /// The client's software, once an ApiVersions request has named it.
     pub client_software: Arc<OnceLock<ClientSoftware>>,
     /// The lost brokers of which this connection's consumer has already heard.
-    pub losses_told: Arc<AtomicU64>,
+    pub lost_brokers_reported: Arc<AtomicU64>,
     /// The counters of the requests.
     pub requests: Arc<Requests>,
 }
@@ -78,10 +78,10 @@ pub trait Service: Send + Sync + 'static {
 /// The result of a request's first phase.
 pub enum Handled {
     /// The response.
-    Now(Answer),
+    Now(ServiceResponse),
     /// A future of the response. The futures of one connection run concurrently; their responses
     /// leave in the order of the requests. All are dropped with the connection.
-    Later(BoxFuture<'static, Answer>, Begins),
+    Later(BoxFuture<'static, ServiceResponse>, Begins),
 }
 
 /// The time at which the future of a response is polled first. From then on it is polled until it
@@ -97,24 +97,24 @@ pub enum Begins {
 
 /// The response to a request.
 #[derive(Debug)]
-pub enum Answer {
+pub enum ServiceResponse {
     /// A response with its header, without the frame's length.
-    Response(Vec<Part>),
+    Frame(Vec<Part>),
     /// No response: for a produce request with acks=0.
     None,
     /// That response, and then nothing is read from the client for a while: it is over its quota.
-    Throttled(Box<Answer>, Duration),
+    Throttled(Box<ServiceResponse>, Duration),
     /// Closes the connection, for this reason, which is logged.
     Close(String),
 }
 
-impl Answer {
+impl ServiceResponse {
     /// The number of bytes to send.
     pub fn size_bytes(&self) -> usize {
         match self {
-            Answer::Response(parts) => parts.iter().map(Part::len).sum(),
-            Answer::Throttled(response, _) => response.size_bytes(),
-            Answer::None | Answer::Close(_) => 0,
+            ServiceResponse::Frame(parts) => parts.iter().map(Part::len).sum(),
+            ServiceResponse::Throttled(response, _) => response.size_bytes(),
+            ServiceResponse::None | ServiceResponse::Close(_) => 0,
         }
     }
 }

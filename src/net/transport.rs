@@ -31,7 +31,7 @@ pub trait Network: Send + Sync + fmt::Debug + 'static {
 
     /// Checks that the machine at `address` answers: `Ok` if something listens, `ConnectionRefused`
     /// if not. The machine answers even for a process that hangs.
-    fn answers<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
+    fn probe<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move { self.connect(address).await.map(drop) })
     }
 

@@ -189,7 +189,7 @@ fn request_headers_of_unknown_apis_and_versions_are_decoded() {
             client_id: is_named.then(|| "c".into()),
         };
         assert_eq!(decode_request_header(&mut reader), Ok(expected), "{about}");
-        assert_eq!(reader.rest(), &[42][..], "{about}");
+        assert_eq!(reader.remaining_bytes(), &[42][..], "{about}");
         for short in 0..length {
             let cut = decode_request_header(&mut Reader::new(frame.slice(..short)));
             assert!(cut.is_err(), "{about}: {short} bytes pass");

@@ -42,7 +42,7 @@ macro_rules! table {
             $({
                 type ApiRequest = messages::$api::$request;
                 if key == ApiRequest::API.code() && ApiRequest::VERSIONS.contains(&version) {
-                    again::<ApiRequest>(reader.rest().clone(), version);
+                    again::<ApiRequest>(reader.remaining_bytes().clone(), version);
                 }
             })*
         }
@@ -55,7 +55,7 @@ macro_rules! table {
             }
             let mut reader = Reader::new(bytes);
             if decode_response_header(ApiRequest::API, version, &mut reader).is_ok() {
-                again::<messages::$api::$response>(reader.rest().clone(), version);
+                again::<messages::$api::$response>(reader.remaining_bytes().clone(), version);
             }
         }),*];
 

@@ -14,7 +14,7 @@ use crate::broker::handlers::guards::{Complete, Guarded, Verdict};
 use crate::broker::security::Rights;
 use crate::broker::security::limits::Charge;
 use crate::meters::Requests;
-use crate::net::server::{Answer, Begins, Handled, RequestContext};
+use crate::net::server::{Begins, Handled, RequestContext, ServiceResponse};
 use crate::protocol::codec::{EncodeError, EncodedElements, Message, Reader, Writer};
 use crate::protocol::header::{RequestHeader, encode_response_header};
 use crate::protocol::{ApiKey, Request};
@@ -140,10 +140,12 @@ impl DispatchRow {
 }
 
 /// Reads a request, or returns the answer that closes its connection.
-pub(super) fn decode<R: Request>(body: Bytes, version: i16) -> Result<R, Answer> {
+pub(super) fn decode<R: Request>(body: Bytes, version: i16) -> Result<R, ServiceResponse> {
     R::decode(&mut Reader::new(body), version).map_err(|error| {
         let api = R::API;
-        Answer::Close(format!("a {api:?} request of version {version} cannot be read: {error}"))
+        ServiceResponse::Close(format!(
+            "a {api:?} request of version {version} cannot be read: {error}"
+        ))
     })
 }
 
@@ -173,7 +175,7 @@ pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
             Verdict::Pass => {}
             Verdict::Amend(complete) => responder.complete.push(complete),
             Verdict::Refuse(response) => return Handled::Now(responder.respond(response)),
-            Verdict::Close(reason) => return Handled::Now(Answer::Close(reason)),
+            Verdict::Close(reason) => return Handled::Now(ServiceResponse::Close(reason)),
         }
     }
     let outcome = handle(Call { context, version, request, rights }).await;
@@ -188,7 +190,7 @@ pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
             Handled::Later(async move { responder.respond(response.await) }.boxed(), begins)
         }
         Outcome::Silence => Handled::Now(responder.silence()),
-        Outcome::Close(reason) => Handled::Now(Answer::Close(reason)),
+        Outcome::Close(reason) => Handled::Now(ServiceResponse::Close(reason)),
     }
 }
 
@@ -205,7 +207,7 @@ struct Responder<R: Request> {
 }
 
 impl<R: Request> Responder<R> {
-    fn respond(self, mut response: R::Response) -> Answer {
+    fn respond(self, mut response: R::Response) -> ServiceResponse {
         let mut this = self;
         std::mem::take(&mut this.complete).into_iter().for_each(|complete| complete(&mut response));
         let writer = match this.encode(&response, Duration::ZERO) {
@@ -215,7 +217,7 @@ impl<R: Request> Responder<R> {
                     response = failure;
                     writer
                 }
-                Err(reason) => return Answer::Close(reason),
+                Err(reason) => return ServiceResponse::Close(reason),
             },
         };
         for (code, times) in writer.errors() {
@@ -223,13 +225,14 @@ impl<R: Request> Responder<R> {
         }
         let throttle_time = this.charge(writer.len());
         if throttle_time.is_zero() {
-            return Answer::Response(writer.into_parts());
+            return ServiceResponse::Frame(writer.into_parts());
         }
         match this.encode(&response, throttle_time) {
-            Ok(throttled) => {
-                Answer::Throttled(Box::new(Answer::Response(throttled.into_parts())), throttle_time)
-            }
-            Err(error) => Answer::Close(error.to_string()),
+            Ok(throttled) => ServiceResponse::Throttled(
+                Box::new(ServiceResponse::Frame(throttled.into_parts())),
+                throttle_time,
+            ),
+            Err(error) => ServiceResponse::Close(error.to_string()),
         }
     }
 
@@ -248,10 +251,12 @@ impl<R: Request> Responder<R> {
             .ok_or_else(|| format!("the {api:?} response of version {version} cannot be encoded"))
     }
 
-    fn silence(&self) -> Answer {
+    fn silence(&self) -> ServiceResponse {
         match self.charge(0) {
-            Duration::ZERO => Answer::None,
-            throttle_time => Answer::Throttled(Box::new(Answer::None), throttle_time),
+            Duration::ZERO => ServiceResponse::None,
+            throttle_time => {
+                ServiceResponse::Throttled(Box::new(ServiceResponse::None), throttle_time)
+            }
         }
     }
 

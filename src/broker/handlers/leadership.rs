@@ -9,7 +9,7 @@ use futures::FutureExt;
 
 use crate::broker::handlers::dispatch::DispatchRow;
 use crate::controller::lifecycle::BrokerLifecycle;
-use crate::net::server::{Answer, Begins, Handled};
+use crate::net::server::{Begins, Handled, ServiceResponse};
 use crate::types::Monotonic;
 
 /// The pause between two checks while it is in doubt.
@@ -49,16 +49,16 @@ fn checking_leadership(mut row: DispatchRow, broker: &Arc<BrokerLifecycle>) -> D
 }
 
 async fn once_confirmed(
-    answer: Answer,
+    answer: ServiceResponse,
     received_at: Monotonic,
     broker: Arc<BrokerLifecycle>,
-) -> Answer {
+) -> ServiceResponse {
     loop {
         match broker.may_answer(received_at) {
             Some(true) => return answer,
             Some(false) => {
                 let reason = "another broker may have taken this one's place meanwhile";
-                return Answer::Close(reason.to_owned());
+                return ServiceResponse::Close(reason.to_owned());
             }
             None => tokio::time::sleep(POLL_INTERVAL).await,
         }

@@ -1,12 +1,12 @@
 //! Encodes refusals, for all responses that have a result for each item.
 
-use crate::controller::machine::Refusal;
+use crate::controller::machine::ControllerRefusal;
 use crate::protocol::codec::Str;
 
 /// Returns Kafka's error code, 0 if nothing was refused, and a sentence for people.
-pub(super) fn code_and_message(result: Result<(), Refusal>) -> (i16, Option<Str>) {
+pub(super) fn code_and_message(result: Result<(), ControllerRefusal>) -> (i16, Option<Str>) {
     match result {
         Ok(()) => (0, None),
-        Err(Refusal { code, message }) => (code.code(), Some(message.into())),
+        Err(ControllerRefusal { code, message }) => (code.code(), Some(message.into())),
     }
 }

@@ -152,7 +152,7 @@ impl Writer {
             is_delegated: false,
             client_id: Some(ADMIN_CLIENT.to_owned()),
             client_software: Arc::default(),
-            losses_told: Arc::default(),
+            lost_brokers_reported: Arc::default(),
             requests: Arc::default(),
         }
     }

@@ -15,7 +15,7 @@ use tracing_subscriber::fmt::MakeWriter;
 
 use crate::broker::logging::kafka_names::KAFKA_NAMES;
 use crate::broker::logging::log_lines::LogLines;
-use crate::controller::machine::Refusal;
+use crate::controller::machine::ControllerRefusal;
 use crate::types::ErrorCode;
 
 /// Kafka's name for the logger above all others.
@@ -298,18 +298,18 @@ impl Loggers {
         &self,
         changes: &[(String, LevelChange)],
         validate_only: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ControllerRefusal> {
         let mut levels = self.levels.lock();
         let loggers = levels.loggers();
         let mut next = levels.clone();
         for (name, change) in changes {
             if let LevelChange::Other(operation) = change {
                 let message = format!("{operation} is not allowed for the BROKER_LOGGER resource");
-                return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+                return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
             }
             let Some(target) = loggers.get(name) else {
                 let message = format!("Logger {name} does not exist!");
-                return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+                return Err(ControllerRefusal::new(ErrorCode::InvalidConfig, message));
             };
             change_one(&mut next, name, target, change)?;
         }
@@ -318,7 +318,7 @@ impl Loggers {
         }
         if let Err(why) = (self.apply)(&next.directives()) {
             let message = format!("The levels cannot be changed: {why}");
-            return Err(Refusal::new(ErrorCode::UnknownServerError, message));
+            return Err(ControllerRefusal::new(ErrorCode::UnknownServerError, message));
         }
         *levels = next;
         drop(levels);
@@ -347,7 +347,7 @@ fn change_one(
     name: &str,
     target: &str,
     change: &LevelChange,
-) -> Result<(), Refusal> {
+) -> Result<(), ControllerRefusal> {
     match change {
         LevelChange::Set(text) => {
             let Some(level) = Level::settable(text) else {
@@ -355,13 +355,13 @@ fn change_one(
                     "Cannot set the log level of {name} to {text} as it is not a supported log \
                      level. Valid log levels are {SETTABLE}"
                 );
-                return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+                return Err(ControllerRefusal::new(ErrorCode::InvalidConfig, message));
             };
             levels.of.insert(target.to_owned(), level);
         }
         LevelChange::Delete if name == ROOT => {
             let message = format!("Removing the log level of the {ROOT} logger is not allowed");
-            return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+            return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
         }
         LevelChange::Delete => {
             levels.of.remove(target);

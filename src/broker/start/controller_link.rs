@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::controller::machine::{Command, Refusal, Reply};
+use crate::controller::machine::{Command, ControllerRefusal, Reply};
 use crate::controller::{Controller, QuorumChange, Submitter};
 use crate::metadata::{Image, MetadataSource};
 use crate::net::server::RequestContext;
@@ -68,7 +68,11 @@ impl ControllerLink {
     ///
     /// # Errors
     /// The leader refuses, or could not be asked within `wait`.
-    pub async fn change_quorum(&self, change: QuorumChange, wait: Duration) -> Result<(), Refusal> {
+    pub async fn change_quorum(
+        &self,
+        change: QuorumChange,
+        wait: Duration,
+    ) -> Result<(), ControllerRefusal> {
         self.controller.change_quorum(change, self.clock.monotonic().plus(wait)).await
     }
 

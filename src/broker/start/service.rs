@@ -19,7 +19,7 @@ use crate::broker::security::{Authority, Limits};
 use crate::controller::Controller;
 use crate::controller::peer::MAGIC;
 use crate::net::BoxStream;
-use crate::net::server::{Answer, Handled, RequestContext, Service};
+use crate::net::server::{Handled, RequestContext, Service, ServiceResponse};
 use crate::protocol::ApiKey;
 use crate::protocol::header::{RequestHeader, encode_unsupported_api_versions};
 use crate::security::acl::Operation;
@@ -61,8 +61,10 @@ impl KafkaService {
             let served = self.api_versions.response(0);
             return Handled::Now(
                 match encode_unsupported_api_versions(header.correlation_id, served) {
-                    Ok(parts) => Answer::Response(parts),
-                    Err(error) => Answer::Close(format!("what is served cannot be told: {error}")),
+                    Ok(parts) => ServiceResponse::Frame(parts),
+                    Err(error) => {
+                        ServiceResponse::Close(format!("what is served cannot be told: {error}"))
+                    }
                 },
             );
         }
@@ -75,7 +77,7 @@ impl KafkaService {
                 entry.advertised.end(),
             ),
         };
-        Handled::Now(Answer::Close(reason))
+        Handled::Now(ServiceResponse::Close(reason))
     }
 }
 
@@ -157,7 +159,9 @@ impl Service for NodeService {
         async move {
             match opened.wait_for(|open| *open).await {
                 Ok(_) => {}
-                Err(_) => return Handled::Now(Answer::Close("the broker stops".to_owned())),
+                Err(_) => {
+                    return Handled::Now(ServiceResponse::Close("the broker stops".to_owned()));
+                }
             }
             kafka.handle(context, header, body).await
         }

@@ -23,7 +23,7 @@ use crate::broker::{BrokerConfig, StartError};
 use crate::log::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::metadata::timeline::Occasion;
 use crate::metadata::{ConfigResource, Image, MetadataRecord};
-use crate::net::server::{Answer, Handled, Service};
+use crate::net::server::{Handled, Service, ServiceResponse};
 use crate::protocol::ApiKey;
 use crate::protocol::header::RequestHeader;
 use crate::protocol::messages::api_versions::ApiVersionsRequest;
@@ -403,9 +403,9 @@ async fn a_closed_gate_keeps_requests_until_it_opens() {
     let mut waiting = service.handle(context(), header(), Default::default());
     assert!((&mut waiting).now_or_never().is_none());
     gate.let_in();
-    assert!(matches!(waiting.await, Handled::Now(Answer::Response(_))));
+    assert!(matches!(waiting.await, Handled::Now(ServiceResponse::Frame(_))));
     let later = service.handle(context(), header(), Default::default()).now_or_never();
-    assert!(matches!(later, Some(Handled::Now(Answer::Response(_)))));
+    assert!(matches!(later, Some(Handled::Now(ServiceResponse::Frame(_)))));
     assert!(service.peer_magic().is_none());
 }
 

@@ -18,7 +18,7 @@ use crate::broker::handlers::guards::Guarded;
 use crate::net::HostPort;
 use crate::net::client::{ClientOptions, Connection};
 use crate::net::secure::{ClientSecurity, Dialer, SecureNetwork};
-use crate::net::server::{Answer, Handled};
+use crate::net::server::{Handled, ServiceResponse};
 use crate::protocol::codec::{Part, Reader};
 use crate::protocol::header::{RequestHeader, decode_response_header};
 use crate::protocol::messages::add_partitions_to_txn::{
@@ -226,12 +226,12 @@ async fn read_errors<R: Guarded<Response: Sync>>(
     };
     let row = DispatchRow::new(Always::<R>(response));
     match row.run(context(), header, body.into_bytes(), Bounds::default()).await {
-        Handled::Now(Answer::Response(parts)) => {
+        Handled::Now(ServiceResponse::Frame(parts)) => {
             let mut reader = Reader::new(Part::join(&parts));
             decode_response_header(R::API, version, &mut reader).unwrap();
             Some(errors(&R::Response::decode(&mut reader, version).unwrap(), version).unwrap())
         }
-        Handled::Now(Answer::Close(_)) => None,
+        Handled::Now(ServiceResponse::Close(_)) => None,
         _ => panic!("version {version} is not answered at once"),
     }
 }

@@ -128,7 +128,7 @@ pub fn context() -> Arc<RequestContext> {
         is_delegated: false,
         client_id: None,
         client_software: Arc::default(),
-        losses_told: Arc::default(),
+        lost_brokers_reported: Arc::default(),
         requests: Arc::default(),
     })
 }

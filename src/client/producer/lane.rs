@@ -195,7 +195,7 @@ impl Lane {
             ..Default::default()
         };
         if options.acks == Acks::None {
-            connection.send_unanswered(&request).await?;
+            connection.send_without_response(&request).await?;
             return Ok(std::future::ready(Ok(Offset::UNKNOWN)).boxed());
         }
         let response = connection.send(&request)?;

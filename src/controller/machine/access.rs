@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 
 use crate::controller::machine::draft::Draft;
-use crate::controller::machine::{AlterAccess, Decision, Refusal, Reply, Situation, tokens};
+use crate::controller::machine::{
+    AlterAccess, ControllerRefusal, Decision, Reply, Situation, tokens,
+};
 use crate::metadata::AccessRecord;
 use crate::metadata::features::{ACCESS_IS_STORED, METADATA_VERSION, level_name};
 use crate::security::acl::{Acl, AclFilter};
@@ -69,14 +71,14 @@ fn delete(situation: &Situation<'_>, draft: &mut Draft, filters: &[AclFilter]) -
     selected
 }
 
-fn check(situation: &Situation<'_>, record: &AccessRecord) -> Result<(), Refusal> {
+fn check(situation: &Situation<'_>, record: &AccessRecord) -> Result<(), ControllerRefusal> {
     let access = &situation.image.access;
     match record {
         AccessRecord::Scram { user, mechanism, credential: None }
             if !access.credentials.contains_key(&(user.clone(), *mechanism)) =>
         {
             let message = "Attempt to delete a user credential that does not exist";
-            Err(Refusal::new(ErrorCode::ResourceNotFound, message))
+            Err(ControllerRefusal::new(ErrorCode::ResourceNotFound, message))
         }
         _ => Ok(()),
     }

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use crate::controller::machine::draft::{Draft, min_isr};
 use crate::controller::machine::settings::Settings;
 use crate::controller::machine::{
-    AlterConfigs, AlteredConfig, ConfigChange, ConfigOperation, Decision, Refusal, Reply, Situation,
+    AlterConfigs, AlteredConfig, ConfigChange, ConfigOperation, ControllerRefusal, Decision, Reply,
+    Situation,
 };
 use crate::metadata::election::{self, Change, Search};
 use crate::metadata::features::{self, CORDONS_ARE_STORED, METADATA_VERSION};
@@ -55,7 +56,7 @@ fn plan(
     situation: &Situation<'_>,
     resource: &ConfigResource,
     change: &ConfigChange,
-) -> Result<Configs, Refusal> {
+) -> Result<Configs, ControllerRefusal> {
     let now = current(situation, resource);
     let next = altered_configs(resource, &now, change)?;
     validate(situation, resource, &now, &next)?;
@@ -64,7 +65,7 @@ fn plan(
         changed(&now, &next).map(|(key, value)| key.len() + value.map_or(0, str::len)).sum();
     if weight > MAX_CHANGE_BYTES {
         let message = format!("The changes to {resource} take more than {MAX_CHANGE_BYTES} bytes.");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
     }
     Ok(next)
 }
@@ -77,7 +78,7 @@ pub fn altered_configs(
     resource: &ConfigResource,
     now: &Configs,
     change: &ConfigChange,
-) -> Result<Configs, Refusal> {
+) -> Result<Configs, ControllerRefusal> {
     match change {
         ConfigChange::Replace(configs) => Ok(configs.iter().cloned().collect()),
         ConfigChange::Incremental(operations) => {
@@ -110,7 +111,7 @@ fn apply(
     configs: &mut Configs,
     key: &str,
     operation: &ConfigOperation,
-) -> Result<(), Refusal> {
+) -> Result<(), ControllerRefusal> {
     let (items, name) = match operation {
         ConfigOperation::Set(value) => {
             configs.insert(key.to_owned(), value.clone());
@@ -125,7 +126,7 @@ fn apply(
     };
     let Some(default) = list_default(resource, key) else {
         let message = format!("Can't {name} to key {key} because its type is not LIST.");
-        return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidConfig, message));
     };
     let split = |list: &str| -> Vec<String> {
         let items = list.split(',').map(str::trim).filter(|item| !item.is_empty());
@@ -169,16 +170,17 @@ fn validate(
     resource: &ConfigResource,
     now: &Configs,
     next: &Configs,
-) -> Result<(), Refusal> {
-    let invalid = |message| Refusal::new(ErrorCode::InvalidConfig, message);
+) -> Result<(), ControllerRefusal> {
+    let invalid = |message| ControllerRefusal::new(ErrorCode::InvalidConfig, message);
     match resource {
         ConfigResource::Topic(name) if name.is_empty() => {
             let message = "Default topic resources are not allowed.";
-            Err(Refusal::new(ErrorCode::InvalidRequest, message))
+            Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message))
         }
         ConfigResource::Topic(name) => {
-            topic_name::validate(name)
-                .map_err(|message| Refusal::new(ErrorCode::InvalidTopicException, message))?;
+            topic_name::validate(name).map_err(|message| {
+                ControllerRefusal::new(ErrorCode::InvalidTopicException, message)
+            })?;
             let configs = next.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
             topic_config::validate(configs).map_err(invalid)
         }
@@ -195,13 +197,13 @@ fn validate(
         }
         ConfigResource::Broker(_) | ConfigResource::DefaultBroker => Ok(()),
         ConfigResource::Group(name) if name.is_empty() => {
-            Err(Refusal::new(ErrorCode::InvalidRequest, "Group name can't be empty."))
+            Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Group name can't be empty."))
         }
         ConfigResource::Group(_) => {
             group_config::validate(next, &situation.options.broker_defaults).map_err(invalid)
         }
         ConfigResource::ClientMetrics(name) => client_metrics_config::validate(name, next)
-            .map_err(|(code, message)| Refusal::new(code, message)),
+            .map_err(|(code, message)| ControllerRefusal::new(code, message)),
     }
 }
 
@@ -212,17 +214,17 @@ fn sets_cordons_too_early(situation: &Situation<'_>, now: &Configs, next: &Confi
         && situation.image.metadata_level() < CORDONS_ARE_STORED
 }
 
-fn exists(situation: &Situation<'_>, resource: &ConfigResource) -> Result<(), Refusal> {
+fn exists(situation: &Situation<'_>, resource: &ConfigResource) -> Result<(), ControllerRefusal> {
     match resource {
         ConfigResource::Topic(name) if situation.image.topic(name).is_none() => {
             let message = format!("The topic '{name}' does not exist.");
-            Err(Refusal::new(ErrorCode::UnknownTopicOrPartition, message))
+            Err(ControllerRefusal::new(ErrorCode::UnknownTopicOrPartition, message))
         }
         ConfigResource::Broker(node)
             if situation.image.broker(*node).is_none() && situation.options.node_id != *node =>
         {
             let message = format!("No node with id {node} found.");
-            Err(Refusal::new(ErrorCode::BrokerIdNotRegistered, message))
+            Err(ControllerRefusal::new(ErrorCode::BrokerIdNotRegistered, message))
         }
         _ => Ok(()),
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::controller::machine::directories::{DirectoryLoads, usable};
 use crate::controller::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
 use crate::controller::machine::{
-    Decision, Note, PreviousRun, Refusal, RegisterBroker, Reply, Situation, replicas,
+    ControllerRefusal, Decision, Note, PreviousRun, RegisterBroker, Reply, Situation, replicas,
 };
 use crate::metadata::features::{Unknown, first_unknown};
 use crate::metadata::{
@@ -127,7 +127,7 @@ fn registration(request: &RegisterBroker, broker_epoch: BrokerEpoch) -> BrokerRe
     }
 }
 
-fn validate(situation: &Situation<'_>, request: &RegisterBroker) -> Result<(), Refusal> {
+fn validate(situation: &Situation<'_>, request: &RegisterBroker) -> Result<(), ControllerRefusal> {
     let image = situation.image;
     let node = request.node_id;
     match (&request.cluster_id, image.cluster_id.as_deref()) {
@@ -140,13 +140,13 @@ fn validate(situation: &Situation<'_>, request: &RegisterBroker) -> Result<(), R
                 .is_some_and(|(former, id)| id == theirs && former == ours) => {}
         (Some(theirs), Some(ours)) if theirs != ours => {
             let message = format!("Expected cluster ID {ours}, but got cluster ID {theirs}");
-            return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));
+            return Err(ControllerRefusal::new(ErrorCode::InconsistentClusterId, message));
         }
         // A voter's directory is bound to the cluster before the first record contains the
         // cluster's id.
         (Some(_), None) => {
             let message = "The cluster is still being formed";
-            return Err(Refusal::new(ErrorCode::NotController, message));
+            return Err(ControllerRefusal::new(ErrorCode::NotController, message));
         }
         (Some(_), Some(_)) | (None, _) => {}
     }
@@ -158,9 +158,10 @@ fn validate(situation: &Situation<'_>, request: &RegisterBroker) -> Result<(), R
     {
         let message = "Another broker is registered with that broker id. If the broker was recently \
                        restarted this should self-resolve once the controller finds the old process dead.";
-        return Err(Refusal::new(ErrorCode::DuplicateBrokerRegistration, message));
+        return Err(ControllerRefusal::new(ErrorCode::DuplicateBrokerRegistration, message));
     }
-    let invalid = |message: String| Err(Refusal::new(ErrorCode::InvalidRegistration, message));
+    let invalid =
+        |message: String| Err(ControllerRefusal::new(ErrorCode::InvalidRegistration, message));
     if node.0 < 0 {
         return invalid(format!("Broker ID {node} is negative"));
     }
@@ -187,7 +188,7 @@ fn validate(situation: &Situation<'_>, request: &RegisterBroker) -> Result<(), R
     check_features(image, request)
 }
 
-fn check_features(image: &Image, request: &RegisterBroker) -> Result<(), Refusal> {
+fn check_features(image: &Image, request: &RegisterBroker) -> Result<(), ControllerRefusal> {
     let Some(Unknown { name, level, min, max }) = first_unknown(&request.features, &image.features)
     else {
         return Ok(());
@@ -196,7 +197,7 @@ fn check_features(image: &Image, request: &RegisterBroker) -> Result<(), Refusal
         "Unable to register because the broker does not support finalized version {level} of \
          {name}. The broker wants a version between {min} and {max}, inclusive."
     );
-    Err(Refusal::new(ErrorCode::UnsupportedVersion, message))
+    Err(ControllerRefusal::new(ErrorCode::UnsupportedVersion, message))
 }
 
 /// Removes a broker for good, so that nothing waits for it any more.

@@ -6,7 +6,7 @@ use crate::controller::machine::directories::DirectoryLoads;
 use crate::controller::machine::draft::Draft;
 use crate::controller::machine::replicas::{self, uuid};
 use crate::controller::machine::{
-    CreatedTopic, Decision, MAX_PARTITION_CHANGES, NewTopic, Refusal, Reply, Situation,
+    ControllerRefusal, CreatedTopic, Decision, MAX_PARTITION_CHANGES, NewTopic, Reply, Situation,
     TopicSummary,
 };
 use crate::metadata::{
@@ -38,7 +38,7 @@ pub(super) fn create(
     let mut results = Vec::with_capacity(topics.len());
     for (index, topic) in topics.iter().enumerate() {
         let result = if counts[topic.name.as_str()] > 1 {
-            Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+            Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
             plan(situation, topic, index, &accepted, &mut loads)
         };
@@ -102,12 +102,12 @@ fn plan(
     index: usize,
     accepted: &[&str],
     loads: &mut DirectoryLoads<'_>,
-) -> Result<Plan, Refusal> {
+) -> Result<Plan, ControllerRefusal> {
     check_name(situation.image, &topic.name, accepted)?;
     topic_config::validate(
         topic.configs.iter().map(|(key, value)| (key.as_str(), value.as_deref())),
     )
-    .map_err(|message| Refusal::new(ErrorCode::InvalidConfig, message))?;
+    .map_err(|message| ControllerRefusal::new(ErrorCode::InvalidConfig, message))?;
     let seed = situation.seed.rotate_left(u32::try_from(index % 128).unwrap_or(0));
     let topic_id = TopicId(uuid(seed, index));
     let assigned = if topic.assignments.is_empty() {
@@ -119,24 +119,24 @@ fn plan(
     Ok(Plan { topic_id, partitions })
 }
 
-fn check_name(image: &Image, name: &str, accepted: &[&str]) -> Result<(), Refusal> {
+fn check_name(image: &Image, name: &str, accepted: &[&str]) -> Result<(), ControllerRefusal> {
     if name == topic_name::CLUSTER_METADATA {
         let message = format!("Creation of internal topic {name} is prohibited.");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
     }
     if let Err(message) = topic_name::validate(name) {
-        return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidTopicException, message));
     }
     if image.topic(name).is_some() {
         let message = format!("Topic '{name}' already exists.");
-        return Err(Refusal::new(ErrorCode::TopicAlreadyExists, message));
+        return Err(ControllerRefusal::new(ErrorCode::TopicAlreadyExists, message));
     }
     if topic_name::may_collide(name) {
         let existing = image.topics.keys().map(TopicName::as_str);
         let other = existing.chain(accepted.iter().copied()).find(|o| topic_name::collide(name, o));
         if let Some(other) = other {
             let message = format!("Topic '{name}' collides with existing topic: {other}");
-            return Err(Refusal::new(ErrorCode::InvalidTopicException, message));
+            return Err(ControllerRefusal::new(ErrorCode::InvalidTopicException, message));
         }
     }
     Ok(())
@@ -146,14 +146,14 @@ fn placed(
     situation: &Situation<'_>,
     topic: &NewTopic,
     seed: u128,
-) -> Result<Vec<Vec<NodeId>>, Refusal> {
+) -> Result<Vec<Vec<NodeId>>, ControllerRefusal> {
     if topic.replication_factor < -1 || topic.replication_factor == 0 {
         let message = "Replication factor must be larger than 0, or -1 to use the default value.";
-        return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidReplicationFactor, message));
     }
     if topic.num_partitions < -1 || topic.num_partitions == 0 {
         let message = "Number of partitions was set to an invalid non-positive value.";
-        return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidPartitions, message));
     }
     let options = situation.options;
     let default = |value, default| if value == -1 { default } else { value };
@@ -163,11 +163,14 @@ fn placed(
     replicas::place(situation, usize::try_from(count).unwrap_or(0), factor, seed)
 }
 
-fn manual(situation: &Situation<'_>, topic: &NewTopic) -> Result<Vec<Vec<NodeId>>, Refusal> {
+fn manual(
+    situation: &Situation<'_>,
+    topic: &NewTopic,
+) -> Result<Vec<Vec<NodeId>>, ControllerRefusal> {
     let both = |what| {
         let message =
             format!("A manual partition assignment was specified, but {what} was not set to -1.");
-        Err(Refusal::new(ErrorCode::InvalidRequest, message))
+        Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message))
     };
     if topic.replication_factor != -1 {
         return both("replication factor");
@@ -181,12 +184,12 @@ fn manual(situation: &Situation<'_>, topic: &NewTopic) -> Result<Vec<Vec<NodeId>
         if by_index.insert(index, assignment.replicas.clone()).is_some() {
             let message =
                 format!("Found multiple manual partition assignments for partition {index}");
-            return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+            return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
         }
     }
     if !by_index.keys().zip(0..).all(|(index, wanted)| index.0 == wanted) {
         let message = "partitions should be a consecutive 0-based integer sequence";
-        return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
     let assigned: Vec<_> = by_index.into_values().collect();
     let factor = assigned.first().map_or(0, Vec::len);

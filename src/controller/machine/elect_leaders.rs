@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::controller::machine::draft::{Draft, cause_of, min_isr};
 use crate::controller::machine::{
-    Decision, ElectedLeader, ElectionType, Refusal, Reply, Situation,
+    ControllerRefusal, Decision, ElectedLeader, ElectionType, Reply, Situation,
 };
 use crate::metadata::election::{self, Change, Outcome, Search};
 use crate::metadata::{Cause, Partition, Topic};
@@ -48,8 +48,8 @@ fn elect_one(
     draft: &mut Draft,
     election: ElectionType,
     wanted: &TopicPartition,
-) -> Result<(), Refusal> {
-    let unknown = |message| Refusal::new(ErrorCode::UnknownTopicOrPartition, message);
+) -> Result<(), ControllerRefusal> {
+    let unknown = |message| ControllerRefusal::new(ErrorCode::UnknownTopicOrPartition, message);
     let topic = situation
         .image
         .topic(&wanted.topic)
@@ -62,7 +62,7 @@ fn elect_one(
         ElectionType::Unclean => partition.leader.is_some(),
     };
     if needless {
-        return Err(Refusal::from(ErrorCode::ElectionNotNeeded));
+        return Err(ControllerRefusal::from(ErrorCode::ElectionNotNeeded));
     }
     let (search, code) = match election {
         ElectionType::Preferred => (Search::Preferred, ErrorCode::PreferredLeaderNotAvailable),
@@ -76,7 +76,7 @@ fn elect_one(
         }
     });
     let Some(outcome) = outcome else {
-        return Err(Refusal::from(code));
+        return Err(ControllerRefusal::from(code));
     };
     let cause = cause_of(&outcome, Cause::ElectionRequested);
     draft.push_partition(topic, wanted.partition, outcome.partition, cause);

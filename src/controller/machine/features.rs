@@ -3,7 +3,7 @@
 
 use crate::controller::machine::draft::Draft;
 use crate::controller::machine::{
-    Decision, FeatureUpdate, FeatureUpdateKind, Refusal, Reply, Situation,
+    ControllerRefusal, Decision, FeatureUpdate, FeatureUpdateKind, Reply, Situation,
 };
 use crate::metadata::features::{self, METADATA_VERSION, level_name, range};
 use crate::metadata::{FeatureRange, MetadataRecord};
@@ -22,7 +22,7 @@ pub(super) fn update(
             let message = format!(
                 "The update failed for all features since the following feature had an error: {reason}"
             );
-            let refusal = Refusal::new(ErrorCode::InvalidUpdateVersion, message);
+            let refusal = ControllerRefusal::new(ErrorCode::InvalidUpdateVersion, message);
             return Draft::default().reply(Reply::Refused(refusal));
         }
         if update.level != level && !validate_only {

@@ -62,8 +62,8 @@ pub use decision::{Decision, MAX_PARTITION_CHANGES};
 pub use directories::is_dispensable;
 pub use once::decide_once;
 pub use reply::{
-    AlteredConfig, AlteredPartition, CreatedPartitions, CreatedTopic, DeletedTopic, ElectedLeader,
-    ReassignedPartition, Refusal, Reply, TopicSummary,
+    AlteredConfig, AlteredPartition, ControllerRefusal, CreatedPartitions, CreatedTopic,
+    DeletedTopic, ElectedLeader, ReassignedPartition, Reply, TopicSummary,
 };
 pub use situation::{Liveness, LogEnds, Members, Note, Options, ReportedLogEnd, Situation};
 

@@ -6,8 +6,8 @@
 use uuid::Uuid;
 
 use crate::controller::machine::{
-    AlterAccess, AlteredConfig, Command, CreatedPartitions, CreatedTopic, Decision, DeletedTopic,
-    Refusal, Reply, Situation, TopicRef, TopicSummary, decide,
+    AlterAccess, AlteredConfig, Command, ControllerRefusal, CreatedPartitions, CreatedTopic,
+    Decision, DeletedTopic, Reply, Situation, TopicRef, TopicSummary, decide,
 };
 use crate::metadata::{DoneCommand, MetadataRecord};
 use crate::types::{ErrorCode, TopicId};
@@ -51,7 +51,7 @@ impl Command {
 
 /// Returns the result of each part of a command.
 fn results(reply: &Reply) -> Vec<ErrorCode> {
-    fn code<T>(result: &Result<T, Refusal>) -> ErrorCode {
+    fn code<T>(result: &Result<T, ControllerRefusal>) -> ErrorCode {
         result.as_ref().err().map_or(ErrorCode::None, |refusal| refusal.code)
     }
     match reply {
@@ -69,7 +69,7 @@ fn results(reply: &Reply) -> Vec<ErrorCode> {
 fn reply_again(situation: &Situation<'_>, command: &Command, done: &DoneCommand) -> Reply {
     let mut results = done.results.iter().map(|code| match code {
         ErrorCode::None => Ok(()),
-        code => Err(Refusal::from(*code)),
+        code => Err(ControllerRefusal::from(*code)),
     });
     let mut next = move || results.next().unwrap_or(Ok(()));
     match command {

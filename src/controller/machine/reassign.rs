@@ -9,8 +9,8 @@ use crate::controller::machine::directories::DirectoryLoads;
 use crate::controller::machine::draft::{Draft, min_isr};
 use crate::controller::machine::settings::Settings;
 use crate::controller::machine::{
-    Decision, MAX_PARTITION_CHANGES, NewReplicas, ReassignedPartition, Refusal, Reply, Situation,
-    replicas,
+    ControllerRefusal, Decision, MAX_PARTITION_CHANGES, NewReplicas, ReassignedPartition, Reply,
+    Situation, replicas,
 };
 use crate::metadata::election::{self, Change, Search};
 use crate::metadata::{Cause, Partition, Topic};
@@ -31,7 +31,7 @@ pub(super) fn reassign(
             true => begin(situation, &mut draft, &mut loads, wanted, may_change_factor),
             false => {
                 let message = format!("{topic_partition} stands in the request twice");
-                Err(Refusal::new(ErrorCode::InvalidRequest, message))
+                Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message))
             }
         };
         ReassignedPartition { topic_partition, result }
@@ -47,8 +47,8 @@ fn begin(
     loads: &mut DirectoryLoads<'_>,
     wanted: NewReplicas,
     may_change_factor: bool,
-) -> Result<(), Refusal> {
-    let unknown = |message| Refusal::new(ErrorCode::UnknownTopicOrPartition, message);
+) -> Result<(), ControllerRefusal> {
+    let unknown = |message| ControllerRefusal::new(ErrorCode::UnknownTopicOrPartition, message);
     let (name, index) = (&wanted.topic_partition.topic, wanted.topic_partition.partition);
     let topic = situation
         .image
@@ -70,7 +70,7 @@ fn begin(
             if factor != target.len() && !may_change_factor {
                 let message =
                     format!("The replication factor is changed from {factor} to {}", target.len());
-                return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+                return Err(ControllerRefusal::new(ErrorCode::InvalidReplicationFactor, message));
             }
             ReplicaSets::on_the_way(partition, &target)
         }
@@ -131,7 +131,7 @@ pub(super) fn cancelled(
     situation: &Situation<'_>,
     topic: &Topic,
     partition: &Partition,
-) -> Result<ReplicaSets, Refusal> {
+) -> Result<ReplicaSets, ControllerRefusal> {
     if !partition.is_reassigned() {
         return Err(ErrorCode::NoReassignmentInProgress.into());
     }
@@ -144,7 +144,7 @@ pub(super) fn cancelled(
              election: none of the former replicas is in sync",
             topic.name
         );
-        return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
     Ok(ReplicaSets { replicas, adding: Vec::new(), removing: Vec::new() })
 }

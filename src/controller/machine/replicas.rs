@@ -1,7 +1,7 @@
 //! The replicas of new partitions: placed by the controller, or chosen by the client.
 
 use crate::controller::machine::directories::DirectoryLoads;
-use crate::controller::machine::{Refusal, Situation};
+use crate::controller::machine::{ControllerRefusal, Situation};
 use crate::metadata::placement::{self, Candidate, PlacementError};
 use crate::metadata::{BrokerRegistration, Image, Partition, election};
 use crate::types::random::mix;
@@ -13,7 +13,7 @@ pub(super) fn place(
     count: usize,
     factor: i16,
     seed: u128,
-) -> Result<Vec<Vec<NodeId>>, Refusal> {
+) -> Result<Vec<Vec<NodeId>>, ControllerRefusal> {
     let candidates: Vec<Candidate> = situation
         .image
         .brokers
@@ -30,7 +30,7 @@ pub(super) fn place(
     placement::place(&candidates, count, factor, seed).map_err(|error| match error {
         PlacementError::NotPositive(_)
         | PlacementError::AllFenced
-        | PlacementError::TooFewBrokers { .. } => Refusal::new(
+        | PlacementError::TooFewBrokers { .. } => ControllerRefusal::new(
             ErrorCode::InvalidReplicationFactor,
             format!("Unable to replicate the partition {factor} time(s): {error}"),
         ),
@@ -50,10 +50,10 @@ pub(super) fn check_assignments(
     assigned: &[Vec<NodeId>],
     factor: usize,
     kept: &[NodeId],
-) -> Result<(), Refusal> {
+) -> Result<(), ControllerRefusal> {
     let invalid = |fault: String| {
         let message = format!("The manual partition assignment includes {fault}");
-        Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message))
+        Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message))
     };
     let is_cordoned = |node: &NodeId| image.broker(*node).is_some_and(|it| it.is_cordoned());
     for replicas in assigned {
@@ -92,7 +92,7 @@ pub(super) fn registrations(
     assigned: Vec<Vec<NodeId>>,
     first: usize,
     loads: &mut DirectoryLoads<'_>,
-) -> Result<Vec<Partition>, Refusal> {
+) -> Result<Vec<Partition>, ControllerRefusal> {
     let image = situation.image;
     let registration = |(index, replicas): (usize, Vec<NodeId>)| {
         let directories = replicas.iter().map(|&node| loads.place_on(node)).collect();
@@ -102,7 +102,7 @@ pub(super) fn registrations(
                 "All brokers specified in the manual partition assignment for partition {index} \
                  are fenced or in controlled shutdown."
             );
-            Refusal::new(ErrorCode::InvalidReplicaAssignment, message)
+            ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message)
         })
     };
     (first..).zip(assigned).map(registration).collect()

@@ -13,25 +13,25 @@ use crate::types::{
 
 /// The reason why something was not done: Kafka's error code, and a sentence for people.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refusal {
+pub struct ControllerRefusal {
     pub code: ErrorCode,
     /// In Kafka's words, where Kafka has them.
     pub message: String,
 }
 
-impl Refusal {
+impl ControllerRefusal {
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
 }
 
-impl From<ErrorCode> for Refusal {
+impl From<ErrorCode> for ControllerRefusal {
     fn from(code: ErrorCode) -> Self {
         Self::new(code, code.message())
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ControllerRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.code.name(), self.message)
     }
@@ -43,7 +43,7 @@ pub enum Reply {
     /// Done, or nothing had to be done.
     Done,
     /// The command as a whole was refused; nothing changed.
-    Refused(Refusal),
+    Refused(ControllerRefusal),
     /// The broker is registered, and fenced until it asks to be unfenced.
     Registered {
         /// The epoch of the registration.
@@ -70,7 +70,7 @@ pub enum Reply {
     /// The removed rules, in the order of the filters.
     DeletedAcls(Vec<Vec<Acl>>),
     /// Per change, in the order of the request.
-    AlteredAccess(Vec<Result<(), Refusal>>),
+    AlteredAccess(Vec<Result<(), ControllerRefusal>>),
     /// Per partition, in the order of the request.
     ReassignedPartitions(Vec<ReassignedPartition>),
     /// A delegation token.
@@ -79,7 +79,7 @@ pub enum Reply {
 
 impl Reply {
     pub fn refused(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self::Refused(Refusal::new(code, message))
+        Self::Refused(ControllerRefusal::new(code, message))
     }
 }
 
@@ -105,7 +105,7 @@ pub struct AlteredPartition {
 pub struct CreatedTopic {
     pub name: String,
     /// The topic as it was created (or would be), or the reason why it was not.
-    pub result: Result<TopicSummary, Refusal>,
+    pub result: Result<TopicSummary, ControllerRefusal>,
 }
 
 /// A topic as it was created.
@@ -124,21 +124,21 @@ pub struct DeletedTopic {
     pub name: Option<String>,
     /// All zero if it was not given and is not known.
     pub topic_id: TopicId,
-    pub result: Result<(), Refusal>,
+    pub result: Result<(), ControllerRefusal>,
 }
 
 /// The result of adding partitions to one topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreatedPartitions {
     pub topic: String,
-    pub result: Result<(), Refusal>,
+    pub result: Result<(), ControllerRefusal>,
 }
 
 /// The result of one election.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ElectedLeader {
     pub topic_partition: TopicPartition,
-    pub result: Result<(), Refusal>,
+    pub result: Result<(), ControllerRefusal>,
 }
 
 /// The result of giving a partition other replicas.
@@ -146,12 +146,12 @@ pub struct ElectedLeader {
 pub struct ReassignedPartition {
     pub topic_partition: TopicPartition,
     /// Done once the move has begun.
-    pub result: Result<(), Refusal>,
+    pub result: Result<(), ControllerRefusal>,
 }
 
 /// The result of changing one resource's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlteredConfig {
     pub resource: ConfigResource,
-    pub result: Result<(), Refusal>,
+    pub result: Result<(), ControllerRefusal>,
 }

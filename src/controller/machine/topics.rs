@@ -6,8 +6,8 @@ use crate::controller::machine::create_topics::MAX_PARTITIONS_PER_REQUEST;
 use crate::controller::machine::directories::DirectoryLoads;
 use crate::controller::machine::draft::Draft;
 use crate::controller::machine::{
-    CreatedPartitions, Decision, DeletedTopic, NewPartitions, Refusal, Reply, Situation, TopicRef,
-    replicas,
+    ControllerRefusal, CreatedPartitions, Decision, DeletedTopic, NewPartitions, Reply, Situation,
+    TopicRef, replicas,
 };
 use crate::metadata::{Cause, MetadataRecord, Partition, Topic};
 use crate::types::{ErrorCode, PartitionId, TopicId};
@@ -31,9 +31,9 @@ pub(super) fn delete(situation: &Situation<'_>, topics: Vec<TopicRef>) -> Decisi
                 }
             };
             let result = match found {
-                None => Err(Refusal::from(code)),
+                None => Err(ControllerRefusal::from(code)),
                 Some(topic) if deleted.contains(&topic.id) => {
-                    Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+                    Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
                 }
                 Some(topic) => {
                     deleted.push(topic.id);
@@ -61,7 +61,7 @@ pub(super) fn grow(
     let mut results = Vec::with_capacity(topics.len());
     for (nth, wanted) in topics.iter().enumerate() {
         let result = if counts[wanted.topic.as_str()] > 1 {
-            Err(Refusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+            Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
             plan(situation, wanted, nth, &mut loads)
         };
@@ -84,9 +84,9 @@ fn plan<'a>(
     wanted: &NewPartitions,
     nth: usize,
     loads: &mut DirectoryLoads<'_>,
-) -> Result<(&'a Topic, Vec<Partition>), Refusal> {
+) -> Result<(&'a Topic, Vec<Partition>), ControllerRefusal> {
     let Some(topic) = situation.image.topic(&wanted.topic) else {
-        return Err(Refusal::from(ErrorCode::UnknownTopicOrPartition));
+        return Err(ControllerRefusal::from(ErrorCode::UnknownTopicOrPartition));
     };
     let existing = topic.partitions.len();
     let added = i64::from(wanted.count) - i64::try_from(existing).unwrap_or(i64::MAX);
@@ -99,11 +99,11 @@ fn plan<'a>(
                 "The topic {name} currently has {existing} partition(s); {count} would not be an increase."
             )
         };
-        return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidPartitions, message));
     }
     if added > MAX_PARTITIONS_PER_REQUEST {
         let message = "Excessively large number of partitions per request.";
-        return Err(Refusal::new(ErrorCode::PolicyViolation, message));
+        return Err(ControllerRefusal::new(ErrorCode::PolicyViolation, message));
     }
     let added = usize::try_from(added).unwrap_or(0);
     let factor = topic.replication_factor();
@@ -114,7 +114,7 @@ fn plan<'a>(
                  specified.",
                 assignments.len()
             );
-            return Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, message));
+            return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
         }
         Some(assignments) => {
             replicas::check_assignments(situation.image, assignments, factor, &[])?;

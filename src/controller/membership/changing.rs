@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use openraft::ChangeMembers;
 
-use crate::controller::machine::Refusal;
+use crate::controller::machine::ControllerRefusal;
 use crate::controller::membership::view::{Member, MembershipOptions, View};
 use crate::controller::peer::message::QuorumChange;
 use crate::controller::raft::types::MemberNode;
@@ -21,7 +21,7 @@ pub(super) enum Verdict {
     },
     /// The reason why it cannot be done yet.
     Wait(String),
-    Refuse(Refusal),
+    Refuse(ControllerRefusal),
 }
 
 /// Decides on a change. `only_brokers` are the members that cannot vote.
@@ -39,7 +39,7 @@ pub(super) fn judge(
                     "node {node_id} is only a broker: give it process.roles=broker,controller and \
                      a controller listener first"
                 );
-                Err(Refusal::new(ErrorCode::InvalidRequest, message))
+                Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message))
             } else {
                 add_voter(view, node_id, directory_id)
             }
@@ -59,7 +59,11 @@ pub(super) fn judge(
     }
 }
 
-fn add_voter(view: &View, node_id: NodeId, directory_id: DirectoryId) -> Result<Verdict, Refusal> {
+fn add_voter(
+    view: &View,
+    node_id: NodeId,
+    directory_id: DirectoryId,
+) -> Result<Verdict, ControllerRefusal> {
     if let Some((voting, _)) = view.of_node(node_id).find(|(_, member)| member.voter) {
         let message = match *voting == directory_id {
             true => format!("controller {node_id} is a voter already"),
@@ -68,7 +72,7 @@ fn add_voter(view: &View, node_id: NodeId, directory_id: DirectoryId) -> Result<
                  remove that one first"
             ),
         };
-        return Err(Refusal::new(ErrorCode::DuplicateVoter, message));
+        return Err(ControllerRefusal::new(ErrorCode::DuplicateVoter, message));
     }
     let Some(member) = view.members.get(&directory_id).filter(|it| !it.node.is_given_up()) else {
         return Ok(Verdict::Wait(format!(
@@ -79,7 +83,7 @@ fn add_voter(view: &View, node_id: NodeId, directory_id: DirectoryId) -> Result<
     if member.node.node_id != node_id {
         let other = member.node.node_id;
         let message = format!("the metadata directory {directory_id} belongs to node {other}");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
     }
     if view.lags(member) {
         return Ok(Verdict::Wait(format!("controller {node_id} has to catch up first")));
@@ -94,17 +98,17 @@ fn remove_voter(
     view: &View,
     node_id: NodeId,
     directory_id: DirectoryId,
-) -> Result<Verdict, Refusal> {
+) -> Result<Verdict, ControllerRefusal> {
     let found = view.members.get(&directory_id);
     let Some(member) = found.filter(|it| it.voter && it.node.node_id == node_id) else {
         let message = format!(
             "controller {node_id} with the metadata directory {directory_id} is not a voter"
         );
-        return Err(Refusal::new(ErrorCode::VoterNotFound, message));
+        return Err(ControllerRefusal::new(ErrorCode::VoterNotFound, message));
     };
     if view.members.values().filter(|member| member.voter).count() == 1 {
         let message = format!("controller {node_id} is the only voter: add another one first");
-        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+        return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
     }
     // One that runs goes on as an observer; one that is gone would only be waited for.
     let retain = member.is_healthy(options, now);
@@ -117,7 +121,7 @@ fn forget(
     now: Monotonic,
     view: &View,
     node_id: NodeId,
-) -> Result<Verdict, Refusal> {
+) -> Result<Verdict, ControllerRefusal> {
     let members: Vec<(&DirectoryId, &Member)> = view.of_node(node_id).collect();
     let has_vote = members.iter().any(|(_, member)| member.voter);
     if !has_vote && members.iter().any(|(_, member)| member.is_healthy(options, now)) {
@@ -132,12 +136,12 @@ fn forget(
         )
     } else if members.is_empty() {
         let message = format!("Controller ID {node_id} is not currently registered.");
-        return Err(Refusal::new(ErrorCode::ControllerIdNotRegistered, message));
+        return Err(ControllerRefusal::new(ErrorCode::ControllerIdNotRegistered, message));
     } else {
         let gone = members.into_iter().map(|(directory_id, _)| *directory_id).collect();
         return Ok(Verdict::Change { change: ChangeMembers::RemoveNodes(gone), retain: true });
     };
-    Err(Refusal::new(ErrorCode::InvalidRequest, message))
+    Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message))
 }
 
 /// Refuses a change after which no majority of the voters would be healthy.
@@ -146,7 +150,7 @@ fn too_few(
     now: Monotonic,
     view: &View,
     change: &ChangeMembers<DirectoryId, MemberNode>,
-) -> Option<Refusal> {
+) -> Option<ControllerRefusal> {
     let (added, removed) = match change {
         ChangeMembers::AddVoterIds(added) => (added.clone(), BTreeSet::new()),
         ChangeMembers::RemoveVoters(removed) => (BTreeSet::new(), removed.clone()),
@@ -169,7 +173,7 @@ fn too_few(
             then.len(),
             silent.join(", ")
         );
-        Refusal::new(ErrorCode::InvalidRequest, message)
+        ControllerRefusal::new(ErrorCode::InvalidRequest, message)
     })
 }
 

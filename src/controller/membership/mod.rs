@@ -13,7 +13,7 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use parking_lot::Mutex;
 
-use crate::controller::machine::Refusal;
+use crate::controller::machine::ControllerRefusal;
 use crate::controller::membership::changing::Verdict;
 use crate::controller::membership::joining::Step;
 use crate::controller::membership::view::{Member, View};
@@ -131,7 +131,7 @@ impl Membership {
         only_brokers: &BTreeSet<DirectoryId>,
         request: &QuorumChange,
         patience: Duration,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ControllerRefusal> {
         let deadline = self.clock.monotonic().plus(patience);
         loop {
             let metrics = raft.metrics().borrow().clone();
@@ -160,7 +160,7 @@ impl Membership {
                 }
             };
             if self.clock.monotonic() >= deadline {
-                return Err(Refusal::new(ErrorCode::RequestTimedOut, reason));
+                return Err(ControllerRefusal::new(ErrorCode::RequestTimedOut, reason));
             }
             tokio::time::sleep(LOOK_AGAIN).await;
         }

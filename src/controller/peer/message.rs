@@ -14,7 +14,7 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::controller::machine::{Command, Refusal, Reply};
+use crate::controller::machine::{Command, ControllerRefusal, Reply};
 use crate::controller::quorum_info::QuorumInfo;
 use crate::controller::raft::types::{MemberNode, TypeConfig};
 use crate::types::text::client_name;
@@ -86,7 +86,7 @@ pub enum PeerResponse {
     /// Milliseconds for which the node may still rely on this witness; none if the witness has just
     /// heard the node.
     Disowned(Option<u32>),
-    ChangeQuorum(Result<(), Refusal>),
+    ChangeQuorum(Result<(), ControllerRefusal>),
     /// The leader, if the answering node knows one.
     Leader(Option<MemberNode>),
 }

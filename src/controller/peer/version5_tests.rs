@@ -12,10 +12,10 @@ use uuid::Uuid;
 
 use crate::controller::machine::{
     AlterConfigs, AlterPartition, AlterPartitionItem, AlteredConfig, AlteredPartition,
-    AssignedDirectory, Command, ConfigChange, ConfigOperation, CreatedPartitions, CreatedTopic,
-    DeletedTopic, ElectedLeader, ElectionType, FenceCause, IsrMember, LogEnd, NewPartitions,
-    NewTopic, PreviousRun, Refusal, RegisterBroker, RegisteredDirectory, Reply, TopicAssignment,
-    TopicRef, TopicSummary,
+    AssignedDirectory, Command, ConfigChange, ConfigOperation, ControllerRefusal,
+    CreatedPartitions, CreatedTopic, DeletedTopic, ElectedLeader, ElectionType, FenceCause,
+    IsrMember, LogEnd, NewPartitions, NewTopic, PreviousRun, RegisterBroker, RegisteredDirectory,
+    Reply, TopicAssignment, TopicRef, TopicSummary,
 };
 use crate::controller::peer::edge;
 use crate::controller::peer::frame::{decode, frame};
@@ -217,7 +217,7 @@ pub(super) fn requests() -> Vec<PeerRequest> {
 }
 
 pub(super) fn replies() -> Vec<Reply> {
-    let refusal = || Refusal::new(ErrorCode::InvalidRequest, "no");
+    let refusal = || ControllerRefusal::new(ErrorCode::InvalidRequest, "no");
     let (topic_id, partition) = (topic(), PARTITION);
     vec![
         Reply::Done,

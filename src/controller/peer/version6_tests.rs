@@ -19,8 +19,8 @@ use uuid::Uuid;
 
 use super::version5_tests::{self as version5, EPOCH, NODE, body, bytes, directory, hex, member};
 use crate::controller::machine::{
-    AlterAccess, BalanceStep, Command, ElectionType, FeatureUpdate, FeatureUpdateKind, FenceCause,
-    NewReplicas, NewToken, OwnMove, ReassignedPartition, Refusal, Reply,
+    AlterAccess, BalanceStep, Command, ControllerRefusal, ElectionType, FeatureUpdate,
+    FeatureUpdateKind, FenceCause, NewReplicas, NewToken, OwnMove, ReassignedPartition, Reply,
 };
 use crate::controller::peer::edge;
 use crate::controller::peer::frame::{
@@ -198,7 +198,7 @@ fn requests() -> Vec<PeerRequest> {
 /// The answers that version 5 does not know or encodes differently, and those of raft that its test
 /// leaves out.
 fn responses() -> Vec<PeerResponse> {
-    let refusal = || Refusal::new(ErrorCode::InvalidRequest, "no");
+    let refusal = || ControllerRefusal::new(ErrorCode::InvalidRequest, "no");
     let voter = QuorumMember {
         node_id: NODE,
         directory_id: directory(),

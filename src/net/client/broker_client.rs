@@ -105,9 +105,9 @@ impl BrokerClient {
         self.connection(R::API).send(request)
     }
 
-    /// See [`Connection::send_unanswered`].
-    pub async fn send_unanswered<R: Request>(&self, request: &R) -> Result<(), ClientError> {
-        self.connection(R::API).send_unanswered(request).await
+    /// See [`Connection::send_without_response`].
+    pub async fn send_without_response<R: Request>(&self, request: &R) -> Result<(), ClientError> {
+        self.connection(R::API).send_without_response(request).await
     }
 
     /// Returns the highest version that both sides support.

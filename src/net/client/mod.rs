@@ -171,7 +171,7 @@ impl Connection {
 
     /// Sends a request that gets no response: a produce request with acks=0. Waits while the
     /// connection cannot take more.
-    pub async fn send_unanswered<R: Request>(&self, request: &R) -> Result<(), ClientError> {
+    pub async fn send_without_response<R: Request>(&self, request: &R) -> Result<(), ClientError> {
         self.has_sent_without_response.store(true, Ordering::Relaxed);
         let (_, parts) = self.encode(self.version_of::<R>()?, request)?;
         let sent = self.outgoing.send(Outgoing { parts, waiting: None }).await;

@@ -19,7 +19,7 @@ use crate::net::rewound::Rewound;
 use crate::net::secure::sessions::{SaslGate, SaslReply, Session};
 use crate::net::secure::tls::ServerTls;
 use crate::net::secure::trust::fault;
-use crate::net::service::{Answer, Handled, RequestContext, Service};
+use crate::net::service::{Handled, RequestContext, Service, ServiceResponse};
 use crate::net::transport::BoxStream;
 use crate::protocol::codec::{Part, Reader};
 use crate::protocol::header::{RequestHeader, decode_request_header};
@@ -189,7 +189,7 @@ async fn sign_in(
         }
         let mut reader = Reader::new(frame);
         let header = decode_request_header(&mut reader)?;
-        let body = reader.rest().clone();
+        let body = reader.remaining_bytes().clone();
         if header.api_key == ApiKey::ApiVersions.code() {
             let parts = api_versions_response(context, service, header, body).await?;
             send(stream, parts).await?;
@@ -247,9 +247,10 @@ async fn api_versions_response(
     body: Bytes,
 ) -> Result<Vec<Part>, EntranceRefusal> {
     match service.handle(Arc::new(context.clone()), header, body).await {
-        Handled::Now(Answer::Response(parts)) => Ok(parts),
-        Handled::Now(Answer::Close(reason)) => Err(EntranceRefusal::Refused(reason)),
-        Handled::Now(Answer::None | Answer::Throttled(..)) | Handled::Later(..) => {
+        Handled::Now(ServiceResponse::Frame(parts)) => Ok(parts),
+        Handled::Now(ServiceResponse::Close(reason)) => Err(EntranceRefusal::Refused(reason)),
+        Handled::Now(ServiceResponse::None | ServiceResponse::Throttled(..))
+        | Handled::Later(..) => {
             Err(EntranceRefusal::Refused("the versions cannot be told".to_owned()))
         }
     }

@@ -200,8 +200,8 @@ impl Network for SecureNetwork {
         })
     }
 
-    fn answers<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
-        self.inner.answers(address)
+    fn probe<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
+        self.inner.probe(address)
     }
 
     fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {

@@ -24,7 +24,9 @@ use super::sign_in::sign_in;
 use super::*;
 use crate::net::client::{ClientOptions, Connection, SOFTWARE_NAME};
 use crate::net::connection::{Ended, context};
-use crate::net::server::{Answer, Class, Handled, RequestContext, Server, ServerLimits, Service};
+use crate::net::server::{
+    Class, Handled, RequestContext, Server, ServerLimits, Service, ServiceResponse,
+};
 use crate::net::service::{Begins, ClientSoftware};
 use crate::net::transport::{BoxStream, HostPort, Listener, Network, TcpNetwork};
 use crate::protocol::codec::{Message, Writer};
@@ -68,7 +70,7 @@ impl Service for Versions {
         let mut writer = Writer::new();
         encode_response_header(api, header.api_version, header.correlation_id, &mut writer);
         response.encode(&mut writer, header.api_version).unwrap();
-        Box::pin(async move { Handled::Now(Answer::Response(writer.into_parts())) })
+        Box::pin(async move { Handled::Now(ServiceResponse::Frame(writer.into_parts())) })
     }
 }
 

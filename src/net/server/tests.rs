@@ -60,23 +60,23 @@ impl Service for EchoService {
             assert!(["PLAINTEXT", "SECOND"].contains(&&*context.listener));
             let rest = body.slice(1..);
             let correlation_id = Bytes::copy_from_slice(&header.correlation_id.to_be_bytes());
-            let response = Answer::Response(vec![correlation_id.into(), rest.clone().into()]);
+            let response = ServiceResponse::Frame(vec![correlation_id.into(), rest.clone().into()]);
             let gate = echo.gates.lock().remove(&rest);
             let handled = match body[0] {
                 b'n' => Handled::Now(response),
-                b'0' => Handled::Now(Answer::None),
-                b'c' => Handled::Now(Answer::Close("asked to".to_owned())),
-                b'b' => {
-                    Handled::Now(Answer::Response(vec![Bytes::from(vec![0; LARGE_BYTES]).into()]))
-                }
+                b'0' => Handled::Now(ServiceResponse::None),
+                b'c' => Handled::Now(ServiceResponse::Close("asked to".to_owned())),
+                b'b' => Handled::Now(ServiceResponse::Frame(vec![
+                    Bytes::from(vec![0; LARGE_BYTES]).into(),
+                ])),
                 b'w' | b'W' => {
                     let is_large = body[0] == b'W';
                     let waits = async move {
                         let _ = gate.unwrap().await;
                         match is_large {
-                            true => {
-                                Answer::Response(vec![Bytes::from(vec![0; LARGE_BYTES]).into()])
-                            }
+                            true => ServiceResponse::Frame(vec![
+                                Bytes::from(vec![0; LARGE_BYTES]).into(),
+                            ]),
                             false => response,
                         }
                     };

@@ -71,7 +71,7 @@ impl Reader {
     }
 
     /// The bytes that remain.
-    pub fn rest(&self) -> &Bytes {
+    pub fn remaining_bytes(&self) -> &Bytes {
         &self.bytes
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::net::server::{Answer, Begins, Handled, RequestContext, Service};
+use crate::net::server::{Begins, Handled, RequestContext, Service, ServiceResponse};
 use crate::protocol::ApiKey;
 use crate::protocol::codec::{Message, Reader, Request, Writer};
 use crate::protocol::header::{RequestHeader, encode_response_header};
@@ -65,12 +65,12 @@ impl Service for ReplicaService {
     }
 }
 
-fn encoded<M: Message>(header: &RequestHeader, response: &M) -> Answer {
+fn encoded<M: Message>(header: &RequestHeader, response: &M) -> ServiceResponse {
     let mut writer = Writer::new();
     let api = ApiKey::from_i16(header.api_key).unwrap();
     encode_response_header(api, header.api_version, header.correlation_id, &mut writer);
     response.encode(&mut writer, header.api_version).unwrap();
-    Answer::Response(writer.into_parts())
+    ServiceResponse::Frame(writer.into_parts())
 }
 
 fn versions() -> ApiVersionsResponse {

@@ -138,14 +138,14 @@ pub const BUGS: &[Bug] = &[
         name: "decides-without-a-majority",
         breaks: "a controller that has just started believes that it still leads the quorum",
         edits: &[(
-            "src/controller/office.rs",
-            "        let asking = tokio::time::timeout(CERTAINTY_PATIENCE, raft.ensure_linearizable());
-        match asking.await {
+            "src/controller/leadership.rs",
+            "        let confirming = tokio::time::timeout(CONFIRM_PATIENCE, raft.ensure_linearizable());
+        match confirming.await {
             Ok(Ok(_)) => {}",
-            "        let asking = tokio::time::timeout(CERTAINTY_PATIENCE, async {
+            "        let confirming = tokio::time::timeout(CONFIRM_PATIENCE, async {
             if PLANTED { Ok(None) } else { raft.ensure_linearizable().await }
         });
-        match asking.await {
+        match confirming.await {
             Ok(Ok(_)) => {}",
         )],
     },
@@ -246,8 +246,8 @@ pub const BUGS: &[Bug] = &[
         breaks: "a broker is put into service before it has the metadata up to its own registration",
         edits: &[(
             "src/controller/lifecycle.rs",
-            "                && knows_itself(&image, node_id, broker_epoch),",
-            "                && (PLANTED || knows_itself(&image, node_id, broker_epoch)),",
+            "            && knows_itself(&image, node_id, broker_epoch),",
+            "            && (PLANTED || knows_itself(&image, node_id, broker_epoch)),",
         )],
     },
     Bug {

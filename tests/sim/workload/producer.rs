@@ -101,7 +101,7 @@ impl Producer {
         let (values, places) = self.author.write(&self.around, topic_id, partition, acks, None);
         let batch = Batch { partition, values, sequence: None };
         if acks == Acks::Zero {
-            return self.send_unanswered(topic_id, &address, &batch, &places).await;
+            return self.send_without_response(topic_id, &address, &batch, &places).await;
         }
         let now = self.around.timestamp();
         let request = produce::request(topic_id, acks, std::slice::from_ref(&batch), now)?;
@@ -119,7 +119,7 @@ impl Producer {
     }
 
     /// Sends a batch with acks=0: no answer tells its outcome.
-    async fn send_unanswered(
+    async fn send_without_response(
         &mut self,
         topic_id: Uuid,
         address: &HostPort,
@@ -129,7 +129,7 @@ impl Producer {
         let batches = std::slice::from_ref(batch);
         let request = produce::request(topic_id, Acks::Zero, batches, self.around.timestamp())?;
         let sent = match self.client.connect(address).await {
-            Ok(connection) => connection.send_unanswered(&request).await,
+            Ok(connection) => connection.send_without_response(&request).await,
             Err(error) => Err(error),
         };
         if sent.is_err() {

@@ -309,7 +309,7 @@ impl Network for SimNetwork {
     }
 
     /// The kernel answers for a process that stands still.
-    fn answers<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
+    fn probe<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             loop {
                 tokio::time::sleep(Duration::from_millis(1)).await;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::constants::CONTROLLER_TIMEOUT;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
-use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};
+use crate::controller::machine::{AlterAccess, Command, ControllerRefusal, Reply};
 use crate::metadata::{AccessRecord, Image, Limit};
 use crate::protocol::messages::alter_client_quotas::{
     AlterClientQuotasEntry, AlterClientQuotasRequest, AlterClientQuotasResponse,
@@ -27,7 +27,7 @@ impl Handler for AlterClientQuotas {
         call: Call<AlterClientQuotasRequest>,
     ) -> Outcome<AlterClientQuotasResponse> {
         let mut seen = BTreeSet::new();
-        let mut changes: Vec<Result<Vec<AccessRecord>, Refusal>> =
+        let mut changes: Vec<Result<Vec<AccessRecord>, ControllerRefusal>> =
             call.request.entries.iter().map(|entry| read(entry, &mut seen)).collect();
         Outcome::later(async move {
             let records: Vec<AccessRecord> =
@@ -46,7 +46,7 @@ impl Handler for AlterClientQuotas {
 /// Says what became of an entity's changes.
 pub(super) fn entry_result(
     entry: &AlterClientQuotasEntry,
-    refusal: Option<Refusal>,
+    refusal: Option<ControllerRefusal>,
 ) -> AlteredQuotaEntry {
     let entity = entry.entity.iter().map(|part| AlteredQuotaEntity {
         entity_type: part.entity_type.clone(),
@@ -64,7 +64,7 @@ impl AlterClientQuotas {
         &self,
         records: Vec<AccessRecord>,
         call: &Call<AlterClientQuotasRequest>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ControllerRefusal> {
         if records.is_empty() || call.request.validate_only {
             return Ok(());
         }
@@ -96,8 +96,8 @@ fn is_done(image: &Image, record: &AccessRecord) -> bool {
 fn read(
     entry: &AlterClientQuotasEntry,
     seen: &mut BTreeSet<Entity>,
-) -> Result<Vec<AccessRecord>, Refusal> {
-    let invalid = |message: String| Refusal::new(ErrorCode::InvalidRequest, message);
+) -> Result<Vec<AccessRecord>, ControllerRefusal> {
+    let invalid = |message: String| ControllerRefusal::new(ErrorCode::InvalidRequest, message);
     let mut entity = Entity::default();
     for part in &entry.entity {
         let name = part.entity_name.as_ref();

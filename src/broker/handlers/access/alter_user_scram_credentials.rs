@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::constants::CONTROLLER_TIMEOUT;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
-use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};
+use crate::controller::machine::{AlterAccess, Command, ControllerRefusal, Reply};
 use crate::metadata::{AccessRecord, Image};
 use crate::protocol::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
@@ -21,7 +21,7 @@ pub(crate) struct AlterUserScramCredentials {
 }
 
 /// The changes of each user, or the reason why there are none.
-type Changes = BTreeMap<String, Result<Vec<AccessRecord>, Refusal>>;
+type Changes = BTreeMap<String, Result<Vec<AccessRecord>, ControllerRefusal>>;
 
 impl Handler for AlterUserScramCredentials {
     type Request = AlterUserScramCredentialsRequest;
@@ -96,7 +96,7 @@ fn read(request: &AlterUserScramCredentialsRequest) -> Changes {
         let user = user.as_str().to_owned();
         let record = match seen.insert((user.clone(), code)) {
             true => change(&user, code, upsertion),
-            false => Err(Refusal::new(
+            false => Err(ControllerRefusal::new(
                 ErrorCode::DuplicateResource,
                 "A user credential cannot be altered twice in the same request",
             )),
@@ -118,13 +118,14 @@ fn change(
     user: &str,
     code: i8,
     upsertion: Option<&ScramCredentialUpsertion>,
-) -> Result<AccessRecord, Refusal> {
-    let unacceptable = |message: &str| Refusal::new(ErrorCode::UnacceptableCredential, message);
+) -> Result<AccessRecord, ControllerRefusal> {
+    let unacceptable =
+        |message: &str| ControllerRefusal::new(ErrorCode::UnacceptableCredential, message);
     if user.is_empty() {
         return Err(unacceptable("Username must not be empty"));
     }
     let mechanism = Mechanism::from_scram_code(code).ok_or_else(|| {
-        Refusal::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
+        ControllerRefusal::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
     })?;
     let credential = upsertion.map(|it| {
         let iterations = u32::try_from(it.iterations).unwrap_or(0);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::constants::{CONTROLLER_TIMEOUT, NO_AUTHORIZER};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
-use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};
+use crate::controller::machine::{AlterAccess, Command, ControllerRefusal, Reply};
 use crate::protocol::messages::create_acls::{
     AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse,
 };
@@ -21,11 +21,12 @@ impl Handler for CreateAcls {
     type Request = CreateAclsRequest;
 
     async fn handle(self: Arc<Self>, call: Call<CreateAclsRequest>) -> Outcome<CreateAclsResponse> {
-        let read: Vec<Result<Acl, Refusal>> = call.request.creations.iter().map(read).collect();
-        let read: Vec<Result<Acl, Refusal>> = match self.has_authority {
+        let read: Vec<Result<Acl, ControllerRefusal>> =
+            call.request.creations.iter().map(read).collect();
+        let read: Vec<Result<Acl, ControllerRefusal>> = match self.has_authority {
             true => read,
             false => {
-                let refusal = || Refusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER);
+                let refusal = || ControllerRefusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER);
                 read.iter().map(|_| Err(refusal())).collect()
             }
         };
@@ -48,7 +49,11 @@ impl Handler for CreateAcls {
 }
 
 impl CreateAcls {
-    async fn create(&self, acls: Vec<Acl>, call: &Call<CreateAclsRequest>) -> Result<(), Refusal> {
+    async fn create(
+        &self,
+        acls: Vec<Acl>,
+        call: &Call<CreateAclsRequest>,
+    ) -> Result<(), ControllerRefusal> {
         let command = Command::AlterAccess(AlterAccess::CreateAcls(acls.clone()));
         match self.link.submit(command, &call.context, CONTROLLER_TIMEOUT).await? {
             Reply::Refused(refusal) => Err(refusal),
@@ -64,8 +69,8 @@ impl CreateAcls {
     }
 }
 
-fn read(creation: &AclCreation) -> Result<Acl, Refusal> {
-    let invalid = |message: String| Refusal::new(ErrorCode::InvalidRequest, message);
+fn read(creation: &AclCreation) -> Result<Acl, ControllerRefusal> {
+    let invalid = |message: String| ControllerRefusal::new(ErrorCode::InvalidRequest, message);
     let unknown = |what: &str, code: i8| invalid(format!("A rule has the unknown {what} {code}"));
     let acl = Acl {
         resource_type: ResourceType::from_code(creation.resource_type)

@@ -7,7 +7,7 @@ use super::constants::{CONTROLLER_TIMEOUT, NO_AUTHORIZER};
 use super::filter;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::ControllerLink;
-use crate::controller::machine::{AlterAccess, Command, Refusal, Reply};
+use crate::controller::machine::{AlterAccess, Command, ControllerRefusal, Reply};
 use crate::metadata::Image;
 use crate::protocol::messages::delete_acls::{
     DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest,
@@ -25,10 +25,10 @@ impl Handler for DeleteAcls {
     type Request = DeleteAclsRequest;
 
     async fn handle(self: Arc<Self>, call: Call<DeleteAclsRequest>) -> Outcome<DeleteAclsResponse> {
-        let read: Vec<Result<AclFilter, Refusal>> = match self.has_authority {
+        let read: Vec<Result<AclFilter, ControllerRefusal>> = match self.has_authority {
             true => call.request.filters.iter().map(read).collect(),
             false => {
-                let refusal = || Refusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER);
+                let refusal = || ControllerRefusal::new(ErrorCode::SecurityDisabled, NO_AUTHORIZER);
                 call.request.filters.iter().map(|_| Err(refusal())).collect()
             }
         };
@@ -63,7 +63,7 @@ impl DeleteAcls {
         &self,
         filters: Vec<AclFilter>,
         call: &Call<DeleteAclsRequest>,
-    ) -> Result<Vec<Vec<Acl>>, Refusal> {
+    ) -> Result<Vec<Vec<Acl>>, ControllerRefusal> {
         if filters.is_empty() {
             return Ok(Vec::new());
         }
@@ -82,7 +82,7 @@ impl DeleteAcls {
     }
 }
 
-fn read(fields: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
+fn read(fields: &DeleteAclsFilter) -> Result<AclFilter, ControllerRefusal> {
     let fields = filter::FilterFields {
         resource_type: fields.resource_type_filter,
         pattern_type: fields.pattern_type_filter,
@@ -92,7 +92,8 @@ fn read(fields: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
         operation: fields.operation,
         permission: fields.permission_type,
     };
-    filter::read(&fields).map_err(|message| Refusal::new(ErrorCode::InvalidRequest, message))
+    filter::read(&fields)
+        .map_err(|message| ControllerRefusal::new(ErrorCode::InvalidRequest, message))
 }
 
 fn deleted_acl(acl: &Acl) -> DeleteAclsMatchingAcl {

@@ -13,7 +13,7 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::refusals::code_and_message;
 use crate::broker::start::controller_link::{ControllerLink, timeout};
 use crate::controller::QuorumChange;
-use crate::controller::machine::Refusal;
+use crate::controller::machine::ControllerRefusal;
 use crate::metadata::MetadataSource;
 use crate::protocol::codec::Str;
 use crate::protocol::messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
@@ -43,13 +43,13 @@ impl QuorumChanges {
         cluster_id: Option<&Str>,
         change: QuorumChange,
         max_wait: Duration,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ControllerRefusal> {
         let image = self.metadata.image();
         if let (Some(requested), Some(ours)) = (cluster_id, &image.cluster_id)
             && **requested != **ours
         {
             let message = format!("this is cluster {ours}, not {}", &**requested);
-            return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));
+            return Err(ControllerRefusal::new(ErrorCode::InconsistentClusterId, message));
         }
         self.link.change_quorum(change, max_wait).await
     }
@@ -116,7 +116,7 @@ impl Handler for UnregisterController {
             // It still runs, and clients would go on asking after a timeout.
             let made = made.map_err(|refusal| match refusal.code {
                 ErrorCode::RequestTimedOut => {
-                    Refusal::new(ErrorCode::InvalidRequest, refusal.message)
+                    ControllerRefusal::new(ErrorCode::InvalidRequest, refusal.message)
                 }
                 _ => refusal,
             });

@@ -14,7 +14,7 @@ use crate::broker::config::{LiveConfig, log_dirs};
 use crate::broker::logging::loggers::{LevelChange, Loggers};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{
-    AlterConfigs, Command, ConfigChange, ConfigOperation, Refusal, Reply, altered_configs,
+    AlterConfigs, Command, ConfigChange, ConfigOperation, ControllerRefusal, Reply, altered_configs,
 };
 use crate::metadata::{CORDONED_LOG_DIRS, ConfigResource, Image, MetadataSource};
 use crate::net::server::RequestContext;
@@ -68,7 +68,7 @@ impl ConfigChanges {
         requested: Vec<ResourceChange>,
         validate_only: bool,
         context: &RequestContext,
-    ) -> Vec<Result<(), Refusal>> {
+    ) -> Vec<Result<(), ControllerRefusal>> {
         let mut resources = Vec::new();
         // The results so far; `None` for resources that go to the controller.
         let mut done = Vec::new();
@@ -93,7 +93,7 @@ impl ConfigChanges {
         results.collect()
     }
 
-    fn check_all(&self, requested: &[ResourceChange]) -> Vec<Result<Checked, Refusal>> {
+    fn check_all(&self, requested: &[ResourceChange]) -> Vec<Result<Checked, ControllerRefusal>> {
         let image = self.metadata.image();
         let mut counts: BTreeMap<(i8, &str), usize> = BTreeMap::new();
         for one in requested {
@@ -115,9 +115,9 @@ impl ConfigChanges {
         resources: Vec<(ConfigResource, ConfigChange)>,
         validate_only: bool,
         context: &RequestContext,
-    ) -> Vec<Result<(), Refusal>> {
+    ) -> Vec<Result<(), ControllerRefusal>> {
         let count = resources.len();
-        let all = |refusal: Refusal| vec![Err(refusal); count];
+        let all = |refusal: ControllerRefusal| vec![Err(refusal); count];
         let command =
             Command::AlterConfigs(AlterConfigs { resources: resources.clone(), validate_only });
         match self.link.submit(command, context, CONTROLLER_TIMEOUT).await {
@@ -161,15 +161,15 @@ fn has_changed(image: &Image, (resource, change): &(ConfigResource, ConfigChange
     }
 }
 
-fn invalid(message: impl Into<String>) -> Refusal {
-    Refusal::new(ErrorCode::InvalidRequest, message)
+fn invalid(message: impl Into<String>) -> ControllerRefusal {
+    ControllerRefusal::new(ErrorCode::InvalidRequest, message)
 }
 
-fn unknown(key: &str) -> Refusal {
-    Refusal::new(ErrorCode::InvalidConfig, format!("Unknown broker config name: {key}"))
+fn unknown(key: &str) -> ControllerRefusal {
+    ControllerRefusal::new(ErrorCode::InvalidConfig, format!("Unknown broker config name: {key}"))
 }
 
-fn unexpected() -> Refusal {
+fn unexpected() -> ControllerRefusal {
     ErrorCode::UnknownServerError.into()
 }
 
@@ -179,7 +179,7 @@ fn check(
     image: &Image,
     requested: &ResourceChange,
     names_others: bool,
-) -> Result<Checked, Refusal> {
+) -> Result<Checked, ControllerRefusal> {
     let mut names = BTreeSet::new();
     if !requested.keys.iter().all(|(name, ..)| names.insert(name)) {
         return Err(invalid("Error due to duplicate config keys"));
@@ -207,7 +207,7 @@ fn resource(
     live: &LiveConfig,
     requested: &ResourceChange,
     names_others: bool,
-) -> Result<ConfigResource, Refusal> {
+) -> Result<ConfigResource, ControllerRefusal> {
     let name = requested.name.as_str();
     match requested.resource_type {
         ConfigResource::TOPIC => Ok(ConfigResource::Topic(TopicName::new(name))),
@@ -231,7 +231,7 @@ fn resource(
     }
 }
 
-fn levels(own: NodeId, requested: &ResourceChange) -> Result<Checked, Refusal> {
+fn levels(own: NodeId, requested: &ResourceChange) -> Result<Checked, ControllerRefusal> {
     if requested.replaces {
         return Err(invalid(
             "AlterConfigs is deprecated and does not support the resource type BROKER_LOGGER.",
@@ -257,7 +257,7 @@ fn levels(own: NodeId, requested: &ResourceChange) -> Result<Checked, Refusal> {
     Ok(Checked::Levels(changes.collect()))
 }
 
-fn change(requested: &ResourceChange) -> Result<ConfigChange, Refusal> {
+fn change(requested: &ResourceChange) -> Result<ConfigChange, ControllerRefusal> {
     let value = |value: &Option<String>| value.clone().unwrap_or_default();
     if requested.replaces {
         let set = requested.keys.iter().map(|(name, _, set)| (name.clone(), value(set)));
@@ -273,7 +273,7 @@ fn change(requested: &ResourceChange) -> Result<ConfigChange, Refusal> {
         };
         Ok((name.clone(), operation))
     });
-    Ok(ConfigChange::Incremental(operations.collect::<Result<_, Refusal>>()?))
+    Ok(ConfigChange::Incremental(operations.collect::<Result<_, ControllerRefusal>>()?))
 }
 
 /// Checks what only brokers know: their keys, and whether the values fit those that this one was
@@ -283,7 +283,7 @@ fn check_broker(
     image: &Image,
     resource: &ConfigResource,
     change: &ConfigChange,
-) -> Result<(), Refusal> {
+) -> Result<(), ControllerRefusal> {
     if let ConfigChange::Incremental(operations) = change {
         operations.iter().try_for_each(|(key, operation)| check_list(key, operation))?;
     }
@@ -303,7 +303,7 @@ fn check_broker(
 fn check_cordons_elsewhere(
     now: &BTreeMap<String, String>,
     next: &BTreeMap<String, String>,
-) -> Result<(), Refusal> {
+) -> Result<(), ControllerRefusal> {
     let listed = |configs: &BTreeMap<String, String>| {
         log_dirs::split(configs.get(CORDONED_LOG_DIRS).map_or("", String::as_str))
     };
@@ -315,11 +315,11 @@ fn check_cordons_elsewhere(
         "When updating {CORDONED_LOG_DIRS} via controllers, the new value must be a subset of the current \
          configuration value."
     );
-    Err(Refusal::new(ErrorCode::InvalidConfig, message))
+    Err(ControllerRefusal::new(ErrorCode::InvalidConfig, message))
 }
 
 /// Checks that items are appended to lists only, and subtracted from lists only.
-fn check_list(key: &str, operation: &ConfigOperation) -> Result<(), Refusal> {
+fn check_list(key: &str, operation: &ConfigOperation) -> Result<(), ControllerRefusal> {
     let verb = match operation {
         ConfigOperation::Set(_) | ConfigOperation::Delete => return Ok(()),
         ConfigOperation::Append(_) => "append",
@@ -332,5 +332,5 @@ fn check_list(key: &str, operation: &ConfigOperation) -> Result<(), Refusal> {
         return Ok(());
     }
     let message = format!("Config value {verb} is not allowed for config key: {key}");
-    Err(Refusal::new(ErrorCode::InvalidConfig, message))
+    Err(ControllerRefusal::new(ErrorCode::InvalidConfig, message))
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::refusals::code_and_message;
 use crate::broker::start::controller_link::{ControllerLink, timeout};
-use crate::controller::machine::{Command, FeatureUpdate, FeatureUpdateKind, Refusal, Reply};
+use crate::controller::machine::{
+    Command, ControllerRefusal, FeatureUpdate, FeatureUpdateKind, Reply,
+};
 use crate::metadata::Image;
 use crate::protocol::messages::update_features::{
     FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
@@ -43,7 +45,7 @@ impl Handler for UpdateFeatures {
                         }
                         Ok(Reply::Refused(refusal)) => Err(refusal),
                         Ok(_) => Err(ErrorCode::UnknownServerError.into()),
-                        Err(ErrorCode::UnsupportedVersion) => Err(Refusal::new(
+                        Err(ErrorCode::UnsupportedVersion) => Err(ControllerRefusal::new(
                             ErrorCode::UnsupportedVersion,
                             "The active controller runs a release that cannot change features: upgrade it first.",
                         )),
@@ -56,14 +58,14 @@ impl Handler for UpdateFeatures {
     }
 }
 
-fn read(version: i16, update: &FeatureUpdateKey) -> Result<FeatureUpdate, Refusal> {
+fn read(version: i16, update: &FeatureUpdateKey) -> Result<FeatureUpdate, ControllerRefusal> {
     let kind = match (version, update.allow_downgrade, update.upgrade_type) {
         (0, false, _) | (1.., _, 1) => FeatureUpdateKind::Upgrade,
         (0, true, _) | (1.., _, 2) => FeatureUpdateKind::SafeDowngrade,
         (1.., _, 3) => FeatureUpdateKind::UnsafeDowngrade,
         (.., other) => {
             let message = format!("{other} is no type of upgrade: there are 1, 2 and 3");
-            return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+            return Err(ControllerRefusal::new(ErrorCode::InvalidRequest, message));
         }
     };
     let (name, level) = (update.feature.to_string(), update.max_version_level.max(0));
@@ -79,7 +81,7 @@ fn is_done(request: &UpdateFeaturesRequest, image: &Image) -> bool {
 
 fn response(
     request: &UpdateFeaturesRequest,
-    result: Result<(), Refusal>,
+    result: Result<(), ControllerRefusal>,
 ) -> UpdateFeaturesResponse {
     let (error_code, error_message) = code_and_message(result);
     let results = request.feature_updates.iter().map(|update| UpdatableFeatureResult {

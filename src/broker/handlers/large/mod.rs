@@ -23,7 +23,7 @@ use futures::FutureExt;
 use crate::broker::handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome, decode, run};
 use crate::net::budget::{ResponseBudget, Share};
 use crate::net::compressed::compress;
-use crate::net::server::{Answer, Begins, Handled, RequestContext};
+use crate::net::server::{Begins, Handled, RequestContext, ServiceResponse};
 use crate::protocol::header::RequestHeader;
 use crate::protocol::{Estimate, LARGE_RESPONSE_BYTES, Request};
 use crate::storage::{Offload, offload};
@@ -78,7 +78,7 @@ impl LargeResponses {
     }
 
     /// Builds a large response when its turn has come.
-    async fn build<H: Describe>(self: Arc<Self>, waiting: Waiting<H>) -> Answer {
+    async fn build<H: Describe>(self: Arc<Self>, waiting: Waiting<H>) -> ServiceResponse {
         let Waiting { handler, context, header, body, mut bounds, ticket } = waiting;
         let share = self.budget.share(context.connection_id);
         let turn = Arc::new(ticket.turn(H::Request::API, share).await);
@@ -105,12 +105,16 @@ impl LargeResponses {
                 turn.share.admit().await;
                 answer
             }
-            Err(error) => Answer::Close(format!("a response could not be built: {error}")),
+            Err(error) => ServiceResponse::Close(format!("a response could not be built: {error}")),
         }
     }
 
     /// Compresses and counts a response that is built already, if it is large.
-    async fn store(self: Arc<Self>, answer: Answer, connection_id: u64) -> Answer {
+    async fn store(
+        self: Arc<Self>,
+        answer: ServiceResponse,
+        connection_id: u64,
+    ) -> ServiceResponse {
         if answer.size_bytes() <= LARGE_RESPONSE_BYTES {
             return answer;
         }
@@ -121,7 +125,8 @@ impl LargeResponses {
             answer
         };
         let stored = offload(&*self.threads, storing).await;
-        stored.unwrap_or_else(|error| Answer::Close(format!("a response was lost: {error}")))
+        stored
+            .unwrap_or_else(|error| ServiceResponse::Close(format!("a response was lost: {error}")))
     }
 }
 
@@ -151,7 +156,7 @@ impl DispatchRow {
                         let waiting = Waiting { handler, context, header, body, bounds, ticket };
                         Handled::Later(Arc::clone(&large).build(waiting).boxed(), Begins::InTurn)
                     }
-                    Err(full) => Handled::Now(Answer::Close(full.to_string())),
+                    Err(full) => Handled::Now(ServiceResponse::Close(full.to_string())),
                 },
                 Err(closed) => Handled::Now(closed),
             };
@@ -185,7 +190,7 @@ fn small_request<H: Describe>(
     handler: &H,
     body: &Bytes,
     version: i16,
-) -> Result<Option<H::Request>, Answer> {
+) -> Result<Option<H::Request>, ServiceResponse> {
     // A response repeats the names in its request.
     if body.len() > LARGE_RESPONSE_BYTES {
         return Ok(None);
@@ -197,18 +202,20 @@ fn small_request<H: Describe>(
 }
 
 /// Compresses a response, unless it has turned out to be small.
-fn compressed(answer: Answer, share: &Arc<Share>) -> Answer {
+fn compressed(answer: ServiceResponse, share: &Arc<Share>) -> ServiceResponse {
     if answer.size_bytes() <= LARGE_RESPONSE_BYTES {
         return answer;
     }
     match answer {
-        Answer::Response(parts) => match compress(parts, share) {
-            Ok(parts) => Answer::Response(parts),
-            Err(error) => Answer::Close(format!("a response could not be compressed: {error}")),
+        ServiceResponse::Frame(parts) => match compress(parts, share) {
+            Ok(parts) => ServiceResponse::Frame(parts),
+            Err(error) => {
+                ServiceResponse::Close(format!("a response could not be compressed: {error}"))
+            }
         },
-        Answer::Throttled(answer, rest) => {
-            Answer::Throttled(Box::new(compressed(*answer, share)), rest)
+        ServiceResponse::Throttled(answer, rest) => {
+            ServiceResponse::Throttled(Box::new(compressed(*answer, share)), rest)
         }
-        Answer::None | Answer::Close(_) => answer,
+        ServiceResponse::None | ServiceResponse::Close(_) => answer,
     }
 }

@@ -7,7 +7,7 @@ use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::refusals::code_and_message;
 use crate::broker::schemas::Decider;
-use crate::controller::machine::Refusal;
+use crate::controller::machine::ControllerRefusal;
 use crate::metadata::{MetadataSource, topic_name};
 use crate::protocol::own::alter_schemas::{AlterSchemasRequest, AlterSchemasResponse};
 use crate::types::{ErrorCode, TopicName};
@@ -38,7 +38,7 @@ impl AlterSchemas {
     async fn respond(
         &self,
         call: &Call<AlterSchemasRequest>,
-    ) -> Result<AlterSchemasResponse, Refusal> {
+    ) -> Result<AlterSchemasResponse, ControllerRefusal> {
         let is_there = self.metadata.image().topic(topic_name::SCHEMAS).is_some();
         let Some(change) = &call.request.change else {
             let end = if is_there { self.decider.end()?.0 } else { 0 };
@@ -46,15 +46,16 @@ impl AlterSchemas {
         };
         let change = serde_json::from_slice(change).map_err(|error| {
             let message = format!("this broker does not know the change: {error}");
-            Refusal::new(ErrorCode::InvalidRequest, message)
+            ControllerRefusal::new(ErrorCode::InvalidRequest, message)
         })?;
         if !is_there {
             let topic = [TopicName::new(topic_name::SCHEMAS)];
             self.auto_create.create(&topic, &call.context, CREATION_WAIT).await;
         }
         let (outcome, end) = self.decider.decide(change).await?;
-        let outcome = serde_json::to_vec(&outcome)
-            .map_err(|error| Refusal::new(ErrorCode::UnknownServerError, error.to_string()))?;
+        let outcome = serde_json::to_vec(&outcome).map_err(|error| {
+            ControllerRefusal::new(ErrorCode::UnknownServerError, error.to_string())
+        })?;
         Ok(AlterSchemasResponse {
             outcome: Some(outcome.into()),
             end_offset: end.0,

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::refusals::code_and_message;
 use crate::broker::start::controller_link::{ControllerLink, timeout};
-use crate::controller::machine::{Command, NewReplicas, ReassignedPartition, Refusal, Reply};
+use crate::controller::machine::{
+    Command, ControllerRefusal, NewReplicas, ReassignedPartition, Reply,
+};
 use crate::metadata::Image;
 use crate::protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
@@ -78,7 +80,7 @@ fn has_begun(image: &Image, wanted: &NewReplicas) -> bool {
     }
 }
 
-fn all(wanted: Vec<NewReplicas>, refusal: &Refusal) -> Vec<ReassignedPartition> {
+fn all(wanted: Vec<NewReplicas>, refusal: &ControllerRefusal) -> Vec<ReassignedPartition> {
     let refused = |it: NewReplicas| ReassignedPartition {
         topic_partition: it.topic_partition,
         result: Err(refusal.clone()),

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::refusals::code_and_message;
 use crate::broker::start::controller_link::{ControllerLink, timeout};
-use crate::controller::machine::{Command, CreatedPartitions, NewPartitions, Refusal, Reply};
+use crate::controller::machine::{
+    Command, ControllerRefusal, CreatedPartitions, NewPartitions, Reply,
+};
 use crate::metadata::Image;
 use crate::protocol::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
@@ -70,7 +72,7 @@ fn have_grown(counts: &[(String, usize)], image: &Image) -> bool {
     counts.iter().all(|(name, count)| grown(name, *count))
 }
 
-fn all(topics: Vec<String>, refusal: &Refusal) -> Vec<CreatedPartitions> {
+fn all(topics: Vec<String>, refusal: &ControllerRefusal) -> Vec<CreatedPartitions> {
     let topics = topics.into_iter();
     topics.map(|topic| CreatedPartitions { topic, result: Err(refusal.clone()) }).collect()
 }

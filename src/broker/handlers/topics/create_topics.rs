@@ -8,7 +8,7 @@ use crate::broker::handlers::configuration::describe_configs::ConfigView;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::start::controller_link::{ControllerLink, timeout};
 use crate::controller::machine::{
-    Command, CreatedTopic, NewTopic, Refusal, Reply, TopicAssignment, TopicSummary,
+    Command, ControllerRefusal, CreatedTopic, NewTopic, Reply, TopicAssignment, TopicSummary,
 };
 use crate::metadata::{ConfigMap, Image};
 use crate::protocol::messages::create_topics::{
@@ -67,7 +67,7 @@ fn all_there(results: &[CreatedTopic], image: &Image) -> bool {
     created.all(|created| image.topic(&created.name).is_some())
 }
 
-fn all(names: Vec<String>, refusal: &Refusal) -> Vec<CreatedTopic> {
+fn all(names: Vec<String>, refusal: &ControllerRefusal) -> Vec<CreatedTopic> {
     let results = names.into_iter();
     results.map(|name| CreatedTopic { name, result: Err(refusal.clone()) }).collect()
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::refusals::code_and_message;
 use crate::broker::start::controller_link::{ControllerLink, timeout};
-use crate::controller::machine::{Command, DeletedTopic, Refusal, Reply, TopicRef};
+use crate::controller::machine::{Command, ControllerRefusal, DeletedTopic, Reply, TopicRef};
 use crate::metadata::Image;
 use crate::protocol::messages::delete_topics::{
     DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse,
@@ -70,7 +70,7 @@ fn none_there(results: &[DeletedTopic], image: &Image) -> bool {
     deleted.all(|deleted| image.topic_by_id(deleted.topic_id).is_none())
 }
 
-fn all(topics: Vec<TopicRef>, refusal: &Refusal) -> Vec<DeletedTopic> {
+fn all(topics: Vec<TopicRef>, refusal: &ControllerRefusal) -> Vec<DeletedTopic> {
     let topics = topics.into_iter();
     topics
         .map(|topic| {

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use crate::controller::machine::directories::DirectoryLoads;
 use crate::controller::machine::draft::Draft;
 use crate::controller::machine::{
-    BalanceStep, Decision, OwnMove, ReassignedPartition, Refusal, Reply, Situation, reassign,
-    replicas,
+    BalanceStep, ControllerRefusal, Decision, OwnMove, ReassignedPartition, Reply, Situation,
+    reassign, replicas,
 };
 use crate::metadata::features::BALANCE_IS_STORED;
 use crate::metadata::{Balancing, Cause, Image, MetadataRecord, Partition};
@@ -100,8 +100,9 @@ fn take_one(
     next: &mut Balancing,
     under_way: &mut usize,
     wanted: OwnMove,
-) -> Result<(), Refusal> {
-    let outdated = |what: &str| Err(Refusal::new(ErrorCode::InvalidReplicaAssignment, what));
+) -> Result<(), ControllerRefusal> {
+    let outdated =
+        |what: &str| Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, what));
     let (image, name) = (situation.image, &wanted.topic_partition);
     let found = image.topic(&name.topic);
     let found = found.and_then(|topic| Some((topic, topic.partition(name.partition)?)));

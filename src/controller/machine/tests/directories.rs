@@ -198,7 +198,7 @@ fn cordon(world: &mut World, node: i32, directories: &[DirectoryId]) -> Reply {
 }
 
 /// Creates a topic of one partition with as many replicas, and returns the directories that they are in.
-fn place(world: &mut World, factor: i16) -> Result<Vec<DirectoryId>, Refusal> {
+fn place(world: &mut World, factor: i16) -> Result<Vec<DirectoryId>, ControllerRefusal> {
     let name = format!("new-{}", world.image.topics.len());
     let topic = NewTopic {
         name: name.clone(),

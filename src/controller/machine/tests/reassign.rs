@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn reassign(world: &mut World, target: Option<&[i32]>) -> Result<(), Refusal> {
+fn reassign(world: &mut World, target: Option<&[i32]>) -> Result<(), ControllerRefusal> {
     reassign_within(world, target, true)
 }
 
@@ -10,7 +10,7 @@ fn reassign_within(
     world: &mut World,
     target: Option<&[i32]>,
     may_change_factor: bool,
-) -> Result<(), Refusal> {
+) -> Result<(), ControllerRefusal> {
     let topic_partition = TopicPartition::new("t", 0);
     let partitions = vec![NewReplicas { topic_partition, replicas: target.map(nodes) }];
     match world.run(Command::ReassignPartitions { partitions, may_change_factor }) {

@@ -24,7 +24,10 @@ fn assigned(name: &str, assignments: &[(i32, &[i32])]) -> NewTopic {
     NewTopic { assignments, ..topic(name, -1, -1) }
 }
 
-fn create(world: &mut World, topics: Vec<NewTopic>) -> Vec<Result<TopicSummary, Refusal>> {
+fn create(
+    world: &mut World,
+    topics: Vec<NewTopic>,
+) -> Vec<Result<TopicSummary, ControllerRefusal>> {
     match world.run(Command::CreateTopics { topics, validate_only: false }) {
         Reply::CreatedTopics(created) => created.into_iter().map(|topic| topic.result).collect(),
         other => panic!("{other:?}"),
@@ -199,7 +202,7 @@ fn create_partitions_adds_partitions_after_the_last() {
             other => panic!("{other:?}"),
         }
     };
-    let message = |result: Result<(), Refusal>| result.unwrap_err().message;
+    let message = |result: Result<(), ControllerRefusal>| result.unwrap_err().message;
     assert_eq!(message(grow(2, None)), "Topic already has 2 partition(s).");
     assert_eq!(
         message(grow(1, None)),

@@ -128,7 +128,7 @@ impl Handler for Fetch {
             may.resize(wanted.len(), true);
             if replica.is_none()
                 && let Some(first) = fetched.first_mut()
-                && self.lost_brokers.is_news(&context.losses_told)
+                && self.lost_brokers.is_news(&context.lost_brokers_reported)
             {
                 // Every client then refreshes its metadata, and finds out which brokers it waits
                 // for in vain.
