@@ -15,9 +15,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ottla::log::{AppendOrigin, Cleaned, Cleaning, Log, LogConfig, LogDirectory, PassLimits, Step};
+use ottla::log::{AppendOrigin, Cleaned, Cleaning, Log, LogDirectory, PassLimits, Step};
 use ottla::record::BatchBuilder;
 use ottla::storage::InlineOffload;
+use ottla::topic_config::TopicConfig;
 use ottla::types::clock::SystemClock;
 use ottla::types::{Clock, LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
@@ -51,12 +52,12 @@ fn main() {
 }
 
 fn topic(directory: &LogDirectory) -> Arc<Log> {
-    let config = LogConfig {
+    let config = TopicConfig {
         segment_bytes: 64 << 20,
         cleanup_compact: true,
         cleanup_delete: false,
         file_delete_delay: Duration::ZERO,
-        ..LogConfig::default()
+        ..TopicConfig::default()
     };
     let partition = TopicPartition::new("compacted", 0);
     directory.create(&partition, TopicId(uuid::Uuid::from_u128(1)), config).unwrap()

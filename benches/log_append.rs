@@ -19,9 +19,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use ottla::log::{AppendError, AppendInfo, AppendOrigin, Log, LogConfig, Prepared, Rounds};
+use ottla::log::{AppendError, AppendInfo, AppendOrigin, Log, Prepared, Rounds};
 use ottla::record::BatchBuilder;
 use ottla::storage::InlineOffload;
+use ottla::topic_config::TopicConfig;
 use ottla::types::clock::SystemClock;
 use ottla::types::{Clock, LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 use parking_lot::Mutex;
@@ -232,7 +233,8 @@ type Appends = Rounds<Prepared, Result<AppendInfo, AppendError>>;
 /// As a partition's leader does it.
 async fn append_together(log: Arc<Log>, rounds: Arc<Appends>, batch: Bytes) {
     let prepared = log.prepare(batch, AppendOrigin::Client).unwrap();
-    let appended = rounds.ask(prepared, |round| log.append_prepared(round, LeaderEpoch(0))).await;
+    let appended =
+        rounds.submit(prepared, |round| log.append_prepared(round, LeaderEpoch(0))).await;
     appended.unwrap().unwrap();
 }
 
@@ -243,7 +245,7 @@ fn alone() {
     let batch = batch_of(900, 1 << 10, SystemClock::new().wall());
     let partition = TopicPartition::new("bench-alone", 0);
     let id = TopicId(uuid::Uuid::from_u128(1));
-    let log = logs.create(&partition, id, LogConfig::default()).unwrap();
+    let log = logs.create(&partition, id, TopicConfig::default()).unwrap();
     let mut rates = [(); 2].map(|()| Vec::new());
     for _ in 0..ROUNDS_CONTENDED {
         let (at_once, batch_of_it) = (Arc::clone(&log), batch.clone());
@@ -279,7 +281,7 @@ fn gathering() {
     let logs = data_directory::open(&directory.path().join("logs"), Arc::new(InlineOffload), 1);
     let partition = TopicPartition::new("bench-tasks", 0);
     let id = TopicId(uuid::Uuid::from_u128(1));
-    let log = logs.create(&partition, id, LogConfig::default()).unwrap();
+    let log = logs.create(&partition, id, TopicConfig::default()).unwrap();
     let mut rates = [(); 4].map(|()| Vec::new());
     for _ in 0..ROUNDS_CONTENDED {
         let (alone, batch_of_it) = (Arc::new((Waiting::default(), file())), batch.clone());
@@ -319,7 +321,7 @@ fn contention() {
         let topic = format!("bench-{threads}");
         let partition = TopicPartition::new(topic.as_str(), 0);
         let id = TopicId(uuid::Uuid::from_u128(threads as u128 + 1));
-        let log = logs.create(&partition, id, LogConfig::default()).unwrap();
+        let log = logs.create(&partition, id, TopicConfig::default()).unwrap();
         let mut rates = [(); 3].map(|()| Vec::new());
         for _ in 0..ROUNDS_CONTENDED {
             let file = tempfile::tempfile_in(directory.path()).unwrap();
@@ -353,7 +355,7 @@ fn beside_a_bare_loop(partitions: usize, batch_bytes: usize, record_bytes: usize
         .map(|index| {
             let partition = TopicPartition::new("bench", i32::try_from(index).unwrap());
             let id = TopicId(uuid::Uuid::from_u128(1));
-            logs.create(&partition, id, LogConfig::default()).unwrap()
+            logs.create(&partition, id, TopicConfig::default()).unwrap()
         })
         .collect();
     // The first pages of a file cost more than the rest.

@@ -14,9 +14,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use ottla::log::{AppendOrigin, Log, LogConfig};
+use ottla::log::{AppendOrigin, Log};
 use ottla::record::BatchBuilder;
 use ottla::storage::InlineOffload;
+use ottla::topic_config::TopicConfig;
 use ottla::types::clock::SystemClock;
 use ottla::types::{Clock, LeaderEpoch, Offset, TopicId, TopicPartition};
 
@@ -101,7 +102,7 @@ fn compare(batch_bytes: usize, read_bytes: usize, with_cold: bool) {
     let partition = TopicPartition::new("bench", 0);
     let id = TopicId(uuid::Uuid::from_u128(1));
     // Several segments, all but the last of them sealed.
-    let config = LogConfig { segment_bytes: 64 << 20, ..LogConfig::default() };
+    let config = TopicConfig { segment_bytes: 64 << 20, ..TopicConfig::default() };
     let log = logs.create(&partition, id, config).unwrap();
     let batch = batch_of(batch_bytes);
     let file = File::options()

@@ -20,9 +20,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use ottla::log::{AppendOrigin, Log, LogConfig, LogDirectory};
+use ottla::log::{AppendOrigin, Log, LogDirectory};
 use ottla::record::BatchBuilder;
 use ottla::storage::{ThreadOffload, cores};
+use ottla::topic_config::TopicConfig;
 use ottla::types::clock::SystemClock;
 use ottla::types::{BrokerEpoch, Clock, LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
@@ -203,7 +204,7 @@ fn build_and_kill(plan: &Plan, path: &Path, beyond: usize) {
 fn build(plan: &Plan) {
     let directory = open(&plan.directory, plan.threads);
     directory.set_broker_epoch(BrokerEpoch(1)).unwrap();
-    let config = LogConfig { segment_bytes: SEGMENT_BYTES, ..LogConfig::default() };
+    let config = TopicConfig { segment_bytes: SEGMENT_BYTES, ..TopicConfig::default() };
     let logs: Vec<Arc<Log>> = (0..plan.partitions)
         .map(|index| {
             let topic = index / PARTITIONS_OF_A_TOPIC;

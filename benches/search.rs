@@ -11,9 +11,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use ottla::broker::search::{Scan, SliceSpec};
-use ottla::log::{AppendOrigin, LogConfig};
+use ottla::log::AppendOrigin;
 use ottla::record::{BatchBuilder, Compression, Search, SearchQuery};
 use ottla::storage::InlineOffload;
+use ottla::topic_config::TopicConfig;
 use ottla::types::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
 const TOTAL_BYTES: usize = 256 << 20;
@@ -35,7 +36,7 @@ fn main() {
         let logs = data_directory::open(&directory.path().join("logs"), Arc::new(InlineOffload), 1);
         let partition = TopicPartition::new("bench", 0);
         let id = TopicId(uuid::Uuid::from_u128(1));
-        let log = logs.create(&partition, id, LogConfig::default()).unwrap();
+        let log = logs.create(&partition, id, TopicConfig::default()).unwrap();
         let (mut number, mut bytes) = (0, 0);
         while bytes < TOTAL_BYTES {
             let mut builder = BatchBuilder::new(Offset::ZERO).compression(codec);

@@ -14,6 +14,7 @@
 //! - [`log`]: one partition's log and the data directory that holds it
 //! - [`net`]: frames, connections and listeners; the client to other brokers
 //! - [`meters`]: what is counted where it happens, for metrics
+//! - [`topic_config`]: a topic's keys, and the typed configuration that its logs and replicas use
 //! - [`protocol`]: Kafka's messages in all versions
 //! - [`record`]: record batches: headers, records, codecs
 //! - [`schema`]: the languages of schemas, and the registry that keeps them
@@ -37,4 +38,5 @@ pub mod replication;
 pub mod schema;
 pub mod security;
 pub mod storage;
+pub mod topic_config;
 pub mod types;

@@ -37,10 +37,11 @@ use crate::controller::raft::types::{MemberNode, Raft, address, has_to_resign, l
 use crate::controller::seeds::{Bootstrap, Seeds};
 use crate::controller::tally::Tally;
 use crate::controller::vouching::Vouching;
-use crate::log::{Log, LogConfig, LogDirectory};
+use crate::log::{Log, LogDirectory};
 use crate::metadata::MetadataSource;
 use crate::net::transport::Network;
 use crate::storage::{Disk, Offload, offload};
+use crate::topic_config::TopicConfig;
 use crate::types::{Clock, IncarnationId, NodeId, Random, TopicId, TopicPartition, watch};
 
 pub use crate::log::METADATA_TOPIC;
@@ -612,7 +613,8 @@ pub(super) async fn metadata_log(
     // Raft decides what is purged, not the age of a segment. The log may use the reserve: a node
     // that could not store the cluster's decisions would stop, only because its disk is full of
     // records.
-    let config = LogConfig { cleanup_delete: false, uses_reserve: true, ..LogConfig::default() };
+    let config =
+        TopicConfig { cleanup_delete: false, uses_reserve: true, ..TopicConfig::default() };
     match directory.log(&name) {
         Some(log) => {
             log.set_config(config);

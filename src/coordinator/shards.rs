@@ -167,7 +167,7 @@ impl<M: ShardMachine> Coordinator<M> {
     fn is_to_lead(&self, partition: PartitionId) -> bool {
         let topic_partition = TopicPartition { topic: self.topic.clone(), partition };
         match self.replicas.partition(&topic_partition) {
-            Ok(partition) if partition.reign().is_some() => true,
+            Ok(partition) if partition.leadership_epoch().is_some() => true,
             Err(ErrorCode::KafkaStorageError) => false,
             Ok(_) | Err(_) => {
                 let image = self.replicas.image();
@@ -180,7 +180,7 @@ impl<M: ShardMachine> Coordinator<M> {
     fn led_replica(&self, partition: PartitionId) -> Option<(Arc<Partition>, LeaderEpoch)> {
         let topic_partition = TopicPartition { topic: self.topic.clone(), partition };
         let partition = self.replicas.partition(&topic_partition).ok()?;
-        let leader_epoch = partition.reign()?;
+        let leader_epoch = partition.leadership_epoch()?;
         Some((partition, leader_epoch))
     }
 

@@ -82,7 +82,5 @@ pub use replace::{Replaced, ReplacementFile};
 pub use segment::{ReadMode, Segment};
 pub use together::rounds::{Round, Rounds, Unserved};
 
-pub use crate::metadata::topic_config::{TopicConfig, TopicConfig as LogConfig}; // TEMPORARY
-
 #[cfg(test)]
 mod tests;

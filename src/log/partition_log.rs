@@ -13,7 +13,6 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
-use crate::log::TopicConfig;
 use crate::log::catalog_gate::CatalogGate;
 use crate::log::directory::free_space::Room;
 use crate::log::error::StorageError;
@@ -31,6 +30,7 @@ use crate::log::segment::Segment;
 use crate::log::together::gathering::Gathering;
 use crate::meters::Histogram;
 use crate::storage::{Disk, Offload};
+use crate::topic_config::TopicConfig;
 use crate::types::{
     Clock, DirectoryId, LeaderEpoch, Monotonic, Offset, ProducerEpoch, ProducerId, TimestampMs,
     TopicId, TopicPartition, watch,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use regex::Regex;
 
-use crate::metadata::topic_config::Kind::{self, Int, List};
+use crate::topic_config::Kind::{self, Int, List};
 use crate::types::ErrorCode;
 
 /// One key of a subscription.

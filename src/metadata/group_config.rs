@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::metadata::topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Text};
+use crate::topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Text};
 
 /// One key of a group's configuration.
 #[derive(Debug, Clone, Copy, PartialEq)]

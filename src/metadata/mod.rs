@@ -15,7 +15,7 @@
 //! - [`placement`]: chooses the brokers for new replicas; [`spread`]: gives partitions
 //!   others; [`balance`]: spreads them anew; `balancing`: what the cluster remembers of doing so by itself
 //! - [`layout`]: where all replicas lie; [`plan`]: moves them for an operator, and says what that costs
-//! - [`topic_config`], [`topic_name`]: the rules for a topic's configuration and name
+//! - [`topic_name`]: the rules for a topic's name
 //! - [`group_config`], [`client_metrics_config`]: the settings of groups, and of subscriptions to
 //!   client metrics
 //!
@@ -50,7 +50,6 @@ mod stored_balancing;
 mod stored_messages;
 pub mod timeline;
 mod topic;
-pub mod topic_config;
 pub mod topic_name;
 
 use std::sync::Arc;

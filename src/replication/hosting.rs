@@ -12,8 +12,9 @@ use super::partition::Partition;
 use super::replicas::{Hosted, Replicas};
 use super::throttle::ThrottledReplicas;
 use crate::controller::METADATA_TOPIC_ID;
-use crate::log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError, TopicConfig};
+use crate::log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError};
 use crate::metadata::{Image, LocalReplica, RemovedReplica, Topic};
+use crate::topic_config::TopicConfig;
 use crate::types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
 
 /// The number of logs that are deleted with the same syncs, while a checkpoint waits.
@@ -100,7 +101,7 @@ impl Replicas {
         topic: &Topic,
         replica: &LocalReplica,
     ) -> Result<(Arc<LogDirectory>, Arc<Partition>), HostError> {
-        let config = self.context.host.settings(image, topic);
+        let config = self.context.host.topic_config(image, topic);
         let throttled = ThrottledReplicas::of(image, topic, self.context.node);
         let (directory, log) = match self.existing_log(image, replica).await? {
             Some((directory, log)) => {

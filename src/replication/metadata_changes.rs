@@ -129,7 +129,7 @@ impl Replicas {
 
     fn configure(&self, image: &Image, topic: &TopicName) {
         let Some(topic) = image.topic(topic) else { return };
-        let config = self.context.host.settings(image, topic);
+        let config = self.context.host.topic_config(image, topic);
         let throttled = ThrottledReplicas::of(image, topic, self.context.node);
         for index in topic.partitions.keys() {
             let name = TopicPartition { topic: topic.name.clone(), partition: *index };

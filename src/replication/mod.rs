@@ -27,7 +27,6 @@
 //! - `waiters`: wakes the requests that wait for a partition
 //! - `misplaced`, `chosen`, `move_targets`: replicas whose data directory the controller does not
 //!   know yet, was chosen before they came, or is changing
-//! - `settings` TEMPORARY
 //! - `suspects`: leaders that are probably dead, until the controller has decided
 //! - `throttle`: keeps the copying of certain replicas within a rate
 //! - `context`: what all partitions of the node share
@@ -57,7 +56,6 @@ mod options;
 mod partition;
 mod repair;
 mod replicas;
-mod settings;
 mod suspects;
 mod taking_over;
 mod tasks;
@@ -76,11 +74,11 @@ pub use gathered::FetchSpec;
 pub use idle::IdleWatch;
 pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions};
 pub use partition::{
-    Asker, CurrentLeader, FetchPartition, FetchedPartition, FollowerDescription, Isolation,
-    ListOffset, ListedOffset, Movements, Partition, PartitionDescription, ProduceError, Produced,
+    CurrentLeader, FetchPartition, FetchedPartition, FollowerDescription, Isolation, ListOffset,
+    ListOffsetCaller, ListedOffset, Movements, Partition, PartitionDescription, ProduceError,
+    Produced,
 };
 pub use repair::{MendOutcome, SegmentMend};
 pub use replicas::{Replicas, ReplicasParts};
-pub use settings::TopicSettings;
 pub use taking_over::Service;
-pub use throttle::{Side, Throttled};
+pub use throttle::Side;

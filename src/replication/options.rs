@@ -7,8 +7,8 @@ use futures::future::BoxFuture;
 
 use super::leader::{IsrConfirmed, IsrMember};
 use super::throttle::Side;
-use crate::log::TopicConfig;
 use crate::metadata::{BrokerRegistration, Image, Topic};
+use crate::topic_config::TopicConfig;
 use crate::types::{
     DirectoryId, ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
 };
@@ -55,7 +55,7 @@ pub struct PlacedReplica {
 /// The node around the replicas.
 pub trait ReplicaHost: Send + Sync + 'static {
     /// A topic's configuration, resolved against the broker's defaults.
-    fn settings(&self, image: &Image, topic: &Topic) -> TopicConfig;
+    fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig;
 
     /// The bytes a second within which throttled replicas of this node keep.
     fn replication_rate(&self, _side: Side) -> u64 {

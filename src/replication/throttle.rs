@@ -36,7 +36,7 @@ impl Side {
 
 /// The replicas on this node of one topic that keep to a rate.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Throttled {
+pub(super) enum Throttled {
     #[default]
     None,
     All,
@@ -45,8 +45,7 @@ pub enum Throttled {
 
 impl Throttled {
     /// These partitions of the topic.
-    #[must_use]
-    pub fn of(partitions: impl Iterator<Item = PartitionId>) -> Self {
+    pub(super) fn of(partitions: impl Iterator<Item = PartitionId>) -> Self {
         match partitions.collect::<BTreeSet<_>>() {
             none if none.is_empty() => Self::None,
             some => Self::Some(some),
@@ -54,8 +53,7 @@ impl Throttled {
     }
 
     /// Reads Kafka's list of `partition:broker`, or `*`. The value was checked when it was set.
-    #[must_use]
-    pub fn read(list: Option<&str>, node: NodeId) -> Self {
+    pub(super) fn read(list: Option<&str>, node: NodeId) -> Self {
         match list.map(str::trim).unwrap_or_default() {
             "" => Self::None,
             "*" => Self::All,
@@ -68,8 +66,7 @@ impl Throttled {
         }
     }
 
-    #[must_use]
-    pub fn has(&self, partition: PartitionId) -> bool {
+    pub(super) fn has(&self, partition: PartitionId) -> bool {
         match self {
             Self::None => false,
             Self::All => true,

@@ -3,7 +3,7 @@
 
 use super::key::{ANY, MAX_INT};
 use super::security::keys::split;
-use crate::metadata::topic_config::Kind;
+use crate::topic_config::Kind;
 
 const ZOOKEEPER: &str = "there is no ZooKeeper: the controllers keep the metadata";
 const LISTENER: &str = "limits hold for all listeners together";

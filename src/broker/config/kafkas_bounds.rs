@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::keys::{self, Known, Update};
 use super::*;
-use crate::metadata::{ConfigResource, Image, group_config, topic_config};
+use crate::metadata::{ConfigResource, Image, group_config};
 use crate::storage::is_about_providers;
+use crate::topic_config;
 use crate::types::NodeId;
 
 const LIST: &str = include_str!("../../../tests/kafka/configs.txt");

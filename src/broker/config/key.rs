@@ -1,6 +1,6 @@
 //! A configuration key, with all that is known of it, and the form of a table of keys.
 
-use crate::metadata::topic_config::Kind;
+use crate::topic_config::Kind;
 
 /// The ways to set a key while the node runs (Kafka's update modes).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 //! with `ottla.`.
 //!
 //! The broker-wide defaults of topic configurations (`log.retention.ms`, `min.insync.replicas`) are
-//! not repeated here: they are the synonyms that `metadata::topic_config` lists.
+//! not repeated here: they are the synonyms that `topic_config` lists.
 
 use crate::broker::config::key::{ANY, Key, MAX_INT, MAX_LONG, MAX_SHORT, Update, key_table};
-use crate::metadata::topic_config::Kind::{Boolean, Double, Int, List, Long, Name, Text};
+use crate::topic_config::Kind::{Boolean, Double, Int, List, Long, Name, Text};
 
 /// Every key that is used, sorted by name.
 pub static KEYS: &[Key] = key_table! {

@@ -2,7 +2,7 @@
 
 use crate::broker::config::ignored;
 use crate::broker::config::security::keys as security_keys;
-use crate::metadata::topic_config;
+use crate::topic_config;
 
 pub use crate::broker::config::key::{Key, Update};
 pub use crate::broker::config::key_table::KEYS;

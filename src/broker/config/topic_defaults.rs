@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::keys;
 use super::review::Review;
 use super::values::Values;
-use crate::metadata::topic_config::{self, Source};
+use crate::topic_config::{self, Source};
 
 /// Returns the defaults that were set, by their broker-level names.
 pub(super) fn read(values: &Values) -> BTreeMap<String, String> {

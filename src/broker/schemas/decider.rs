@@ -38,7 +38,7 @@ impl Decider {
     /// This broker does not lead the topic.
     pub fn end(&self) -> Result<Offset, ErrorCode> {
         let partition = self.partition()?;
-        partition.reign().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        partition.leadership_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
         Ok(partition.log().log_end_offset())
     }
 
@@ -50,7 +50,8 @@ impl Decider {
         let _turn = self.turn.lock().await;
         loop {
             let partition = self.partition()?;
-            let leader_epoch = partition.reign().ok_or(ErrorCode::NotLeaderOrFollower)?;
+            let leader_epoch =
+                partition.leadership_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
             let end = partition.log().log_end_offset();
             // The view has only what is committed. So this also waits for earlier records to be.
             if !self.schemas.reached(end).await {

@@ -13,12 +13,10 @@ use crate::controller::machine::{
     AlterPartition, AlterPartitionItem, AssignedDirectory, Command, IsrMember, Reply,
 };
 use crate::controller::{Controller, Submitter};
-use crate::metadata::topic_config::TopicConfig;
 use crate::metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic};
 use crate::replication::leader::IsrConfirmed;
-use crate::replication::{
-    AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Side, Throttled, TopicSettings,
-};
+use crate::replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Side};
+use crate::topic_config::TopicConfig;
 use crate::types::{Clock, ErrorCode, NodeId};
 
 /// The time limit of one proposal of an ISR, before it is repeated.
@@ -35,17 +33,10 @@ pub(crate) struct ThisBroker {
 }
 
 impl ReplicaHost for ThisBroker {
-    fn settings(&self, image: &Image, topic: &Topic) -> TopicSettings {
+    fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig {
         let broker = self.live.at(image);
         let config = TopicConfig::resolve(&topic.configs, &broker.topic_defaults);
-        let throttled =
-            |key: &str| Throttled::read(topic.configs.get(key).map(String::as_str), broker.node_id);
-        TopicSettings {
-            sends_slowly: throttled("leader.replication.throttled.replicas"),
-            gets_slowly: throttled("follower.replication.throttled.replicas"),
-            balanced: Throttled::of(image.balancing.moved_partitions(topic.id)),
-            ..TopicSettings::new(&config, broker.producer_id_expiration)
-        }
+        TopicConfig { producer_id_expiration: broker.producer_id_expiration, ..config }
     }
 
     fn replication_rate(&self, side: Side) -> u64 {

@@ -17,13 +17,14 @@ use crate::broker::background::mending::Mender;
 use crate::broker::background::scrubber::{Pass, Scrubber};
 use crate::broker::background::verification::{State, VerificationRefusal, Verifications};
 use crate::broker::config::LiveConfig;
-use crate::log::{AppendOrigin, Log, LogConfig, LogDirectory};
+use crate::log::{AppendOrigin, Log, LogDirectory};
 use crate::metadata::{ConfigResource, Image, MetadataRecord};
 use crate::protocol::ApiKey;
 use crate::protocol::own::verify_logs::VerifyLogsRequest;
 use crate::record::BatchBuilder;
 use crate::replication::{MendOutcome, SegmentMend};
 use crate::storage::{Disk, InlineOffload, MemoryCatalog, MemoryDisk, OpenMode};
+use crate::topic_config::TopicConfig;
 use crate::types::clock::ManualClock;
 use crate::types::{
     ErrorCode, LeaderEpoch, Offset, PartitionId, TimestampMs, TopicId, TopicName, TopicPartition,
@@ -100,7 +101,7 @@ impl World {
         let directory = self.open();
         for index in 0..LOGS {
             let place = place(index);
-            let config = LogConfig { segment_bytes: 100 << 10, ..LogConfig::default() };
+            let config = TopicConfig { segment_bytes: 100 << 10, ..TopicConfig::default() };
             let id = TopicId(uuid::Uuid::from_u128(100 + index as u128));
             let log = directory.create(&place, id, config).unwrap();
             for _ in 0..24 {

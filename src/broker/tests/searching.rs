@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::world::log_directory;
 use crate::broker::search::{Scan, Searches, SliceSpec};
-use crate::log::{AppendOrigin, Log, LogConfig};
+use crate::log::{AppendOrigin, Log};
 use crate::record::{BatchBuilder, Search, SearchQuery};
 use crate::storage::{InlineOffload, MemoryCatalog, MemoryDisk};
+use crate::topic_config::TopicConfig;
 use crate::types::clock::ManualClock;
 use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
@@ -23,7 +24,7 @@ impl World {
     fn new() -> World {
         let clock = Arc::new(ManualClock::at(TimestampMs(1)));
         let directory = log_directory(&MemoryDisk::new(), &MemoryCatalog::new(), &clock);
-        let config = LogConfig { segment_bytes: 1_000, ..LogConfig::default() };
+        let config = TopicConfig { segment_bytes: 1_000, ..TopicConfig::default() };
         let id = TopicId(uuid::Uuid::from_u128(1));
         let log = directory.create(&TopicPartition::new("orders", 0), id, config).unwrap();
         for first in (0..RECORDS / BATCH_RECORDS).map(|batch| batch * BATCH_RECORDS) {

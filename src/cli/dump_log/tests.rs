@@ -4,9 +4,10 @@ use std::sync::Arc;
 use clap::Parser;
 
 use super::*;
-use crate::log::{AppendOrigin, LogConfig, LogDirectory, LogDirectoryOptions, LogEnvironment};
+use crate::log::{AppendOrigin, LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::record::{BatchBuilder, BatchHeader, EndTransactionMarker, Header};
 use crate::storage::{Catalog, FileDisk, InlineOffload, SledCatalog};
+use crate::topic_config::TopicConfig;
 use crate::types::clock::SystemClock;
 use crate::types::random::SystemRandom;
 use crate::types::{
@@ -193,7 +194,7 @@ fn with_log(run: impl FnOnce(&Path, Arc<LogDirectory>)) {
         boot_id: "boot".to_owned(),
     };
     let directory = LogDirectory::open(options, environment).unwrap();
-    let config = LogConfig { segment_bytes: 3 << 20, ..LogConfig::default() };
+    let config = TopicConfig { segment_bytes: 3 << 20, ..TopicConfig::default() };
     let partition = TopicPartition::new("t", 0);
     let id = TopicId(uuid::Uuid::from_u128(7));
     let log = directory.create(&partition, id, config).unwrap();

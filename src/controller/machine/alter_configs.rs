@@ -16,8 +16,9 @@ use crate::metadata::election::{self, Change, Search};
 use crate::metadata::features::{self, CORDONS_ARE_STORED, METADATA_VERSION};
 use crate::metadata::{
     CORDONED_LOG_DIRS, Cause, ConfigResource, MetadataRecord, Partition, Topic,
-    client_metrics_config, group_config, topic_config, topic_name,
+    client_metrics_config, group_config, topic_name,
 };
+use crate::topic_config;
 use crate::types::{ErrorCode, PartitionId};
 
 /// Maximum size of all changes to one resource: a single entry of the metadata log holds them.

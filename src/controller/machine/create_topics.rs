@@ -9,9 +9,8 @@ use crate::controller::machine::{
     ControllerRefusal, CreatedTopic, Decision, MAX_PARTITION_CHANGES, NewTopic, Reply, Situation,
     TopicSummary,
 };
-use crate::metadata::{
-    Cause, ConfigResource, Image, MetadataRecord, Partition, topic_config, topic_name,
-};
+use crate::metadata::{Cause, ConfigResource, Image, MetadataRecord, Partition, topic_name};
+use crate::topic_config;
 use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicName};
 
 /// Maximum number of partitions that one request may create (Kafka's limit).

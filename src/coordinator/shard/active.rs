@@ -124,7 +124,7 @@ impl<M: ShardMachine> Active<M> {
             tracing::error!(%partition, %error, "a coordinator's records fit into no batch");
             ErrorCode::UnknownServerError
         })?;
-        match self.partition.produce_in_reign(batch, self.leader_epoch, origin) {
+        match self.partition.produce_in_epoch(batch, self.leader_epoch, origin) {
             Ok(produced) => {
                 self.end = produced.next_offset;
                 Ok(())
@@ -143,7 +143,7 @@ impl<M: ShardMachine> Active<M> {
     /// The leadership is lost.
     pub(super) fn release(&mut self, live: bool) -> Result<(), LeadershipLost> {
         let committed =
-            self.partition.committed_in_reign(self.leader_epoch).map_err(|_| LeadershipLost)?;
+            self.partition.committed_in_epoch(self.leader_epoch).map_err(|_| LeadershipLost)?;
         while let Some(held) = self.held.pop_front_if(|held| held.end <= committed) {
             let response = if live { Ok(held.response) } else { Err(ErrorCode::NotCoordinator) };
             self.respond(held.id, response);

@@ -92,7 +92,7 @@ impl<M: ShardMachine> Shard<M> {
         movements: &Movements,
     ) -> Result<(), LeadershipLost> {
         loop {
-            let committed = self.partition.committed_in_reign(self.leader_epoch);
+            let committed = self.partition.committed_in_epoch(self.leader_epoch);
             if committed.map_err(|_| LeadershipLost)? >= end {
                 return Ok(());
             }
@@ -112,7 +112,7 @@ impl<M: ShardMachine> Shard<M> {
         while let Err(error) = decide() {
             self.note_refusal(error);
             tokio::time::sleep(RETRY_PAUSE).await;
-            self.partition.committed_in_reign(self.leader_epoch).map_err(|_| LeadershipLost)?;
+            self.partition.committed_in_epoch(self.leader_epoch).map_err(|_| LeadershipLost)?;
         }
         Ok(())
     }

@@ -14,8 +14,8 @@ use crate::http::api::check;
 use crate::http::api::consoles::Consoles;
 use crate::http::api::vitals::{Attention, Severity};
 use crate::http::node::Node;
-use crate::metadata::topic_config::{self, TopicConfigKey};
 use crate::metadata::{BrokerRegistration, Image, Partition, Topic};
+use crate::topic_config::{self, TopicConfigKey};
 use crate::types::NodeId;
 
 /// The most topics with problems that are named one by one.

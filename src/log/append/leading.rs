@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 
-use crate::log::TopicConfig;
 use crate::log::append::extent::{Extent, Filled};
 use crate::log::append::{AppendInfo, check_producer};
 use crate::log::batches::recompress::recompress;
@@ -19,6 +18,7 @@ use crate::log::known::producers::ProducerBatch;
 use crate::log::partition_log::{Log, Writer};
 use crate::log::together::rounds::Round;
 use crate::record::{BatchHeader, HEADER_BYTES};
+use crate::topic_config::TopicConfig;
 use crate::types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 
 /// Up to this size, a batch is copied behind its new header, so that both are written from one

@@ -17,7 +17,6 @@ use std::sync::atomic::Ordering;
 use arc_swap::Guard;
 use bytes::Bytes;
 
-use crate::log::TopicConfig;
 use crate::log::append::extent::{Extent, Filled};
 use crate::log::batches::validate::{AppendOrigin, Few};
 use crate::log::error::{AppendError, InvalidBatch, StorageError};
@@ -27,6 +26,7 @@ use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::Segment;
 use crate::record::{Batch, BatchHeader, HEADER_BYTES};
 use crate::storage::offload;
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs};
 
 /// The result of an append.

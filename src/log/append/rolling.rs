@@ -5,11 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::TopicConfig;
 use crate::log::append::extent::{Extent, Filled};
 use crate::log::error::AppendError;
 use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::Segment;
+use crate::topic_config::TopicConfig;
 use crate::types::Offset;
 use crate::types::random::mix;
 

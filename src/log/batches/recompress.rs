@@ -4,11 +4,11 @@
 
 use bytes::Bytes;
 
-use crate::log::TopicConfig;
 use crate::log::batches::unpacking::unpack;
 use crate::log::batches::validate::{ValidBatch, format_error};
 use crate::log::error::InvalidBatch;
 use crate::record::{Batch, BatchBuilder, BatchHeader, Compression, Record, RecordError};
+use crate::topic_config::TopicConfig;
 use crate::types::ErrorCode;
 
 /// Recompresses those of `batches` that are not in `codec`.

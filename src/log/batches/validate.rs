@@ -5,12 +5,12 @@
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use crate::log::TopicConfig;
 use crate::log::batches::frames::{Frame, walk};
 use crate::log::batches::unpacking::unpack;
 use crate::log::error::{InvalidBatch, RecordError};
 use crate::log::known::verification::VerificationGuard;
 use crate::record::{Batch, BatchHeader, Compression, RecordError as FormatError, TimestampType};
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, ProducerId, TimestampMs};
 
 /// The most bad records that one answer names.

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::TopicConfig;
 use crate::log::directory::LogDirectory;
 use crate::log::directory::meta_properties::write_partition_metadata;
 use crate::log::directory::new_log::{Made, NewLog};
@@ -16,6 +15,7 @@ use crate::log::partition_log::{Log, LogParts};
 use crate::log::segment::Segment;
 use crate::log::stored;
 use crate::storage::OffloadError;
+use crate::topic_config::TopicConfig;
 use crate::types::{Offset, TopicId, TopicPartition};
 
 impl LogDirectory {

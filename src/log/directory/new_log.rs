@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::log::TopicConfig;
 use crate::log::error::CreateError;
 use crate::log::known::owner::LogOwner;
 use crate::log::partition_log::Log;
+use crate::topic_config::TopicConfig;
 use crate::types::{ProducerId, TopicId, TopicPartition};
 
 #[derive(Debug, Clone)]

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 
-use crate::log::TopicConfig;
 use crate::log::directory::damage::DamageNotes;
 use crate::log::directory::kafkas::is_kafkas_log;
 use crate::log::directory::marker::Markers;
@@ -25,6 +24,7 @@ use crate::log::moving::future::futures_found;
 use crate::log::shared::DirectoryShared;
 use crate::log::stored::{self, StoredLog};
 use crate::storage::{Catalog, CatalogBatch, CatalogError, DirEntry, Disk, share_out};
+use crate::topic_config::TopicConfig;
 use crate::types::{BrokerEpoch, DirectoryId, TopicId, TopicIdPartition, TopicPartition};
 
 /// The file in a data directory that a running broker locks.

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use crate::log::TopicConfig;
 use crate::log::stored::StoredLog;
+use crate::topic_config::TopicConfig;
 use crate::types::{TopicId, TopicPartition};
 
 /// A log to open, with the catalog's knowledge of it.

@@ -13,11 +13,11 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use crate::log::TopicConfig;
 use crate::log::error::StorageError;
 use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::{Segment, SegmentPoint};
 use crate::storage::OffloadError;
+use crate::topic_config::TopicConfig;
 use crate::types::Offset;
 
 /// Interval between two checkpoints of the logs.

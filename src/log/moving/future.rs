@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::TopicConfig;
 use crate::log::directory::LogDirectory;
 use crate::log::directory::meta_properties::{read_partition_metadata, write_partition_metadata};
 use crate::log::directory::to_open::LogToOpen;
@@ -17,6 +16,7 @@ use crate::log::segment::Segment;
 use crate::log::shared::DirectoryShared;
 use crate::log::stored;
 use crate::storage::offload;
+use crate::topic_config::TopicConfig;
 use crate::types::{Offset, TopicId, TopicIdPartition, TopicPartition};
 
 impl LogDirectory {

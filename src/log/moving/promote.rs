@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 use parking_lot::MutexGuard;
 
-use crate::log::TopicConfig;
 use crate::log::directory::LogDirectory;
 use crate::log::directory::damage::DamageNotes;
 use crate::log::directory::recovery::recover;
@@ -23,6 +22,7 @@ use crate::log::error::{CopyError, StorageError};
 use crate::log::known::names::log_name;
 use crate::log::partition_log::Log;
 use crate::log::stored;
+use crate::topic_config::TopicConfig;
 use crate::types::{DirectoryId, TopicIdPartition};
 
 /// Bytes that are copied at once while writes are refused.

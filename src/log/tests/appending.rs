@@ -1,7 +1,8 @@
 //! Appends to a log.
 
 use super::world::*;
-use crate::log::{AppendError, AppendOrigin, TopicConfig};
+use crate::log::{AppendError, AppendOrigin};
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
 
 #[test]

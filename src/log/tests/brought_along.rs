@@ -1,8 +1,9 @@
 //! Logs that another cluster or another program wrote are never removed, however they came here.
 
 use super::world::*;
-use crate::log::{LogOwner, NewLog, OpenError, STRAY_KEPT, TopicConfig};
+use crate::log::{LogOwner, NewLog, OpenError, STRAY_KEPT};
 use crate::storage::{Disk, OpenMode};
+use crate::topic_config::TopicConfig;
 use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
 
 /// Looks for what is due, twice: the first time only notes it.

@@ -12,10 +12,10 @@ use crate::log::known::producers::ProducerState;
 use crate::log::segment::file_name;
 use crate::log::{
     AppendOrigin, CleanError, Cleaned, Cleaning, Log, LogDirectory, PassLimits, ReadError, Step,
-    TopicConfig,
 };
 use crate::record::{BatchBuilder, Compression, EndTransactionMarker, batches};
 use crate::storage::{Disk, OpenMode, Operation};
+use crate::topic_config::TopicConfig;
 use crate::types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 pub const LIMITS: PassLimits =

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::world::{EPOCH, World, batch_at, idempotent, read_all};
-use crate::log::{AppendOrigin, CreateError, Log, LogDirectory, NewLog, TopicConfig};
+use crate::log::{AppendOrigin, CreateError, Log, LogDirectory, NewLog};
 use crate::storage::Operation;
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicId, TopicPartition};
 
 const LOGS: i32 = 4;

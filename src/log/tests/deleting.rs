@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, TopicConfig};
+use crate::log::{AppendOrigin, Log, LogDirectory};
 use crate::storage::{Disk, Operation};
+use crate::topic_config::TopicConfig;
 use crate::types::{Offset, TopicId, TopicPartition};
 
 const NEW_TOPIC_ID: TopicId = TopicId(uuid::Uuid::from_u128(8));

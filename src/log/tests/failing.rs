@@ -6,8 +6,9 @@ use std::path::Path;
 use uuid::Uuid;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, StorageError, TopicConfig};
+use crate::log::{AppendOrigin, Log, StorageError};
 use crate::storage::{Disk, OpenMode, Operation};
+use crate::topic_config::TopicConfig;
 use crate::types::{Clock, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 #[test]
@@ -147,7 +148,8 @@ fn a_log_that_was_deleted_stays_deleted() {
     assert!(directory.delete_blocking(&orders()).unwrap());
     assert!(!directory.delete_blocking(&orders()).unwrap());
     assert!(log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).is_err());
-    let fresh = directory.create(&orders(), TOPIC_ID, crate::log::TopicConfig::default()).unwrap();
+    let fresh =
+        directory.create(&orders(), TOPIC_ID, crate::topic_config::TopicConfig::default()).unwrap();
     assert_eq!(fresh.log_end_offset(), Offset(0));
     let directory = world.crash(3).open();
     let log = directory.log(&orders()).unwrap();

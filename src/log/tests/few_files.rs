@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{
-    AppendOrigin, CreateError, LogDirectory, LogEnvironment, StorageError, TopicConfig,
-};
+use crate::log::{AppendOrigin, CreateError, LogDirectory, LogEnvironment, StorageError};
 use crate::storage::BoundedDisk;
+use crate::topic_config::TopicConfig;
 use crate::types::{LeaderEpoch, TopicPartition};
 
 fn open(world: &World) -> Arc<LogDirectory> {

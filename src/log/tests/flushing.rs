@@ -8,8 +8,9 @@ use parking_lot::{Condvar, Mutex};
 
 use super::world::*;
 use crate::log::flush::timed::start_due;
-use crate::log::{AppendOrigin, Log, LogDirectory, StorageError, TopicConfig};
+use crate::log::{AppendOrigin, Log, LogDirectory, StorageError};
 use crate::storage::{DeviceWait, InlineOffload, ThreadOffload};
+use crate::topic_config::TopicConfig;
 use crate::types::{Offset, TopicPartition};
 
 /// Counts the syncs of segments, and can hold them up.

@@ -9,8 +9,9 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, TopicConfig};
+use crate::log::{AppendOrigin, Log, LogDirectory};
 use crate::record::BatchBuilder;
+use crate::topic_config::TopicConfig;
 use crate::types::{Clock, Offset, TimestampMs};
 
 /// A record that was appended. Its index in the list is its offset.

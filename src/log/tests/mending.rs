@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use super::world::*;
 use crate::log::segment::file_name;
-use crate::log::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending, TopicConfig};
+use crate::log::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending};
 use crate::record::{Batch, HEADER_BYTES, batches};
 use crate::storage::{Disk, OpenMode, Operation};
+use crate::topic_config::TopicConfig;
 use crate::types::Offset;
 
 struct Damaged {

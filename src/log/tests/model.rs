@@ -8,9 +8,10 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, TopicConfig};
+use crate::log::{AppendOrigin, Log, LogDirectory};
 use crate::record::{BatchBuilder, batches};
 use crate::storage::Operation;
+use crate::topic_config::TopicConfig;
 use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 /// One batch as the log must give it back.

@@ -6,10 +6,11 @@ use super::compacting::{LIMITS, append, compacted, keyed, pass, settle};
 use super::world::*;
 use crate::log::{
     AppendOrigin, CleanError, Cleaning, CreateError, Log, LogDirectory, LogEnvironment,
-    PromoteError, ReplaceError, ReplacementFile, Step, TopicConfig, settle_moves,
+    PromoteError, ReplaceError, ReplacementFile, Step, settle_moves,
 };
 use crate::record::{BatchBuilder, EndTransactionMarker, batches};
 use crate::storage::{Disk, Operation};
+use crate::topic_config::TopicConfig;
 use crate::types::random::SeededRandom;
 use crate::types::{
     Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition,

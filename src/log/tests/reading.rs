@@ -1,8 +1,9 @@
 //! Reads from a log.
 
 use super::world::*;
-use crate::log::{AppendOrigin, ReadError, ReadMode, TopicConfig};
+use crate::log::{AppendOrigin, ReadError, ReadMode};
 use crate::record::HEADER_BYTES;
+use crate::topic_config::TopicConfig;
 use crate::types::{Offset, TimestampMs, Unread};
 
 #[test]

@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use super::world::*;
 use crate::log::segment::Segment;
-use crate::log::{
-    AppendOrigin, Log, LogDirectory, ReplaceError, Replaced, ReplacementFile, TopicConfig,
-};
+use crate::log::{AppendOrigin, Log, LogDirectory, ReplaceError, Replaced, ReplacementFile};
 use crate::record::{Batch, batches};
 use crate::storage::{Disk, MemoryDisk, Operation};
+use crate::topic_config::TopicConfig;
 use crate::types::{LeaderEpoch, Offset};
 
 const BATCHES: i64 = 30;

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, TopicConfig};
+use crate::log::{AppendOrigin, Log};
 use crate::storage::{Disk, OpenMode};
+use crate::topic_config::TopicConfig;
 use crate::types::Offset;
 
 fn append(log: &Log) {

@@ -170,7 +170,7 @@ fn checkpointed_log(world: &World, more: usize) -> (Arc<LogDirectory>, Arc<crate
     }
     directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
     directory.checkpoint_blocking().unwrap();
-    log.set_config(crate::log::TopicConfig::default());
+    log.set_config(crate::topic_config::TopicConfig::default());
     for _ in 0..more {
         log.append_as_leader(batch(2), EPOCH, AppendOrigin::Client).unwrap();
     }

@@ -7,8 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, TopicConfig};
+use crate::log::{AppendOrigin, Log};
 use crate::record::BatchBuilder;
+use crate::topic_config::TopicConfig;
 use crate::types::{Offset, TimestampMs, TopicId, TopicPartition};
 
 const SECOND: i64 = 1_000;

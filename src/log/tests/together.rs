@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendInfo, AppendOrigin, Log, Prepared, Round, Rounds, TopicConfig};
+use crate::log::{AppendInfo, AppendOrigin, Log, Prepared, Round, Rounds};
 use crate::record::TimestampType;
 use crate::storage::Operation;
+use crate::topic_config::TopicConfig;
 use crate::types::random::SeededRandom;
 use crate::types::{ErrorCode, LeaderEpoch, Offset, Random};
 
@@ -158,7 +159,7 @@ async fn tasks_that_append_at_the_same_time_keep_each_producers_order() {
             let mut next = Offset::ZERO;
             for sequence in 0..BATCHES {
                 let prepared = prepare(&log, idempotent(producer, 0, sequence, 1));
-                let appending = rounds.ask(prepared, |round| log.append_prepared(round, EPOCH));
+                let appending = rounds.submit(prepared, |round| log.append_prepared(round, EPOCH));
                 let info = appending.await.unwrap().unwrap();
                 assert!(info.base_offset >= next && !info.duplicate);
                 next = info.next_offset;

@@ -4,9 +4,10 @@ use std::io::IoSlice;
 use std::time::Duration;
 
 use super::world::*;
-use crate::log::{AppendOrigin, ReadError, TopicConfig};
+use crate::log::{AppendOrigin, ReadError};
 use crate::record::{BatchBuilder, EndTransactionMarker};
 use crate::storage::{Disk, OpenMode};
+use crate::topic_config::TopicConfig;
 use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 #[test]

@@ -6,8 +6,9 @@ use bytes::{Bytes, BytesMut};
 
 use super::world::*;
 use crate::log::batches::validate::validate;
-use crate::log::{AppendOrigin, InvalidBatch, TopicConfig};
+use crate::log::{AppendOrigin, InvalidBatch};
 use crate::record::{Batch, BatchBuilder, Compression, Header, TimestampType, raw_records};
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 fn check(records: &Bytes, config: &TopicConfig) -> Result<(), InvalidBatch> {

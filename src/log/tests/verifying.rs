@@ -9,9 +9,10 @@ use rand::{Rng, SeedableRng};
 
 use super::world::*;
 use crate::log::segment::file_name;
-use crate::log::{AppendOrigin, Finding, Log, ReadError, TopicConfig};
+use crate::log::{AppendOrigin, Finding, Log, ReadError};
 use crate::record::HEADER_BYTES;
 use crate::storage::{Disk, OpenMode};
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
 
 fn path(base: Offset) -> PathBuf {

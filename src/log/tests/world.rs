@@ -8,10 +8,11 @@ use parking_lot::Mutex;
 
 use crate::log::{
     AbortedTransaction, AppendOrigin, Log, LogDirectory, LogDirectoryOptions, LogEnvironment,
-    OpenError, ReadMode, TopicConfig,
+    OpenError, ReadMode,
 };
 use crate::record::{BatchBuilder, Record, batches};
 use crate::storage::{Catalog, CatalogError, InlineOffload, MemoryCatalog, MemoryDisk};
+use crate::topic_config::TopicConfig;
 use crate::types::clock::ManualClock;
 use crate::types::random::SeededRandom;
 use crate::types::{

@@ -70,7 +70,7 @@ impl<Q, A> Rounds<Q, A> {
     ///
     /// # Errors
     /// The task that served the round panicked.
-    pub async fn ask(
+    pub async fn submit(
         &self,
         request: Q,
         serve: impl Fn(Round<Q>) -> Round<A>,
@@ -239,17 +239,21 @@ mod tests {
     async fn lone_request_is_served_at_once() {
         let rounds = Numbers::default();
         for request in 1..PROBED {
-            let response = poll!(Box::pin(rounds.ask(request, doubled)));
+            let response = poll!(Box::pin(rounds.submit(request, doubled)));
             assert_eq!(response, Poll::Ready(Ok((request * 2, 1))));
         }
-        assert_eq!(poll!(Box::pin(rounds.ask(0, doubled))), Poll::Pending, "it looks for others");
-        assert_eq!(rounds.ask(7, doubled).await, Ok((14, 1)));
+        assert_eq!(
+            poll!(Box::pin(rounds.submit(0, doubled))),
+            Poll::Pending,
+            "it looks for others"
+        );
+        assert_eq!(rounds.submit(7, doubled).await, Ok((14, 1)));
     }
 
     #[tokio::test]
     async fn concurrent_requests_share_a_round_in_order() {
         let rounds = crowded();
-        let pending = (1..=5).map(|request| rounds.ask(request, doubled));
+        let pending = (1..=5).map(|request| rounds.submit(request, doubled));
         let responses = futures::future::join_all(pending).await;
         let responses: Vec<_> = responses.into_iter().map(Result::unwrap).collect();
         assert_eq!(responses, [2, 4, 6, 8, 10].map(|response| (response, 5)));
@@ -266,7 +270,7 @@ mod tests {
                 doubled(round)
             };
             let mut pending: Vec<_> =
-                (0..3).map(|request| Box::pin(rounds.ask(request, serve))).collect();
+                (0..3).map(|request| Box::pin(rounds.submit(request, serve))).collect();
             for one in &mut pending {
                 assert!(poll!(one).is_pending());
             }
@@ -286,9 +290,9 @@ mod tests {
         for (when, expected) in [("never", (6, 2)), ("before", (6, 2)), ("after", (6, 2))] {
             let rounds = Numbers::default();
             let later: RefCell<Vec<PendingRequest<'_>>> = RefCell::default();
-            let first = rounds.ask(1, |round| {
+            let first = rounds.submit(1, |round| {
                 for request in [2, 3] {
-                    let mut next: PendingRequest<'_> = Box::pin(rounds.ask(request, doubled));
+                    let mut next: PendingRequest<'_> = Box::pin(rounds.submit(request, doubled));
                     assert!(next.as_mut().now_or_never().is_none(), "it waits");
                     later.borrow_mut().push(next);
                 }
@@ -314,11 +318,11 @@ mod tests {
             assert_ne!(round[0], 1, "on demand");
             doubled(round)
         };
-        let mut first = Box::pin(AssertUnwindSafe(rounds.ask(1, serve)).catch_unwind());
-        let mut second = Box::pin(rounds.ask(2, serve));
+        let mut first = Box::pin(AssertUnwindSafe(rounds.submit(1, serve)).catch_unwind());
+        let mut second = Box::pin(rounds.submit(2, serve));
         assert!(poll!(&mut first).is_pending() && poll!(&mut second).is_pending());
         first.await.unwrap_err();
         assert_eq!(second.await, Err(Unserved));
-        assert_eq!(rounds.ask(3, serve).await, Ok((6, 1)));
+        assert_eq!(rounds.submit(3, serve).await, Ok((6, 1)));
     }
 }

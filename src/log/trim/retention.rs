@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::TopicConfig;
 use crate::log::error::{AppendError, StorageError};
 use crate::log::partition_log::Log;
 use crate::log::segment::Segment;
 use crate::storage::offload;
+use crate::topic_config::TopicConfig;
 use crate::types::TimestampMs;
 
 impl Log {

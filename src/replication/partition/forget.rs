@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::Partition;
-use crate::log::{StorageError, TopicConfig};
+use crate::log::StorageError;
 use crate::replication::waiters::Interest;
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, Offset, TimestampMs};
 
 /// Stands for the high watermark in a request.

@@ -10,7 +10,7 @@ use crate::types::{ErrorCode, LeaderEpoch, Offset};
 impl Partition {
     /// The leader epoch in which this node leads the partition, even if its session with the
     /// controller has expired; none if it does not lead.
-    pub fn reign(&self) -> Option<LeaderEpoch> {
+    pub fn leadership_epoch(&self) -> Option<LeaderEpoch> {
         let standing = self.role.read();
         standing.leading().ok().map(|_| standing.leader_epoch)
     }
@@ -21,7 +21,7 @@ impl Partition {
     /// # Errors
     /// NOT_LEADER_OR_FOLLOWER once the leader epoch is over, KAFKA_STORAGE_ERROR if the log has
     /// failed.
-    pub fn committed_in_reign(&self, leader_epoch: LeaderEpoch) -> Result<Offset, ErrorCode> {
+    pub fn committed_in_epoch(&self, leader_epoch: LeaderEpoch) -> Result<Offset, ErrorCode> {
         let standing = self.role.read();
         let state = standing.leading()?;
         if standing.leader_epoch != leader_epoch {

@@ -38,8 +38,9 @@ use super::follower::FollowerState;
 use super::leader::{Circumstances, IsrProposal, LeaderState};
 use super::throttle::{Side, ThrottledReplicas};
 use super::waiters::{Interest, Waiters};
-use crate::log::{Log, TopicConfig};
+use crate::log::Log;
 use crate::meters::{Flow, PartitionTraffic};
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, TopicId, TopicPartition};
 
 pub use describe::{FollowerDescription, PartitionDescription};
@@ -49,7 +50,8 @@ use produce::Appends;
 pub use produce::{ProduceError, Produced};
 pub(super) use read::Reader;
 pub use read::{
-    Asker, CurrentLeader, FetchPartition, FetchedPartition, Isolation, ListOffset, ListedOffset,
+    CurrentLeader, FetchPartition, FetchedPartition, Isolation, ListOffset, ListOffsetCaller,
+    ListedOffset,
 };
 pub(super) use records::ReadLimits;
 pub(super) use roles::Registration;

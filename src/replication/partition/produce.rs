@@ -110,7 +110,7 @@ impl Partition {
             return self.produce_as(records, acks, origin);
         }
         let pending = self.prepare(records, acks, origin, None)?;
-        let result = self.appends.0.ask(pending, |round| self.append_round(round)).await;
+        let result = self.appends.0.submit(pending, |round| self.append_round(round)).await;
         result.unwrap_or_else(|Unserved| Err(ErrorCode::UnknownServerError.into()))
     }
 
@@ -126,7 +126,7 @@ impl Partition {
 
     /// Appends records that a coordinator of this broker has decided on, with acks=all. The
     /// decision is based on the epoch `leader_epoch`, which must still be the present one.
-    pub fn produce_in_reign(
+    pub fn produce_in_epoch(
         self: &Arc<Self>,
         records: Bytes,
         leader_epoch: LeaderEpoch,

@@ -157,14 +157,14 @@ struct Bounds {
 pub struct ListOffset {
     /// A point in time, or one of Kafka's special values from -1 to -6.
     pub timestamp: TimestampMs,
-    /// The leader epoch that the asker knows, or [`LeaderEpoch::NONE`].
+    /// The leader epoch that the caller knows, or [`LeaderEpoch::NONE`].
     pub current_leader_epoch: LeaderEpoch,
-    pub asker: Asker,
+    pub caller: ListOffsetCaller,
 }
 
 /// The origin of an offset request. It decides which offset is the latest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Asker {
+pub enum ListOffsetCaller {
     /// A consumer, with its isolation level.
     Consumer(Isolation),
     /// A follower, which sees the whole log.
@@ -184,7 +184,7 @@ pub struct ListedOffset {
 }
 
 impl ListOffset {
-    /// The latest offset that the asker may read.
+    /// The latest offset that the caller may read.
     pub const LATEST: TimestampMs = TimestampMs(-1);
     /// The first offset that is kept.
     pub const EARLIEST: TimestampMs = TimestampMs(-2);
@@ -459,7 +459,7 @@ impl Partition {
         self.check_epoch(current)?.leading().map(|_| ())
     }
 
-    /// Fails if the asker knows another leader epoch than this node.
+    /// Fails if the caller knows another leader epoch than this node.
     fn check_epoch(
         &self,
         current: LeaderEpoch,
@@ -475,21 +475,23 @@ impl Partition {
     /// readable log is not returned until it is known (rule `reading`, KIP-207). Blocks if it
     /// [reads records](ListOffset::reads_records).
     pub fn list_offset(&self, wanted: ListOffset) -> Result<ListedOffset, ErrorCode> {
-        let (settled, leader_epoch) = match wanted.asker {
-            Asker::Consumer(_) | Asker::Replica => {
+        let (settled, leader_epoch) = match wanted.caller {
+            ListOffsetCaller::Consumer(_) | ListOffsetCaller::Replica => {
                 self.check_leads(wanted.current_leader_epoch)?;
                 self.with_leader(|leader, _| (leader.is_settled(), leader.leader_epoch()))?
             }
-            Asker::Debugger => (true, self.check_epoch(wanted.current_leader_epoch)?.leader_epoch),
+            ListOffsetCaller::Debugger => {
+                (true, self.check_epoch(wanted.current_leader_epoch)?.leader_epoch)
+            }
         };
-        let limit = match wanted.asker {
-            Asker::Replica => self.log().log_end_offset(),
-            Asker::Consumer(Isolation::ReadUncommitted) | Asker::Debugger => {
+        let limit = match wanted.caller {
+            ListOffsetCaller::Replica => self.log().log_end_offset(),
+            ListOffsetCaller::Consumer(Isolation::ReadUncommitted) | ListOffsetCaller::Debugger => {
                 self.log().high_watermark()
             }
-            Asker::Consumer(Isolation::ReadCommitted) => self.log().last_stable_offset(),
+            ListOffsetCaller::Consumer(Isolation::ReadCommitted) => self.log().last_stable_offset(),
         };
-        let end_is_known = settled || wanted.asker == Asker::Replica;
+        let end_is_known = settled || wanted.caller == ListOffsetCaller::Replica;
         let at = |offset, leader_epoch| {
             Ok(ListedOffset { timestamp: TimestampMs::NONE, offset, leader_epoch })
         };
@@ -511,7 +513,7 @@ impl Partition {
     }
 }
 
-/// The record that was found by time, if the asker may see it.
+/// The record that was found by time, if the caller may see it.
 fn within(
     found: Option<FoundByTime>,
     limit: Offset,

@@ -15,9 +15,7 @@ use uuid::Uuid;
 use super::held_offload::HeldOffload;
 use super::seen::Seen;
 use super::service::{Fetches, ReplicaService};
-use crate::log::{
-    Log, LogDirectory, LogDirectoryOptions, LogEnvironment, TopicConfig, settle_moves,
-};
+use crate::log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, settle_moves};
 use crate::metadata::timeline::Occasion;
 use crate::metadata::{
     BrokerRegistration, Cause, ConfigResource, Endpoint, Image, LeaderRecoveryState,
@@ -32,6 +30,7 @@ use crate::replication::{
     ReplicasParts, Side,
 };
 use crate::storage::{Catalog, MemoryCatalog, MemoryDisk};
+use crate::topic_config::TopicConfig;
 use crate::types::clock::SystemClock;
 use crate::types::random::SeededRandom;
 use crate::types::{
@@ -196,7 +195,7 @@ pub(super) struct NodeWorld {
 }
 
 impl ReplicaHost for NodeWorld {
-    fn settings(&self, _image: &Image, topic: &Topic) -> TopicConfig {
+    fn topic_config(&self, _image: &Image, topic: &Topic) -> TopicConfig {
         let mut settings = self.settings.clone();
         settings.min_isr = configured_min_isr(topic).unwrap_or(settings.min_isr);
         if let Some(policy) = topic.configs.get("cleanup.policy") {

@@ -169,7 +169,7 @@ async fn retention_on_leader_advances_log_start_of_followers() {
         cluster.produce(1, 5, -1).await.unwrap();
     }
     let log = cluster.log_on(1);
-    log.set_config(crate::log::TopicConfig {
+    log.set_config(crate::topic_config::TopicConfig {
         retention_bytes: Some(log.size_bytes() / 2),
         ..(*log.config()).clone()
     });

@@ -118,7 +118,7 @@ async fn log_dir_move_resumes_after_restart_and_ends_with_its_topic() {
     cluster.produce(1, 20, -1).await.unwrap();
     let second = cluster.node(1).second.clone().unwrap();
     let log = cluster.log_on(1);
-    let config = crate::log::TopicConfig::clone(&log.config());
+    let config = crate::topic_config::TopicConfig::clone(&log.config());
     second.create_future_blocking(&orders(), topic, config, Offset(0)).unwrap();
     second.checkpoint().await.unwrap();
     cluster.kill(1).await;
@@ -137,7 +137,8 @@ async fn one_log_dir_fails_and_the_other_keeps_serving() {
     cluster.create("more", &[1]);
     let more = TopicPartition::new("more", 0);
     let hosted = || cluster.node(1).replicas.partition(&more);
-    eventually("the second topic", || hosted().is_ok_and(|it| it.reign().is_some())).await;
+    eventually("the second topic", || hosted().is_ok_and(|it| it.leadership_epoch().is_some()))
+        .await;
     assert!(hosted().unwrap().log().path().starts_with(MORE), "where fewest are");
     cluster.machine(1).second_disk.set_broken(true);
     let refused = hosted().unwrap().produce(batch(1), 1).map_err(|error| error.code);
@@ -188,7 +189,7 @@ async fn old_log_in_returning_log_dir_does_not_replace_the_current_one() {
     cluster.record_directories();
     cluster.produce(1, 5, -1).await.unwrap();
     let second = cluster.node(1).second.clone().unwrap();
-    let config = crate::log::TopicConfig::default();
+    let config = crate::topic_config::TopicConfig::default();
     second.create(&orders(), topic, config).unwrap();
     second.checkpoint().await.unwrap();
     cluster.kill(1).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, orders, settings};
-use crate::log::TopicConfig;
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, Offset};
 
 #[tokio::test]

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, eventually, orders, records, settings};
-use crate::log::{Log, MendStep, Mending, ReplacementFile, TopicConfig};
+use crate::log::{Log, MendStep, Mending, ReplacementFile};
 use crate::record::{HEADER_BYTES, batches};
 use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation, MendOutcome};
 use crate::storage::{Disk, OpenMode};
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicId};
 
 fn small_segments(min_isr: usize) -> TopicConfig {

@@ -9,8 +9,8 @@ use futures::FutureExt;
 use super::cluster::{Cluster, FUTURE, batch, eventually, orders, settings};
 use crate::record::{BatchHeader, HEADER_BYTES, emptied};
 use crate::replication::{
-    Asker, FetchPartition, FetchSpec, FetchedPartition, IdleWatch, Isolation, ListOffset,
-    ReplicaOptions,
+    FetchPartition, FetchSpec, FetchedPartition, IdleWatch, Isolation, ListOffset,
+    ListOffsetCaller, ReplicaOptions,
 };
 use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId};
 
@@ -298,7 +298,7 @@ async fn list_offsets_finds_offsets_by_timestamp_earliest_and_latest() {
         let listed = partition.list_offset(ListOffset {
             timestamp,
             current_leader_epoch: LeaderEpoch(current),
-            asker: Asker::Consumer(Isolation::ReadUncommitted),
+            caller: ListOffsetCaller::Consumer(Isolation::ReadUncommitted),
         });
         listed.map(|listed| listed.offset.0)
     };
@@ -316,17 +316,18 @@ async fn list_offsets_finds_offsets_by_timestamp_earliest_and_latest() {
     }
     assert!(params(ListOffset::MAX_TIMESTAMP, -1).unwrap() >= 0);
     cluster.until_same(&[1, 2, 3]).await;
-    let latest = |asker| ListOffset {
+    let latest = |caller| ListOffset {
         timestamp: ListOffset::LATEST,
         current_leader_epoch: LeaderEpoch::NONE,
-        asker,
+        caller,
     };
     let follower = cluster.orders_on(2);
     assert_eq!(
-        follower.list_offset(latest(Asker::Replica)).err(),
+        follower.list_offset(latest(ListOffsetCaller::Replica)).err(),
         Some(ErrorCode::NotLeaderOrFollower)
     );
-    let shown = || follower.list_offset(latest(Asker::Debugger)).unwrap().offset == Offset(5);
+    let shown =
+        || follower.list_offset(latest(ListOffsetCaller::Debugger)).unwrap().offset == Offset(5);
     eventually("a follower to show what it has", shown).await;
 }
 
@@ -343,17 +344,17 @@ async fn rule_reading_list_offsets_gives_no_latest_offset_before_it_is_known() {
     cluster.change(Some(2), &[2, 3]);
     cluster.publish();
     cluster.until_leading(2).await;
-    let consumer = Asker::Consumer(Isolation::ReadUncommitted);
-    let latest = |cluster: &Cluster, asker| {
+    let consumer = ListOffsetCaller::Consumer(Isolation::ReadUncommitted);
+    let latest = |cluster: &Cluster, caller| {
         let request = ListOffset {
             timestamp: ListOffset::LATEST,
             current_leader_epoch: LeaderEpoch(1),
-            asker,
+            caller,
         };
         cluster.orders_on(2).list_offset(request).map(|listed| listed.offset.0)
     };
     assert_eq!(latest(&cluster, consumer), Err(ErrorCode::OffsetNotAvailable));
-    assert_eq!(latest(&cluster, Asker::Replica), Ok(3), "replicas see the log's end");
+    assert_eq!(latest(&cluster, ListOffsetCaller::Replica), Ok(3), "replicas see the log's end");
     cluster.run(3).await;
     eventually("the end to be known", || latest(&cluster, consumer) == Ok(3)).await;
 }

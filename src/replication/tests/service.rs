@@ -21,8 +21,8 @@ use crate::protocol::messages::list_offsets::{
     ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
 use crate::replication::{
-    Asker, FetchPartition, FetchSpec, FetchedPartition, Isolation, ListOffset, ListedOffset,
-    Replicas,
+    FetchPartition, FetchSpec, FetchedPartition, Isolation, ListOffset, ListOffsetCaller,
+    ListedOffset, Replicas,
 };
 use crate::types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId, TopicPartition,
@@ -150,9 +150,9 @@ fn list_offsets(replicas: &Replicas, request: &ListOffsetsRequest) -> ListOffset
         partition.list_offset(ListOffset {
             timestamp: TimestampMs(timestamp),
             current_leader_epoch: LeaderEpoch(current),
-            asker: match request.replica_id {
-                0.. => Asker::Replica,
-                _ => Asker::Consumer(Isolation::ReadUncommitted),
+            caller: match request.replica_id {
+                0.. => ListOffsetCaller::Replica,
+                _ => ListOffsetCaller::Consumer(Isolation::ReadUncommitted),
             },
         })
     };

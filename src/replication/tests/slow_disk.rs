@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::cluster::{Cluster, batch, eventually, orders};
 use super::held_offload::Held;
 use super::reading::{consumer, wanted};
-use crate::replication::{Asker, FetchSpec, Isolation, ListOffset};
+use crate::replication::{FetchSpec, Isolation, ListOffset, ListOffsetCaller};
 use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 async fn commits_go_on(cluster: &Cluster) {
@@ -27,7 +27,7 @@ async fn old_records_are_read_as_bulk_jobs_while_commits_go_on() {
     let by_time = ListOffset {
         timestamp: TimestampMs(0),
         current_leader_epoch: LeaderEpoch::NONE,
-        asker: Asker::Consumer(Isolation::ReadUncommitted),
+        caller: ListOffsetCaller::Consumer(Isolation::ReadUncommitted),
     };
     let meanwhile = async |jobs| {
         eventually("the reads to be handed over", || leader.offload.held_jobs() == jobs).await;

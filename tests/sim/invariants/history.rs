@@ -9,7 +9,7 @@ use ottla::broker::Server;
 use ottla::log::Log;
 use ottla::metadata::Image;
 use ottla::record::batches;
-use ottla::replication::{Asker, Isolation, ListOffset, Partition};
+use ottla::replication::{Isolation, ListOffset, ListOffsetCaller, Partition};
 use ottla::types::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
 use super::responses::ClientResponse;
@@ -143,7 +143,7 @@ impl History {
         moment: &Moment<'_>,
     ) -> Result<Option<String>, String> {
         let log = partition.log();
-        let (ends, led_epoch) = (Ends::of(&log), partition.reign());
+        let (ends, led_epoch) = (Ends::of(&log), partition.leadership_epoch());
         if led_epoch.is_some() {
             self.look_at_leader(node, partition, ends, moment)?;
         }
@@ -236,7 +236,9 @@ impl History {
         ends: Ends,
         moment: &Moment<'_>,
     ) -> Result<(), String> {
-        let answers = |partition: &Partition| partition.reign().is_some() && partition.may_answer();
+        let answers = |partition: &Partition| {
+            partition.leadership_epoch().is_some() && partition.may_answer()
+        };
         let others = self.replicas.iter().filter(|(other, it)| {
             **other != node && it.led_epoch.is_some() && it.step + 1 >= moment.step
         });
@@ -245,7 +247,11 @@ impl History {
         let serves = !moment.is_paused && answers(partition);
         match other {
             Some((other, rival)) if serves => {
-                let earlier = if rival.reign() < partition.reign() { other } else { node };
+                let earlier = if rival.leadership_epoch() < partition.leadership_epoch() {
+                    other
+                } else {
+                    node
+                };
                 let registered = moment.newest.and_then(|image| image.broker(NodeId(earlier)));
                 let fenced = registered.is_some_and(|broker| broker.fenced);
                 let known = self.two_answer_since.filter(|(_, before)| *before == fenced);
@@ -265,7 +271,7 @@ impl History {
         let latest = ListOffset {
             timestamp: ListOffset::LATEST,
             current_leader_epoch: LeaderEpoch::NONE,
-            asker: Asker::Consumer(Isolation::ReadUncommitted),
+            caller: ListOffsetCaller::Consumer(Isolation::ReadUncommitted),
         };
         match partition.list_offset(latest) {
             Ok(listed) if listed.offset < self.committed => Err(format!(

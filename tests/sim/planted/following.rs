@@ -47,17 +47,17 @@ pub const BUGS: &[Bug] = &[
                 "src/replication/follower/mod.rs",
                 "        now: Monotonic,
     ) -> Step {
-        if self.in_flight.as_ref() != Some(ask) {
+        if self.in_flight.as_ref() != Some(params) {
             return Step::Stale;",
                 "        now: Monotonic,
     ) -> Step {
-        if !PLANTED && self.in_flight.as_ref() != Some(ask) {
+        if !PLANTED && self.in_flight.as_ref() != Some(params) {
             return Step::Stale;",
             ),
             (
                 "src/replication/follower/mod.rs",
-                "        if !self.describes(ask, log) {",
-                "        if !PLANTED && !self.describes(ask, log) {",
+                "        if !self.describes(params, log) {",
+                "        if !PLANTED && !self.describes(params, log) {",
             ),
         ],
     },
@@ -71,7 +71,7 @@ pub const BUGS: &[Bug] = &[
             Step::Locate => Followed::Locate,",
             "            Step::Truncate(cut) => {
                 if PLANTED {
-                    self.log().set_high_watermark(followed.answer.high_watermark);
+                    self.log().set_high_watermark(followed.response.high_watermark);
                 }
                 Followed::Cut(cut)
             }

@@ -184,7 +184,7 @@ pub const BUGS: &[Bug] = &[
 ",
             "            Err(_) if PLANTED => {
                 self.isr = IsrState::Committed { isr: self.isr.committed().clone() };
-                Answered::Reverted
+                ProposalOutcome::Reverted
             }
             Err(_unexpected) => {
 ",
@@ -232,8 +232,8 @@ pub const BUGS: &[Bug] = &[
                  was committed (rule `reading`, KIP-207)",
         edits: &[(
             "src/replication/partition/read.rs",
-            "        let end_is_known = settled || wanted.asker == Asker::Replica;",
-            "        let end_is_known = PLANTED || settled || wanted.asker == Asker::Replica;",
+            "        let end_is_known = settled || wanted.caller == ListOffsetCaller::Replica;",
+            "        let end_is_known = PLANTED || settled || wanted.caller == ListOffsetCaller::Replica;",
         )],
     },
 ];

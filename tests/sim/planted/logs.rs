@@ -82,7 +82,7 @@ pub const BUGS: &[Bug] = &[
         name: "forgets-producers-on-failover",
         breaks: "a new leader knows nothing of the producers of the reigns before (KIP-98)",
         edits: &[(
-            "src/log/append/reigns.rs",
+            "src/log/append/leader_epochs.rs",
             "        let _writer = self.writer.lock();
         self.check_open()?;
         self.epochs",

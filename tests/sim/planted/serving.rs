@@ -76,11 +76,11 @@ pub const BUGS: &[Bug] = &[
         edits: &[
             (
                 "src/replication/partition/produce.rs",
-                "        if reign.is_some_and(|reign| reign != standing.leader_epoch) {",
-                "        if !PLANTED && reign.is_some_and(|reign| reign != standing.leader_epoch) {",
+                "        if required_epoch.is_some_and(|epoch| epoch != standing.leader_epoch) {",
+                "        if !PLANTED && required_epoch.is_some_and(|epoch| epoch != standing.leader_epoch) {",
             ),
             (
-                "src/replication/partition/reign.rs",
+                "src/replication/partition/leadership.rs",
                 "        if standing.leader_epoch != leader_epoch {",
                 "        if !PLANTED && standing.leader_epoch != leader_epoch {",
             ),

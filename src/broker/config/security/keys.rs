@@ -3,8 +3,8 @@
 //! `listener.name.sasl_ssl.plain.sasl.jaas.config`.
 
 use crate::broker::config::key::{ANY, Key, MAX_INT, MAX_LONG, Update, key_table};
-use crate::metadata::topic_config::Kind::{Boolean, Int, List, Long, Name, Secret, Text};
 use crate::security::sasl::Mechanism;
+use crate::topic_config::Kind::{Boolean, Int, List, Long, Name, Secret, Text};
 
 /// The only authorizer: its rules are those of Kafka's.
 pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";

@@ -10,7 +10,7 @@ use crate::protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
-use crate::replication::{Asker, Isolation, ListOffset, Replicas};
+use crate::replication::{Isolation, ListOffset, ListOffsetCaller, Replicas};
 use crate::types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName, TopicPartition};
 
 /// Returns the isolation level with that number.
@@ -66,17 +66,17 @@ fn topic_partitions(request: &ListOffsetsRequest) -> Vec<TopicPartition> {
 impl ListOffsets {
     async fn respond(&self, request: ListOffsetsRequest, version: i16) -> ListOffsetsResponse {
         let isolation = isolation(request.isolation_level);
-        let asker = match request.replica_id {
-            0.. => Asker::Replica,
-            DEBUGGING_REPLICA => Asker::Debugger,
-            _ => Asker::Consumer(isolation),
+        let caller = match request.replica_id {
+            0.. => ListOffsetCaller::Replica,
+            DEBUGGING_REPLICA => ListOffsetCaller::Debugger,
+            _ => ListOffsetCaller::Consumer(isolation),
         };
         let mut topics = Vec::new();
         for topic in request.topics {
             let name = TopicName::new(&topic.name);
             let mut partitions = Vec::new();
             for partition in &topic.partitions {
-                partitions.push(self.look_up(&name, partition, asker, version).await);
+                partitions.push(self.look_up(&name, partition, caller, version).await);
             }
             topics.push(ListOffsetsTopicResponse { name: topic.name, partitions });
         }
@@ -87,14 +87,14 @@ impl ListOffsets {
         &self,
         topic: &TopicName,
         requested: &ListOffsetsPartition,
-        asker: Asker,
+        caller: ListOffsetCaller,
         version: i16,
     ) -> ListOffsetsPartitionResponse {
         let topic_partition = TopicPartition::new(topic.clone(), requested.partition_index);
         let query = ListOffset {
             timestamp: TimestampMs(requested.timestamp),
             current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
-            asker,
+            caller,
         };
         let is_known =
             !SINCE.iter().any(|(special, since)| *special == query.timestamp && version < *since);

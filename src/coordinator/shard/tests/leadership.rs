@@ -77,19 +77,19 @@ async fn leader_change_fails_held_and_parked_requests_with_not_coordinator() {
 async fn append_with_a_stale_leader_epoch_is_not_leader_or_follower() {
     let world = World::loaded(&[1, 2]).await;
     let partition = world.partition();
-    let stale = partition.reign().unwrap();
+    let stale = partition.leadership_epoch().unwrap();
     world.elect(1, &[1, 2]);
-    while partition.reign() == Some(stale) || partition.reign().is_none() {
+    while partition.leadership_epoch() == Some(stale) || partition.leadership_epoch().is_none() {
         tokio::task::yield_now().await;
     }
     let (key, value) = Counter::encode(&1);
     let mut batch = BatchBuilder::new(Offset::ZERO);
     batch.push(TimestampMs(1), Some(&key), value.as_deref(), &[]).unwrap();
     let refused = partition
-        .produce_in_reign(batch.build().unwrap(), stale, AppendOrigin::Coordinator)
+        .produce_in_epoch(batch.build().unwrap(), stale, AppendOrigin::Coordinator)
         .map_err(|it| it.code);
     assert_eq!(refused, Err(ErrorCode::NotLeaderOrFollower));
-    assert_eq!(partition.committed_in_reign(stale), Err(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(partition.committed_in_epoch(stale), Err(ErrorCode::NotLeaderOrFollower));
     world.stop().await;
 }
 

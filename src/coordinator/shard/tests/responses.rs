@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::FutureExt;
 
 use super::world::{Command, World};
-use crate::replication::TopicSettings;
+use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, Offset};
 
 #[tokio::test(start_paused = true)]
@@ -106,7 +106,7 @@ async fn broker_with_an_expired_session_responds_not_coordinator() {
 
 #[tokio::test(start_paused = true)]
 async fn response_waits_for_the_flush_if_the_topic_flushes_before_ack() {
-    let settings = TopicSettings { min_isr: 1, flush_before_ack: true, ..TopicSettings::default() };
+    let settings = TopicConfig { min_isr: 1, flush_before_ack: true, ..TopicConfig::default() };
     let world = World::start_with(1, &[1], settings).await;
     world.until_loaded().await;
     for total in 1..=3 {

@@ -24,9 +24,10 @@ use crate::replication::leader::IsrConfirmed;
 use crate::replication::tests::seen::Seen;
 use crate::replication::{
     AlterIsr, FetchPartition, FetchSpec, Isolation, IsrChange, Partition, PlacedReplica,
-    ReplicaHost, ReplicaOptions, Replicas, ReplicasParts, TopicSettings,
+    ReplicaHost, ReplicaOptions, Replicas, ReplicasParts,
 };
 use crate::storage::{Catalog, InlineOffload, MemoryCatalog, MemoryDisk};
+use crate::topic_config::TopicConfig;
 use crate::types::clock::SystemClock;
 use crate::types::machine::{Decision, Machine, Now};
 use crate::types::random::SeededRandom;
@@ -174,12 +175,12 @@ impl AlterIsr for NoController {
 }
 
 struct Around {
-    settings: TopicSettings,
+    settings: TopicConfig,
     live: AtomicBool,
 }
 
 impl ReplicaHost for Around {
-    fn settings(&self, _: &Image, _: &Topic) -> TopicSettings {
+    fn topic_config(&self, _: &Image, _: &Topic) -> TopicConfig {
         self.settings.clone()
     }
 
@@ -203,11 +204,11 @@ pub struct World {
 impl World {
     /// Makes the topic with `partitions` partitions, all led by broker 1 and with `isr`.
     pub async fn start(partitions: i32, isr: &[i32]) -> World {
-        let settings = TopicSettings { min_isr: MIN_ISR, ..TopicSettings::default() };
+        let settings = TopicConfig { min_isr: MIN_ISR, ..TopicConfig::default() };
         Self::start_with(partitions, isr, settings).await
     }
 
-    pub async fn start_with(partitions: i32, isr: &[i32], settings: TopicSettings) -> World {
+    pub async fn start_with(partitions: i32, isr: &[i32], settings: TopicConfig) -> World {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let catalog = Arc::new(MemoryCatalog::new());
         let environment = LogEnvironment {
@@ -324,7 +325,7 @@ impl World {
     pub async fn lead_again(&self) {
         let before = self.image().partition(&TopicPartition::new(TOPIC, 0)).unwrap().leader_epoch;
         self.elect(1, &[1, 2]);
-        while self.partition().reign() != Some(before.next()) {
+        while self.partition().leadership_epoch() != Some(before.next()) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         self.follower_catches_up().await;

@@ -10,9 +10,10 @@ use rand::{Rng, SeedableRng};
 use super::table::{Damage, DamageSite, When};
 use crate::log::segment::file_name;
 use crate::log::tests::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, LogEnvironment, OpenError, TopicConfig};
+use crate::log::{AppendOrigin, Log, LogDirectory, LogEnvironment, OpenError};
 use crate::record::batches;
 use crate::storage::{CatalogError, Disk, MemoryCatalog, OpenMode};
+use crate::topic_config::TopicConfig;
 use crate::types::{BrokerEpoch, LeaderEpoch, Offset};
 
 /// The broker epoch of the run before the damage.

@@ -130,7 +130,7 @@ impl<'a> View<'a> {
         let replicas = self.cast.replicas.iter();
         let leading = replicas.filter_map(|id| {
             let replica = self.replica(*id)?;
-            Some((replica.reign()?, *id, replica))
+            Some((replica.leadership_epoch()?, *id, replica))
         });
         let (_, id, replica) = leading.max_by_key(|(led_epoch, id, _)| (*led_epoch, *id))?;
         Some((id, replica.describe()))

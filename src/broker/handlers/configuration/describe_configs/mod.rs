@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::large::{Describe, Turn};
-use crate::metadata::topic_config::Kind;
 use crate::metadata::{ConfigMap, ConfigResource, is_sensitive, topic_name};
 use crate::net::budget::Share;
 use crate::net::compressed::compress;
@@ -22,6 +21,7 @@ use crate::protocol::messages::describe_configs::{
     DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use crate::protocol::{Estimate, LARGE_RESPONSE_BYTES};
+use crate::topic_config::Kind;
 use crate::types::ErrorCode;
 
 use crate::broker::logging::loggers::Loggers;

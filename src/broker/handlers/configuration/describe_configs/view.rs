@@ -8,10 +8,10 @@ use crate::broker::config::security::keys::KEYS as SECURITY_KEYS;
 use crate::broker::config::{BalanceMode, BrokerConfig, LiveConfig};
 use crate::broker::logging::loggers::Level;
 use crate::metadata::group_config::GroupConfigKey;
-use crate::metadata::topic_config::{self, Kind, Synonym, TopicConfigKey};
 use crate::metadata::{
     ConfigMap, ConfigResource, Image, MetadataSource, client_metrics_config, group_config,
 };
+use crate::topic_config::{self, Kind, Synonym, TopicConfigKey};
 use crate::types::NodeId;
 
 /// Keys without a value until one is set.

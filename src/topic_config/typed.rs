@@ -72,9 +72,6 @@ pub struct TopicConfig {
     /// No key. True for the metadata log, without which the node could not go on: it may use the
     /// room that is kept for the catalog when the disk is full.
     pub uses_reserve: bool,
-    pub sends_slowly: crate::replication::Throttled, // TEMPORARY
-    pub gets_slowly: crate::replication::Throttled,  // TEMPORARY
-    pub balanced: crate::replication::Throttled,     // TEMPORARY
 }
 
 impl Default for TopicConfig {
@@ -145,9 +142,6 @@ impl TopicConfig {
                 || values.boolean("confluent.value.schema.validation"),
             producer_id_expiration: Duration::from_secs(24 * 3600),
             uses_reserve: false,
-            sends_slowly: Default::default(), // TEMPORARY
-            gets_slowly: Default::default(),  // TEMPORARY
-            balanced: Default::default(),     // TEMPORARY
         }
     }
 }
