@@ -107,9 +107,12 @@ pub fn print(cluster: &mut Cluster) {
     let _connections =
         each(cluster, resting, "connection", 5_000, || Vec::from_iter((0..5_000).map(connect)));
     each(cluster, resting, "group with ten offsets", 20_000, || commit(cluster, 20_000));
-    each(cluster, resting, "producer id in one replica", 100_000, || {
-        memory::write_once(&mut wire::connect(cluster, 1), "read", 100_000);
-    });
+    // The first ones also fill the catalog's cache.
+    for what in ["producer id in one replica, the first", "producer id in one replica, later"] {
+        each(cluster, resting, what, 200_000, || {
+            memory::write_once(&mut wire::connect(cluster, 1), "read", 200_000);
+        });
+    }
     each(cluster, resting, "replica of a partition", 12_000, || {
         wire::create_many(cluster, 2_000, 3)
     });

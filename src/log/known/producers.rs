@@ -9,6 +9,12 @@ use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 /// Number of batches that are remembered of a producer; a client has at most this many in flight.
 pub const BATCHES_KEPT: usize = 5;
 
+/// A log with more producers than this is written by programs that make a producer for each message.
+const MANY_PRODUCERS: usize = 10_000;
+
+/// The least time for which a producer is kept among so many: three times the longest default of clients for retries.
+const MIN_SHORT_EXPIRATION: Duration = Duration::from_secs(15 * 60);
+
 /// The part of a batch that concerns its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerAppend {
@@ -50,6 +56,14 @@ pub struct ProducerState {
     pub transaction_start: Option<Offset>,
     /// The first offset at which this log saw the producer.
     pub first_offset: Offset,
+}
+
+impl ProducerState {
+    /// True if it has written a single batch here, outside of a transaction.
+    fn wrote_once(&self) -> bool {
+        let is_first = |batch: &ProducerBatch| batch.base_offset == self.first_offset;
+        self.coordinator_epoch < 0 && self.batches.back().is_some_and(is_first)
+    }
 }
 
 /// Reasons for refusing a producer's batch.
@@ -283,7 +297,7 @@ impl Producers {
         self.changed.insert(producer_id);
         self.states.entry(producer_id).or_insert_with(|| ProducerState {
             epoch,
-            // Many producers write only once, and are remembered for a day.
+            // Many producers write only once.
             batches: VecDeque::with_capacity(1),
             last_seen: now,
             coordinator_epoch: -1,
@@ -292,14 +306,20 @@ impl Producers {
         })
     }
 
-    /// Forgets producers that have been silent for `expiration` and have no transaction open.
+    /// Forgets producers that have been silent for `expiration` and have no transaction open. Among [`MANY_PRODUCERS`], those
+    /// that wrote once are forgotten 24 times sooner: a day of them would fill the broker's memory.
     pub fn expire(&mut self, now: TimestampMs, expiration: Duration) {
-        let expiration_ms = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
+        let short = (expiration / 24).max(MIN_SHORT_EXPIRATION).min(expiration);
+        let are_many = self.states.len() > MANY_PRODUCERS;
+        let has_expired = |state: &ProducerState| {
+            let kept = if are_many && state.wrote_once() { short } else { expiration };
+            let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
+            now.0.saturating_sub(state.last_seen.0) >= kept_ms
+        };
         let expired: Vec<ProducerId> = self
             .states
             .iter()
-            .filter(|(_, state)| state.transaction_start.is_none())
-            .filter(|(_, state)| now.0.saturating_sub(state.last_seen.0) >= expiration_ms)
+            .filter(|(_, state)| state.transaction_start.is_none() && has_expired(state))
             .map(|(&id, _)| id)
             .collect();
         for id in expired {
@@ -394,6 +414,31 @@ mod tests {
 
         producers.set_incomplete();
         assert_eq!(producers.check(&batch(8, 0, 3, 1, 0)), Ok(Sequence::Next));
+    }
+
+    #[test]
+    fn producer_ids_that_wrote_once_expire_sooner_only_among_many() {
+        let minutes = |count: u64| Duration::from_secs(count * 60);
+        let (many, day) = (MANY_PRODUCERS as i64, minutes(24 * 60));
+        for (once, expiration, silent_minutes, left) in [
+            (many, day, 59, many + 2),
+            (many, day, 60, 2),
+            (many - 2, day, 60, many),
+            (many, minutes(60), 14, many + 2),
+            (many, minutes(60), 15, 2),
+            (many, minutes(5), 5, 0),
+        ] {
+            let (twice, ended) = (-2, -3);
+            let mut batches = vec![batch(twice, 0, 0, 1, 0), batch(twice, 0, 1, 1, 1)];
+            batches.push(ProducerAppend { transactional: true, ..batch(ended, 0, 0, 1, 2) });
+            batches.extend((0..once).map(|id| batch(id, 0, 0, 1, id + 3)));
+            let mut producers = with(&batches);
+            let (producer_id, producer_epoch) = (ProducerId(ended), ProducerEpoch(0));
+            let marker = ProducerMarker { producer_id, producer_epoch, coordinator_epoch: 0 };
+            producers.apply_marker(&marker, Offset(once + 3), NOW);
+            producers.expire(TimestampMs(NOW.0 + silent_minutes * 60_000), expiration);
+            assert_eq!(producers.states().len() as i64, left, "{once} after {silent_minutes} min");
+        }
     }
 
     #[test]
