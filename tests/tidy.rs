@@ -101,11 +101,21 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
     ("transacting", "transaction"),
 ];
 
+/// Names with such a word that are not ours to change: two are released, in messages and in what `dump-log` prints; one is serde's.
+const FIXED_NAMES: &[&str] = &["asked_by", "ToldBurst", "Visitor"];
+
 /// Names that are too little for a type: they have stood for many.
 const TYPES_WITHOUT_SUBJECT: &[&str] = &["Answer", "Place", "Refusal"];
 
 /// Folders whose files may import each other in a circle, and why.
-const NATURAL_CIRCLES: &[(&str, &str)] = &[];
+const NATURAL_CIRCLES: &[(&str, &str)] = &[
+    ("schema/json/compare", "the rules for a schema call the rules for its subschemas"),
+    ("schema/json/shape", "reading an object or an array reads its subschemas"),
+    (
+        "schema/protobuf",
+        "messages have fields whose types are messages; an option's value holds values",
+    ),
+];
 
 #[test]
 fn floors_purity_seams_sizes_and_headers_hold() {

@@ -1,11 +1,14 @@
 //! What other clients, and partitions that nobody uses, cost one producer. The yardstick writes 1,000 records a second with
 //! acks=all to three brokers. It is measured alone, and right after that beside one neighbour.
 //!
-//!     cargo bench --bench neighbours [-- CASE ...]
+//!     cargo bench --bench neighbours [-- [--apart] CASE ...]
 //!
 //! `CASES` lists the cases; `sizing` tells what each connection, partition, group, producer and consumer costs. `OTTLA`
 //! names another binary to measure. The neighbours' clients run at the lowest priority: they would be on other machines.
 //! The benchmark writes 6 GB at a time into the temporary directory.
+//!
+//! With `--apart` the yardstick writes to three brokers of its own. Then it shares only the machine with its neighbour, so what
+//! it still loses is not the brokers' doing.
 //!
 //! - `yardstick`: the producer, and its report
 //! - `time`, `memory`: the neighbours
@@ -53,6 +56,12 @@ fn main() {
     ottla::broker::start::open_files::raise_limit();
     let program =
         std::env::var_os("OTTLA").map_or(env!("CARGO_BIN_EXE_ottla").into(), PathBuf::from);
+    let _apart = std::env::args().any(|it| it == "--apart").then(|| {
+        let cluster = Cluster::start_program(&program, "");
+        wire::create(&cluster, yardstick::TOPIC, &[&[1, 2, 3]], &[]);
+        yardstick::APART_PORT.set(cluster.node(1).port).unwrap();
+        cluster
+    });
     for (name, case) in CASES {
         if chosen.is_empty() || chosen.iter().any(|it| it == name) {
             let properties = if name == "deletion" { "log.cleaner.backoff.ms=500" } else { "" };

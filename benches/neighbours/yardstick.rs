@@ -2,7 +2,7 @@
 
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc;
+use std::sync::{OnceLock, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -16,6 +16,9 @@ use crate::{attacks, wire};
 pub const TOPIC: &str = "yardstick";
 pub const MEASURED: Duration = Duration::from_secs(6);
 const INTERVAL: Duration = Duration::from_millis(1);
+
+/// With `--apart`, the port of a second cluster, to which it writes in the place of the neighbours' cluster.
+pub static APART_PORT: OnceLock<u16> = OnceLock::new();
 
 /// One measurement.
 pub struct Sample {
@@ -32,7 +35,7 @@ pub struct Sample {
 pub fn measure(cluster: &Cluster, mut goes_on: impl FnMut(Duration) -> bool) -> Sample {
     let records = wire::batch(BatchBuilder::new(Offset::ZERO), 1, 200);
     let frame = attacks::frame(wire::PRODUCE, &wire::produce(TOPIC, 0, -1, records));
-    let mut stream = wire::connect(cluster, 1);
+    let mut stream = attacks::connect(APART_PORT.get().copied().unwrap_or(cluster.node(1).port));
     let mut responses = stream.try_clone().unwrap();
     let (sent, waiting) = mpsc::channel::<Instant>();
     let latencies = thread::spawn(move || {

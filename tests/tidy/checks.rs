@@ -262,8 +262,8 @@ pub fn order(source: &Source) -> Vec<String> {
             complaints.push((at, "tokio's 'watch' wakes in random order: use types::watch"));
         }
     }
-    let told = |(at, what)| format!("src/{}:{}: {what}", source.path, line_of(text, at));
-    complaints.into_iter().map(told).collect()
+    let complaint = |(at, what)| format!("src/{}:{}: {what}", source.path, line_of(text, at));
+    complaints.into_iter().map(complaint).collect()
 }
 
 /// Limits the length of a file before its tests.

@@ -1,7 +1,7 @@
 //! Checks that things can be found: names use the field's words, and each `mod.rs` lists its files.
 
 use crate::source::Source;
-use crate::{PRIVATE_WORDS, TYPES_WITHOUT_SUBJECT};
+use crate::{FIXED_NAMES, PRIVATE_WORDS, TYPES_WITHOUT_SUBJECT};
 
 fn identifiers(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|name| !name.is_empty())
@@ -26,7 +26,7 @@ pub fn private(source: &Source) -> Vec<String> {
     {
         let at = || format!("{}:{}", source.path, number.max(1));
         let mut before = "";
-        for name in identifiers(line) {
+        for name in identifiers(line).filter(|name| !FIXED_NAMES.contains(name)) {
             for word in words(name) {
                 if let Some((_, instead)) = PRIVATE_WORDS.iter().find(|it| it.0 == word) {
                     complaints.push(format!("{}: '{name}': say {instead}", at()));

@@ -9,7 +9,7 @@ use crate::coordinator::transaction::state::{Transaction, TransactionMachine};
 use crate::protocol::messages::describe_transactions::{
     DescribedTransaction, DescribedTransactionTopic,
 };
-use crate::protocol::messages::list_transactions::{ListedTransaction, ToldInterruption};
+use crate::protocol::messages::list_transactions::{ListedInterruption, ListedTransaction};
 use crate::protocol::{Estimate, Str};
 use crate::types::ErrorCode;
 use crate::types::ids::by_topic;
@@ -60,8 +60,8 @@ pub(super) fn list(draft: &mut Draft<'_>, request_id: RequestId, filter: &Transa
     draft.reply(request_id, TransactionResponse::Listed(listed));
 }
 
-fn listed_interruption(id: &TransactionalId, interruption: &Interruption) -> ToldInterruption {
-    ToldInterruption { at_ms: interruption.at.0, sentence: interruption.sentence(id).into() }
+fn listed_interruption(id: &TransactionalId, interruption: &Interruption) -> ListedInterruption {
+    ListedInterruption { at_ms: interruption.at.0, sentence: interruption.sentence(id).into() }
 }
 
 /// DescribeTransactions.

@@ -31,11 +31,11 @@ message! {
         producer_id: i64 [0..];
         transaction_state: Str [0..];
         /// Ottla's own: the last aborts and fenced producers, if the request asks for them.
-        interruptions: Vec<ToldInterruption> [0.., tag 10_000];
+        interruptions: Vec<ListedInterruption> [0.., tag 10_000];
     }
 
     /// An abort or a fenced producer, or several alike in a row.
-    pub struct ToldInterruption {
+    pub struct ListedInterruption {
         /// The time of the last one.
         at_ms: i64 [0..];
         sentence: Str [0..];
