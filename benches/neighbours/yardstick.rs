@@ -36,6 +36,7 @@ pub fn measure(cluster: &Cluster, mut goes_on: impl FnMut(Duration) -> bool) -> 
     let records = wire::batch(BatchBuilder::new(Offset::ZERO), 1, 200);
     let frame = attacks::frame(wire::PRODUCE, &wire::produce(TOPIC, 0, -1, records));
     let mut stream = attacks::connect(APART_PORT.get().copied().unwrap_or(cluster.node(1).port));
+    stream.set_nodelay(true).unwrap();
     let mut responses = stream.try_clone().unwrap();
     let (sent, waiting) = mpsc::channel::<Instant>();
     let latencies = thread::spawn(move || {
