@@ -5,20 +5,20 @@
 //!
 //! - [`cli`]: the command line: broker, dev, and Kafka's tools by their names and flags
 //! - [`http`]: the console, its API and health over HTTP
-//! - [`client`]: a Kafka client for the tools and the console
 //! - [`broker`]: configuration, assembly, handlers
 //! - [`coordinator`]: what is coordinated for clients, in partitions of internal topics
 //! - [`replication`]: the replicas of this node: leader, follower, high watermark, ISR
 //! - [`controller`]: the metadata quorum, the decision loop, which brokers live
 //! - [`metadata`]: what the whole cluster agrees on: image, records, placement, election
 //! - [`log`]: one partition's log and the data directory that holds it
+//! - [`client`]: a Kafka client for the tools and the console
 //! - [`net`]: frames, connections and listeners; the client to other brokers
 //! - [`meters`]: what is counted where it happens, for metrics
 //! - [`topic_config`]: a topic's keys, and the typed configuration that its logs and replicas use
+//! - [`security`]: who may connect and do what: mechanisms, key stores, rules, quotas
 //! - [`protocol`]: Kafka's messages in all versions
 //! - [`record`]: record batches: headers, records, codecs
 //! - [`schema`]: the languages of schemas, and the registry that keeps them
-//! - [`security`]: who may connect and do what: mechanisms, key stores, rules, quotas
 //! - [`storage`]: files, the catalog, blocking work, and their twins in memory
 //! - [`types`]: ids, offsets, epochs, error codes, clocks, randomness
 

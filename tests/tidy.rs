@@ -8,6 +8,8 @@ mod checks;
 mod circles;
 #[path = "tidy/names.rs"]
 mod names;
+#[path = "tidy/pages.rs"]
+mod pages;
 #[path = "tidy/released.rs"]
 mod released;
 #[path = "tidy/source.rs"]
@@ -158,6 +160,18 @@ fn every_rule_of_replication_has_its_tests() {
 #[test]
 fn every_function_that_the_architecture_names_exists() {
     hold_against_the_source("ARCHITECTURE.md", checks::named_functions);
+}
+
+#[test]
+fn architecture_lists_the_rooms_by_floor() {
+    hold_against_the_source("ARCHITECTURE.md", |guide, _| pages::floors(guide));
+}
+
+#[test]
+fn files_and_tests_that_extending_md_names_exist() {
+    hold_against_the_source("docs/extending.md", |page, sources| {
+        pages::named_files_and_tests(page, sources, &read_folder("tests"))
+    });
 }
 
 #[test]

@@ -25,8 +25,8 @@ pub enum Phase {
     /// From the request's last byte until it is decided or appended. The connection's next request
     /// waits.
     Handling,
-    /// Until the response is ready and those before it have left. Requests that are answered at
-    /// once have no such phase.
+    /// Until the response is ready, the broker's leadership is confirmed, and the responses before it
+    /// are in the output. A response that is ready and confirmed at once has no such phase.
     Waiting,
     /// Until the socket has taken the response.
     Sending,

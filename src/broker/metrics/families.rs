@@ -87,7 +87,7 @@ families! {
 
     REQUESTS Counter "ottla_requests_total" ["api"] "Requests handled.";
     REQUEST_ERRORS Counter "ottla_request_errors_total" ["api", "error"] "Error codes in answers; one answer may hold several, such as one for each partition.";
-    REQUEST_SECONDS Histogram "ottla_request_duration_seconds" ["api", "phase"] "Time that requests spent in each phase: handling, waiting (of those that had to, for replicas, records or members), sending.";
+    REQUEST_SECONDS Histogram "ottla_request_duration_seconds" ["api", "phase"] "Time that requests spent in each phase: handling, waiting (of those whose response was not ready at once), sending.";
     REQUESTS_WAITING Gauge "ottla_requests_waiting" ["api"] "Requests that are handled and wait for their answers, such as fetches for records (Kafka's purgatory).";
 
     GROUPS Gauge "ottla_groups" ["state"] "Groups coordinated here, by state.";

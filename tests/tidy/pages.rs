@@ -1,0 +1,59 @@
+//! Holds the pages for contributors to the source.
+
+use crate::FLOORS;
+use crate::source::Source;
+
+/// The table of rooms has each room with its floor, the highest first.
+pub fn floors(guide: &str) -> Vec<String> {
+    let row = |line: &str| {
+        let (floor, rest) = line.strip_prefix("| ")?.split_once(" | `")?;
+        Some((rest.split('`').next()?.to_owned(), floor.parse::<u8>().ok()?))
+    };
+    let rows: Vec<(String, u8)> = guide.lines().filter_map(row).collect();
+    let missing = FLOORS.iter().filter(|(room, floor)| !rows.contains(&(room.to_string(), *floor)));
+    let missing = missing.map(|(room, floor)| format!("the table lacks `{room}` on floor {floor}"));
+    let rising = rows.windows(2).filter(|pair| pair[0].1 < pair[1].1);
+    missing.chain(rising.map(|pair| format!("`{}` stands too low", pair[1].0))).collect()
+}
+
+/// Each Rust file that the page names in backticks exists, and so does each function of four words or more: those are tests.
+pub fn named_files_and_tests(page: &str, sources: &[Source], tests: &[Source]) -> Vec<String> {
+    let exists = |name: &str| {
+        if name.contains('/') && name.ends_with(".rs") && !name.contains('<') {
+            let (files, path) =
+                name.strip_prefix("tests/").map_or((sources, name), |it| (tests, it));
+            return files.iter().any(|file| file.path == path);
+        }
+        let is_word = |word: &str| word.chars().all(|c| c.is_ascii_lowercase());
+        let is_test = name.split('_').count() >= 4 && name.split('_').all(is_word);
+        let definition = format!("fn {name}(");
+        !is_test || sources.iter().chain(tests).any(|file| file.code.contains(&definition))
+    };
+    let named = page.split('`').skip(1).step_by(2);
+    named.filter(|name| !exists(name)).map(|name| format!("`{name}` does not exist")).collect()
+}
+
+#[test]
+fn missing_and_misplaced_rooms_are_found() {
+    let row = |(room, floor): &(&str, u8)| format!("| {floor} | `{room}` ◦ | text |\n");
+    let table: String = FLOORS.iter().rev().map(row).collect();
+    assert_eq!(floors(&table).len(), 0);
+    assert_eq!(floors(&table.replace("`log`", "`logs`")).len(), 1);
+    assert_eq!(floors(&(row(&FLOORS[0]) + &table)).len(), 1);
+}
+
+#[test]
+fn missing_files_and_tests_are_found() {
+    let sources = [Source::new("log/x.rs", "fn append_gives_next_offset() {}")];
+    let tests = [Source::new("sim/y.rs", "")];
+    for (page, count) in [
+        (
+            "`log/x.rs`, `tests/sim/y.rs`, `log/<name>.rs`, `append_gives_next_offset`, `new_topic`",
+            0,
+        ),
+        ("`log/y.rs` and `tests/log/x.rs`", 2),
+        ("`append_gives_last_offset`", 1),
+    ] {
+        assert_eq!(named_files_and_tests(page, &sources, &tests).len(), count, "{page}");
+    }
+}
