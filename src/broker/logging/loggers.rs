@@ -45,6 +45,7 @@ const TARGETS: &[&str] = &[
     "ottla::schema",
     "ottla::security",
     "ottla::storage",
+    "ottla::topic_config",
     "ottla::types",
     "sled",
 ];
