@@ -393,7 +393,8 @@ mod tests {
     /// Writes as much as `stream` takes without a reader.
     fn drain_into(output: &mut Output, stream: &mut (impl AsyncWrite + Unpin)) {
         for _ in 0..20 {
-            let _ = output.write_to(stream).now_or_never();
+            // A sink, too, is pending once the task has used up its budget.
+            let _ = tokio::task::unconstrained(output.write_to(stream)).now_or_never();
         }
     }
 
