@@ -67,6 +67,8 @@ pub(crate) struct DirectoryShared {
     pub(crate) changed: Mutex<Vec<Weak<Log>>>,
     /// The turns to read a piece of a response on an async worker.
     pub(crate) streaming: Semaphore,
+    /// The size of all such pieces so far.
+    pub(crate) streamed_bytes: AtomicU64,
     /// Durations of segment syncs.
     pub(crate) syncs: Histogram,
     pub(super) offline: watch::Sender<Option<String>>,

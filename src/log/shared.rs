@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -44,6 +44,7 @@ impl DirectoryShared {
             flush_timers: FlushTimers::default(),
             changed: Mutex::default(),
             streaming: Semaphore::new(cores().div_ceil(2)),
+            streamed_bytes: AtomicU64::new(0),
             syncs: Histogram::default(),
             offline: watch::Sender::new(None),
             is_offline: AtomicBool::new(false),

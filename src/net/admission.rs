@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::meters::Requests;
+use crate::net::output::LargeReads;
 use crate::net::pace::Pace;
 use crate::net::stopwatch::Stopwatch;
 use crate::security::quota::{Meter, Quotas};
@@ -173,6 +174,7 @@ pub struct Admission {
     changed: Notify,
     requests: Arc<Requests>,
     request_bytes: Option<(Arc<Semaphore>, usize)>,
+    pub(super) large_reads: LargeReads,
 }
 
 impl Admission {
@@ -189,6 +191,7 @@ impl Admission {
             changed: Notify::new(),
             requests: Arc::default(),
             request_bytes,
+            large_reads: LargeReads::default(),
         })
     }
 

@@ -3,13 +3,16 @@
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::pin::pin;
+use std::sync::Arc;
 use std::task::Poll;
 
 use bytes::{Buf, Bytes, BytesMut};
 use futures::future::BoxFuture;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::protocol::codec::Part;
+use crate::types::Unread;
 
 /// Parts shorter than this are copied together: cheaper than another slice in the write.
 const COPY_BELOW_BYTES: usize = 1 << 10;
@@ -17,8 +20,37 @@ const COPY_BELOW_BYTES: usize = 1 << 10;
 /// The maximum number of slices in one write. The kernel takes up to 1,024.
 const MAX_SLICES: usize = 64;
 
-/// The most that is read at once of what lies on a disk. It fits into a processor's cache, so more would be slower.
+/// The piece that any connection may read at once of what lies on a disk.
 const READ_BYTES: usize = 128 << 10;
+
+/// The piece for a client that has shown that it reads. Each piece wakes both sides, so small ones cost twice the processor
+/// time.
+const LARGE_READ_BYTES: usize = 1 << 20;
+
+/// The large pieces that all connections of a server may hold together.
+const LARGE_READS: usize = 16;
+
+/// The large pieces that are still to be had. Nobody waits for one.
+#[derive(Debug, Clone)]
+pub struct LargeReads(Arc<Semaphore>);
+
+impl Default for LargeReads {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(LARGE_READS)))
+    }
+}
+
+/// A piece that counts as large until all of it is written.
+struct LargePiece {
+    bytes: Bytes,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for LargePiece {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
 
 /// A frame whose length does not fit into the protocol's 32 bits.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
@@ -38,9 +70,17 @@ pub struct Output {
     reading: Option<BoxFuture<'static, io::Result<Bytes>>>,
     /// True while the stream may keep the last bytes. TLS does so if the socket is full, until it is flushed.
     is_unflushed: bool,
+    large_reads: Option<LargeReads>,
+    /// All that the stream has taken.
+    written_bytes: u64,
 }
 
 impl Output {
+    /// Makes an output that reads large pieces while `large_reads` has some.
+    pub fn with_large_reads(large_reads: LargeReads) -> Self {
+        Self { large_reads: Some(large_reads), ..Self::default() }
+    }
+
     /// Adds a frame of `parts`, preceded by its length.
     pub fn push_frame(&mut self, parts: Vec<Part>) -> Result<(), FrameTooLong> {
         let length: usize = parts.iter().map(Part::len).sum();
@@ -109,7 +149,7 @@ impl Output {
     }
 
     /// Reads on, unless enough is held that comes before. So a client that does not read its
-    /// response makes this hold little more than [`READ_BYTES`].
+    /// response makes this hold little more than one piece.
     async fn read_ahead(&mut self) -> io::Result<()> {
         let mut held_bytes = 0;
         let Some(at) = self.parts.iter().take(MAX_SLICES).position(|part| {
@@ -122,7 +162,9 @@ impl Output {
         if self.reading.is_none() && held_bytes >= READ_BYTES / 4 {
             return Ok(());
         }
-        let bytes = self.reading.get_or_insert_with(|| unread.take(READ_BYTES)).await;
+        let client_reads = self.written_bytes >= LARGE_READ_BYTES as u64;
+        let large_reads = self.large_reads.as_ref().filter(|_| client_reads);
+        let bytes = self.reading.get_or_insert_with(|| read_piece(unread, large_reads)).await;
         self.reading = None;
         let bytes = Part::Held(bytes?);
         if unread.is_empty() {
@@ -142,6 +184,7 @@ impl Output {
 
     fn advance(&mut self, mut written: usize) {
         self.length -= written;
+        self.written_bytes += written as u64;
         while let Some(Part::Held(first)) = self.parts.front_mut() {
             if written < first.len() {
                 first.advance(written);
@@ -153,11 +196,25 @@ impl Output {
     }
 }
 
+/// Takes the next piece off `unread`, and returns the future that reads it.
+fn read_piece(
+    unread: &mut Unread,
+    large_reads: Option<&LargeReads>,
+) -> BoxFuture<'static, io::Result<Bytes>> {
+    let large_reads = large_reads.filter(|_| unread.len() > READ_BYTES);
+    let Some(permit) = large_reads.and_then(|it| Arc::clone(&it.0).try_acquire_owned().ok()) else {
+        return unread.take(READ_BYTES);
+    };
+    let reading = unread.take(LARGE_READ_BYTES);
+    Box::pin(
+        async move { Ok(Bytes::from_owner(LargePiece { bytes: reading.await?, _permit: permit })) },
+    )
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use std::pin::Pin;
-    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::task::Context;
 
@@ -165,7 +222,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::types::{Source, Unread};
+    use crate::types::Source;
 
     /// Takes at most `step` bytes with each write and counts the writes.
     struct Narrow {
@@ -309,6 +366,35 @@ mod tests {
             let _ = output.write_to(&mut stream).now_or_never();
         }
         assert_eq!(source.read_bytes.load(Ordering::Relaxed), READ_BYTES);
+    }
+
+    #[tokio::test]
+    async fn large_pieces_go_to_a_bounded_number_of_clients_that_have_read() {
+        let large_reads = LargeReads::default();
+        // Returns an output whose client has taken so much and then stopped, and what was read for it beyond that.
+        let stalled = |taken_bytes: usize| {
+            let mut output = Output::with_large_reads(large_reads.clone());
+            output.push_raw(vec![Bytes::from(vec![0; taken_bytes]).into()]);
+            drain_into(&mut output, &mut tokio::io::sink());
+            let (part, source) = unread(vec![1; 2 * LARGE_READ_BYTES]);
+            output.push_raw(vec![part]);
+            let (mut stream, _client) = tokio::io::duplex(1);
+            drain_into(&mut output, &mut stream);
+            (output, source.read_bytes.load(Ordering::Relaxed))
+        };
+        assert_eq!(stalled(LARGE_READ_BYTES - 2).1, READ_BYTES, "it has not read enough");
+        let mut first: Vec<_> = (0..LARGE_READS).map(|_| stalled(LARGE_READ_BYTES)).collect();
+        assert!(first.iter().all(|(_, read_bytes)| *read_bytes == LARGE_READ_BYTES));
+        assert_eq!(stalled(LARGE_READ_BYTES).1, READ_BYTES, "none is left");
+        drain_into(&mut first[0].0, &mut tokio::io::sink());
+        assert_eq!(stalled(LARGE_READ_BYTES).1, LARGE_READ_BYTES, "one was written");
+    }
+
+    /// Writes as much as `stream` takes without a reader.
+    fn drain_into(output: &mut Output, stream: &mut (impl AsyncWrite + Unpin)) {
+        for _ in 0..20 {
+            let _ = output.write_to(stream).now_or_never();
+        }
     }
 
     /// A stream with a buffer behaves like TLS over a full socket.

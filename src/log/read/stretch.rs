@@ -2,10 +2,12 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tokio::sync::SemaphorePermit;
 
 use crate::log::error::ReadError;
 use crate::log::partition_log::{DirectoryShared, Log};
@@ -17,6 +19,9 @@ use crate::types::{Offset, Source, Unread};
 
 /// Bytes that are read at once where batches are small.
 const WINDOW_BYTES: usize = 32 << 10;
+
+/// The most that is read from the page cache for a directory's responses before other tasks run.
+const YIELD_AFTER_BYTES: u64 = 4 << 20;
 
 /// Batches that lie one after the other in a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,10 +164,7 @@ impl Source for InSegment {
     fn read(self: Arc<Self>, at: usize, length: usize) -> BoxFuture<'static, io::Result<Bytes>> {
         let reading = async move {
             let cached = {
-                // Other tasks run between two pieces, and find only a few pieces ahead of them, however many consumers
-                // catch up.
-                let _turn = self.shared.streaming.acquire().await;
-                tokio::task::yield_now().await;
+                let _turn = self.take_turn(length).await;
                 self.read_in(ReadMode::Cached, at, length)
             };
             let read = match cached {
@@ -186,6 +188,20 @@ impl Source for InSegment {
 }
 
 impl InSegment {
+    /// Lets other tasks run between pieces. They find only a few pieces ahead of them, however many consumers catch up. A
+    /// yield wakes another worker, which costs more than a piece: so it is rare while nobody else waits for a turn.
+    async fn take_turn(&self, length: usize) -> Option<SemaphorePermit<'_>> {
+        let DirectoryShared { streaming, streamed_bytes, .. } = &*self.shared;
+        let before = streamed_bytes.fetch_add(length as u64, Ordering::Relaxed);
+        let is_due = before % YIELD_AFTER_BYTES + length as u64 >= YIELD_AFTER_BYTES;
+        if !is_due && streaming.available_permits() > 0 {
+            return None;
+        }
+        let turn = streaming.acquire().await.ok();
+        tokio::task::yield_now().await;
+        turn
+    }
+
     fn read_in(&self, mode: ReadMode, at: usize, length: usize) -> Result<Bytes, ReadError> {
         self.segment.bytes_in(mode, self.position + at as u64, length as u64)
     }
