@@ -169,7 +169,9 @@ def sees_a_broker_die(one) -> None:
     why = one.page.locator(".story li").filter(has_text=re.compile(rf"{TOPIC}.*3 → \d.*because"))
     expect(why.first, "the timeline says why the leader moved").to_be_visible()
     one.page.get_by_role("link", name="Overview").click()
-    one.sees(".attention", "3", "that broker 3 needs attention")
+    one.sees("h1", "1 thing needs attention", "that one dead broker is one problem")
+    one.sees(".attention > li > span", "Broker 3 is out of service", "the cause")
+    one.sees(".attention > li li", "not in sync", "what follows from it, below")
 
 
 with browser() as window:
