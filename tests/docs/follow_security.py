@@ -164,7 +164,7 @@ def changing_the_nodes_password(here: Machines) -> None:
 
 
 follow(
-    [closed_node, access_rules, delegation_tokens, scraping, plain, certificates_of_clients],
+    [closed_node, access_rules, delegation_tokens, scraping, plain, jaas_file, certificates_of_clients],
     [closing_an_open_cluster, changing_the_nodes_password],
 )
 PAGE.assert_all_followed(
