@@ -159,7 +159,6 @@ impl BrokerConfig {
         faults: Vec<Fault>,
     ) -> Result<BrokerConfig, ConfigError> {
         let mut review = Review::new(&values, faults);
-        review.remark_on_syntax();
         topic_defaults::check_retention(&mut review);
         let roles = roles::read(&mut review);
         let node_id = quorum::node_id(&mut review);
@@ -226,7 +225,7 @@ impl BrokerConfig {
             groups: groups::read(&mut review),
             transactions: transactions::read(&mut review),
             topic_defaults: Arc::new(topic_defaults::read(&values)),
-            balance: balance::read(&mut review, roles),
+            balance: balance::read(&mut review),
             scrub: scrub::read(&mut review),
             http: http::read(&mut review, security.access.is_some()),
             security,

@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 
 use super::Peers;
-use super::link::Link;
 use super::request::{
     Limits, OLDEST_FETCH, PartitionFetch, Portion, bounds_requests, fetch_request, listed_offset,
 };
@@ -16,9 +15,6 @@ use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
 use crate::types::{ErrorCode, Monotonic, NodeId, Offset};
 
-/// Keeps the factor from overflowing. `replica.socket.timeout.ms` ends a fetch long before.
-const MOST_DOUBLINGS: u32 = 20;
-
 /// The reason why a fetch failed as a whole.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FetchError {
@@ -26,8 +22,6 @@ pub(super) enum FetchError {
     NoAddress(NodeId),
     #[error("it serves Fetch up to version {0} only")]
     TooOld(i16),
-    #[error("nothing has come from it for {0:?}")]
-    Silent(Duration),
     #[error(transparent)]
     Client(#[from] ClientError),
 }
@@ -39,17 +33,15 @@ impl FetchError {
             FetchError::Client(error) => {
                 matches!(error, ClientError::Refused { .. } | ClientError::Closed { .. })
             }
-            FetchError::NoAddress(_) | FetchError::TooOld(_) | FetchError::Silent(_) => false,
+            FetchError::NoAddress(_) | FetchError::TooOld(_) => false,
         }
     }
 }
 
 /// The response to a fetch, and its connection if it can be used again.
 pub(super) struct FetchReply {
-    link: Option<Link>,
-    response: Result<FetchResponse, FetchError>,
-    /// True if the response came within the shortest time that a leader may be silent.
-    was_prompt: bool,
+    pub(super) connection: Option<Connection>,
+    pub(super) response: Result<FetchResponse, FetchError>,
 }
 
 /// A fetch under way.
@@ -71,11 +63,8 @@ pub(super) struct CompletedFetch {
 /// A connection and the fetch under way on it.
 #[derive(Default)]
 pub(super) struct Lane {
-    link: Option<Link>,
+    connection: Option<Connection>,
     flight: Option<InFlightFetch>,
-    /// The fetches that were given up for silence since the last prompt response. Each doubles the
-    /// time that the next one gets, so a leader that is only slow is heard in the end.
-    silences: u32,
     pub(super) portion: Portion,
 }
 
@@ -117,13 +106,13 @@ impl Lane {
     ) {
         let is_incremental = session_fields.is_incremental();
         let fetches = Arc::new(fetches);
-        let link = self.link.take().filter(|link| !link.connection.is_closed());
+        let connection = self.connection.take().filter(|connection| !connection.is_closed());
         let since = peers.context.clock.monotonic();
         let limits = Limits { max_bytes: self.portion.max_bytes(&peers.context.options), max_wait };
         let coming = connect_and_fetch(
             Arc::clone(peers),
             leader,
-            (link, self.silences),
+            connection,
             Arc::clone(&fetches),
             (session_fields, limits),
         );
@@ -137,12 +126,7 @@ impl Lane {
         let done = (&mut flight.coming).await;
         let (fetches, is_incremental) = (Arc::clone(&flight.fetches), flight.is_incremental);
         self.flight = None;
-        self.link = done.link;
-        if done.was_prompt {
-            self.silences = 0;
-        } else if matches!(done.response, Err(FetchError::Silent(_))) {
-            self.silences = self.silences.saturating_add(1);
-        }
+        self.connection = done.connection;
         CompletedFetch { fetches, is_incremental, response: done.response }
     }
 
@@ -156,18 +140,13 @@ impl Lane {
         }
     }
 
-    /// Closes the connection, unless a fetch is under way on it.
-    pub(super) fn close_if_idle(&mut self) {
-        self.link = None;
-    }
-
     /// Asks the leader for the start and the end of its log.
     pub(super) async fn locate(
         &mut self,
         node: NodeId,
         fetch: &PartitionFetch,
     ) -> Result<(Offset, Offset), ErrorCode> {
-        let connection = &self.link.as_ref().ok_or(ErrorCode::NetworkException)?.connection;
+        let connection = self.connection.as_ref().ok_or(ErrorCode::NetworkException)?;
         let mut bounds = [Offset::UNKNOWN; 2];
         for (request, bound) in bounds_requests(node, fetch).iter().zip(&mut bounds) {
             let response = connection.call(request).await.map_err(|error| {
@@ -183,32 +162,23 @@ impl Lane {
 async fn connect_and_fetch(
     peers: Arc<Peers>,
     leader: NodeId,
-    (link, silences): (Option<Link>, u32),
+    connection: Option<Connection>,
     fetches: Arc<Vec<PartitionFetch>>,
     (session_fields, limits): (SessionFields, Limits),
 ) -> FetchReply {
-    let link = match link {
-        Some(link) => link,
+    let connection = match connection {
+        Some(connection) => connection,
         None => match connect(&peers, leader).await {
-            Ok(link) => link,
-            Err(error) => {
-                return FetchReply { link: None, response: Err(error), was_prompt: false };
-            }
+            Ok(connection) => connection,
+            Err(error) => return FetchReply { connection: None, response: Err(error) },
         },
     };
-    let (clock, shortest) = (&peers.context.clock, peers.context.options.fetch_silence);
-    let silence = limits.max_wait + shortest.saturating_mul(1 << silences.min(MOST_DOUBLINGS));
-    let (sent, prompt) = (clock.monotonic(), limits.max_wait + shortest);
-    let response = tokio::select! {
-        biased;
-        response = fetch(&peers, &link.connection, &fetches, (&session_fields, limits)) => response,
-        () = link.silence(silence) => Err(FetchError::Silent(silence)),
-    };
-    let was_prompt = response.is_ok() && clock.monotonic().since(sent) < prompt;
-    FetchReply { link: response.is_ok().then_some(link), response, was_prompt }
+    let response = fetch(&peers, &connection, &fetches, (&session_fields, limits)).await;
+    let connection = response.is_ok().then_some(connection);
+    FetchReply { connection, response }
 }
 
-async fn connect(peers: &Peers, leader: NodeId) -> Result<Link, FetchError> {
+async fn connect(peers: &Peers, leader: NodeId) -> Result<Connection, FetchError> {
     let options = &peers.context.options;
     let address = peers.address_of(leader).ok_or(FetchError::NoAddress(leader))?;
     let client = ClientOptions {
@@ -217,7 +187,7 @@ async fn connect(peers: &Peers, leader: NodeId) -> Result<Link, FetchError> {
         request_timeout: options.socket_timeout + options.fetch_wait_max,
         ..ClientOptions::default()
     };
-    Ok(Link::connect(&peers.network, &address, client).await?)
+    Ok(Connection::connect(&*peers.network, &address, client).await?)
 }
 
 async fn fetch(

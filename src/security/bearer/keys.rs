@@ -1,6 +1,6 @@
 //! The issuer's public keys, and the check of a signature with them.
 
-use ring::signature::{ED25519, RsaPublicKeyComponents, UnparsedPublicKey};
+use ring::signature::{RsaPublicKeyComponents, UnparsedPublicKey};
 use serde_json::Value;
 
 use super::algorithm::{Algorithm, Curve};
@@ -33,7 +33,6 @@ enum Material {
         curve: Curve,
         point: Vec<u8>,
     },
-    Ed25519(Vec<u8>),
     /// A key that checks no token. It is kept, so that its id is known and the document is not
     /// fetched again for it.
     Other,
@@ -137,30 +136,26 @@ impl Material {
                 }
                 Some(Self::Elliptic { curve, point })
             }
-            "OKP" if text("crv")? == "Ed25519" => decode(text("x")?).map(Self::Ed25519),
             _ => None,
         }
     }
 
     fn check(&self, method: Algorithm, signed: &[u8], signature: &[u8]) -> Result<(), BearerError> {
-        let is_right = match (self, method) {
+        let result = match (self, method) {
             (Self::Rsa { modulus, exponent }, Algorithm::Rsa(parameters)) => {
                 let bits = bits(modulus);
                 if !RSA_BITS.contains(&bits) {
                     return Err(BearerError::KeySize(bits));
                 }
                 let key = RsaPublicKeyComponents { n: modulus, e: exponent };
-                key.verify(parameters, signed, signature).is_ok()
+                key.verify(parameters, signed, signature)
             }
             (Self::Elliptic { curve, point }, Algorithm::Ecdsa(needed)) if *curve == needed => {
-                curve.verifies(point, signed, signature)
-            }
-            (Self::Ed25519(key), Algorithm::Ed25519) => {
-                UnparsedPublicKey::new(&ED25519, key).verify(signed, signature).is_ok()
+                UnparsedPublicKey::new(curve.verification(), point).verify(signed, signature)
             }
             _ => return Err(BearerError::NoFittingKey),
         };
-        is_right.then_some(()).ok_or(BearerError::WrongSignature)
+        result.map_err(|_| BearerError::WrongSignature)
     }
 }
 

@@ -47,8 +47,7 @@ pub(super) fn admin_rows(parts: &Parts) -> Vec<DispatchRow> {
     let large = &parts.large;
     let has_authority = parts.authority.is_some();
     let delegation = parts.delegation.clone();
-    let clock = Arc::clone(&parts.clock);
-    let tokens = Arc::new(Tokens { link: link(), metadata: metadata(), clock, delegation });
+    let tokens = Arc::new(Tokens { link: link(), metadata: metadata(), delegation });
     vec![
         DispatchRow::describing(DescribeAcls { metadata: metadata(), has_authority }, large),
         DispatchRow::new(CreateAcls { link: link(), has_authority }),
