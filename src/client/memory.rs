@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, oneshot};
 
@@ -189,28 +188,14 @@ impl Drop for Reservation {
     }
 }
 
-/// Returns the same bytes. `guard` is dropped with the last slice of them.
-pub fn guarded(bytes: Bytes, guard: impl Send + 'static) -> Bytes {
-    struct Owner<T> {
-        bytes: Bytes,
-        _guard: T,
-    }
-
-    impl<T> AsRef<[u8]> for Owner<T> {
-        fn as_ref(&self) -> &[u8] {
-            &self.bytes
-        }
-    }
-
-    Bytes::from_owner(Owner { bytes, _guard: guard })
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use bytes::Bytes;
     use futures::{FutureExt, poll};
 
     use super::*;
+    use crate::types::guarded;
 
     #[tokio::test]
     async fn pool_serves_newest_and_oldest_waiter_alternately() {

@@ -9,10 +9,10 @@ use std::task::Poll;
 use bytes::{Buf, Bytes, BytesMut};
 use futures::future::BoxFuture;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 
 use crate::protocol::codec::Part;
-use crate::types::Unread;
+use crate::types::{Unread, guarded};
 
 /// Parts shorter than this are copied together: cheaper than another slice in the write.
 const COPY_BELOW_BYTES: usize = 1 << 10;
@@ -37,18 +37,6 @@ pub struct LargeReads(Arc<Semaphore>);
 impl Default for LargeReads {
     fn default() -> Self {
         Self(Arc::new(Semaphore::new(LARGE_READS)))
-    }
-}
-
-/// A piece that counts as large until all of it is written.
-struct LargePiece {
-    bytes: Bytes,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl AsRef<[u8]> for LargePiece {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
     }
 }
 
@@ -206,9 +194,7 @@ fn read_piece(
         return unread.take(READ_BYTES);
     };
     let reading = unread.take(LARGE_READ_BYTES);
-    Box::pin(
-        async move { Ok(Bytes::from_owner(LargePiece { bytes: reading.await?, _permit: permit })) },
-    )
+    Box::pin(async move { Ok(guarded(reading.await?, permit)) })
 }
 
 #[cfg(test)]

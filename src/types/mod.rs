@@ -4,6 +4,7 @@
 //! - [`clock`], [`random`]: the sources of time and randomness
 //! - [`machine`]: the trait of a coordinator's state machine
 //! - [`watch`]: a value that changes; [`unread`]: bytes that are read when there is room for them
+//! - [`guarded_bytes`]: bytes that keep their share of a limit
 //! - [`bandwidth`]: how busy a partition is
 //! - [`datetime`]: dates as text; [`text`]: text in any encoding; [`properties`]: Java's properties files
 
@@ -11,6 +12,7 @@ pub mod bandwidth;
 pub mod clock;
 pub mod datetime;
 pub mod error_code;
+pub mod guarded_bytes;
 pub mod ids;
 pub mod machine;
 pub mod properties;
@@ -22,6 +24,7 @@ pub mod watch;
 pub use bandwidth::Bandwidth;
 pub use clock::{Clock, Monotonic, TimestampMs};
 pub use error_code::ErrorCode;
+pub use guarded_bytes::guarded;
 pub use ids::{
     BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, NodeId, Offset, PartitionEpoch,
     PartitionId, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TopicId, TopicIdPartition,

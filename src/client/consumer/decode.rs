@@ -7,13 +7,13 @@ use std::sync::Arc;
 use crate::client::consumed::{ConsumedRecord, TimestampKind};
 use crate::client::consumer::fetcher::Fetched;
 use crate::client::error::ClientFailure;
-use crate::client::memory::{Pool, guarded};
+use crate::client::memory::Pool;
 use crate::client::options::ConsumerOptions;
 use crate::record::{
     self, Batch, BatchHeader, Batches, Compression, MAX_DECOMPRESSED_BYTES, RecordError, Records,
     TimestampType,
 };
-use crate::types::{Offset, ProducerId, TopicPartition};
+use crate::types::{Offset, ProducerId, TopicPartition, guarded};
 
 /// Decodes one partition's part of a fetch response. Only one batch is unpacked at a time: half a
 /// MiB of them may unpack to a GiB.

@@ -12,13 +12,14 @@ use crate::client::batch;
 use crate::client::cluster::Cluster;
 use crate::client::consumer::{EARLIEST, LATEST, list_offset};
 use crate::client::error::ClientFailure;
-use crate::client::memory::{ConsumerMemory, guarded};
+use crate::client::memory::ConsumerMemory;
 use crate::client::options::{ConsumerOptions, Reset};
 use crate::protocol::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
 };
 use crate::types::{
     ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, ProducerId, TopicName, TopicPartition,
+    guarded,
 };
 
 /// The memory that is reserved for a response: a batch of the largest size that brokers take by

@@ -12,7 +12,7 @@ use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 
-use crate::client::memory::{Reservation, guarded};
+use crate::client::memory::Reservation;
 use crate::http::connection::Peer;
 use crate::http::error::ApiError;
 use crate::http::health::is_about_health;
@@ -20,6 +20,7 @@ use crate::http::memory::delivery::Delivery;
 use crate::http::memory::pools::{Memory, in_time};
 use crate::http::memory::upload::Upload;
 use crate::http::{assets, programs, rest};
+use crate::types::guarded;
 
 /// The memory that is reserved while a response is made. A page reads several partitions at once.
 const RESPONSE_BYTES: usize = 1 << 20;
