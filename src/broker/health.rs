@@ -124,6 +124,11 @@ impl HealthProbe {
                 controller_state(self.controller.active_controller(), lost, has_applied)
             }
         };
+        // No reason to send clients away: it may be the controller's clock that is wrong.
+        let reason = match self.controller.clock_offset().filter(|offset| offset.is_large()) {
+            Some(offset) => format!("{}; {offset}", reason.trim_end_matches('.')),
+            None => reason,
+        };
         Health { node_id: self.node_id, roles, state, reason }
     }
 }

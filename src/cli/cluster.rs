@@ -1,4 +1,6 @@
-//! `cluster`: `kafka-cluster.sh` by its flags and its output.
+//! `cluster`: `kafka-cluster.sh` by its flags and its output. `unregister` removes a broker.
+
+mod unregister;
 
 use std::fmt::Write as _;
 use std::io::Write;
@@ -9,7 +11,6 @@ use clap::{Args, Subcommand};
 use crate::cli::broker_api_versions;
 use crate::cli::connection::NodesArgs;
 use crate::client::options::Endpoints;
-use crate::client::{ClientFailure, Cluster};
 use crate::protocol::messages::describe_cluster::DescribeClusterResponse;
 use crate::types::NodeId;
 
@@ -37,6 +38,9 @@ enum Action {
         /// The broker's id
         #[arg(long, short = 'i', value_name = "ID")]
         id: i32,
+        /// Even if it runs and has replicas
+        #[arg(long)]
+        force: bool,
     },
     /// Remove a controller for good that does not run any more and has no vote
     UnregisterController {
@@ -55,20 +59,8 @@ pub(super) async fn run(args: ClusterArgs) -> anyhow::Result<ExitCode> {
         Action::ListEndpoints { include_fenced_brokers } => {
             table(&cluster.describe_cluster(endpoints, include_fenced_brokers).await?, endpoints)
         }
-        Action::Unregister { id } => {
-            let broker = NodeId(id);
-            let left = match endpoints {
-                Endpoints::Brokers => partitions_on(&cluster, broker).await?,
-                Endpoints::Controllers => 0,
-            };
-            cluster.unregister_broker(broker).await?;
-            if left > 0 {
-                eprintln!(
-                    "WARN {left} partitions still count on a replica of broker {id}; give them others \
-                     with 'ottla reassign-partitions'"
-                );
-            }
-            format!("Broker {id} is no longer registered.\n")
+        Action::Unregister { id, force } => {
+            unregister::run(&cluster, endpoints, NodeId(id), force).await?
         }
         Action::UnregisterController { id } => {
             cluster.unregister_controller(NodeId(id)).await?;
@@ -78,12 +70,6 @@ pub(super) async fn run(args: ClusterArgs) -> anyhow::Result<ExitCode> {
     };
     std::io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// The number of partitions with a replica on that broker.
-async fn partitions_on(cluster: &Cluster, broker: NodeId) -> Result<usize, ClientFailure> {
-    let metadata = cluster.refresh(None, false).await?;
-    Ok(metadata.partitions().filter(|(_, it)| it.replicas.contains(&broker)).count())
 }
 
 fn table(response: &DescribeClusterResponse, endpoints: Endpoints) -> String {

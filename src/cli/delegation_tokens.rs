@@ -119,7 +119,7 @@ async fn act(args: &DelegationTokensArgs, cluster: &Cluster) -> Result<String, C
         return Ok(format!("Completed renew operation. New expiry date : {date}\n"));
     }
     let expires_at = cluster.expire_token(&password.bytes, args.expiry_time_period).await?;
-    Ok(match expires_at.0 {
+    Ok(match args.expiry_time_period {
         ..0 => format!("Completed expire operation. The token is gone : {typed}\n"),
         _ => format!("Completed expire operation. New expiry date : {}\n", date(expires_at)),
     })

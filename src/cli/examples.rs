@@ -96,9 +96,12 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
         ],
         "features" => &["ottla features describe", "ottla features upgrade --release-version 4.4"],
         "cluster" => &["ottla cluster cluster-id", "ottla cluster list-endpoints"],
-        "storage" => {
-            &["ottla storage new-cluster --config server.properties", "ottla storage random-uuid"]
-        }
+        "storage" => &[
+            "ottla storage backup --config server.properties --to /backup/monday",
+            "ottla storage backup --config server.properties --to /backup/monday --paused",
+            "ottla storage new-cluster --config server.properties",
+            "ottla storage random-uuid",
+        ],
         "dump-log" => &[
             "ottla dump-log --files ottla-data/broker-1/orders-0",
             "ottla dump-log --files ottla-data/broker-1/orders-0/00000000000000000000.log --print-data-log",

@@ -1,5 +1,6 @@
 //! Client settings by Kafka's names, with Kafka's defaults and consistency rules.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +10,9 @@ use crate::client::properties::{Properties, SettingError};
 use crate::net::secure::ClientSecurity;
 use crate::net::transport::HostPort;
 use crate::record::Compression;
+use crate::security::SecurityProtocol;
+use crate::security::jaas::JaasFile;
+use crate::storage::read_text;
 
 /// The kind of node that requests go to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,7 +81,7 @@ impl ClusterOptions {
         Ok(Self {
             bootstrap,
             endpoints: Endpoints::Brokers,
-            security: security(properties)?,
+            security: security(properties, &std::env::var(JaasFile::VARIABLE).unwrap_or_default())?,
             client_id: properties.get("client.id").unwrap_or(client_id).to_owned(),
             request_timeout: duration("request.timeout.ms", 30_000)?,
             connect_timeout: duration("socket.connection.setup.timeout.ms", 10_000)?,
@@ -361,9 +365,35 @@ pub fn unknown_keys(properties: &Properties) -> Vec<String> {
 /// Settings of TLS and of sign-ins that mean nothing here, or are read elsewhere.
 const OF_SECURITY: [&str; 2] = ["ssl.", "sasl."];
 
-fn security(properties: &Properties) -> Result<ClientSecurity, SettingError> {
-    ClientSecurity::read(&|key| properties.get(key).map(str::to_owned))
-        .map_err(|fault| properties.wrong(&fault.key, fault.message))
+const JAAS: &str = "sasl.jaas.config";
+/// The clients' section of a JAAS file.
+const JAAS_SECTION: &str = "KafkaClient";
+
+/// Reads how a client makes itself known. A JAAS file among the options for Java is opened only if
+/// it is needed: on a broker's machine the variable often names the broker's file.
+fn security(properties: &Properties, java_options: &str) -> Result<ClientSecurity, SettingError> {
+    let settings = |key: &str| properties.get(key).map(str::to_owned);
+    let protocol = properties.get("security.protocol").map(str::trim);
+    let signs_in = protocol.and_then(SecurityProtocol::from_name).is_some_and(|it| it.has_sasl());
+    let path = JaasFile::path_in(java_options);
+    let Some(path) = path.filter(|_| signs_in && properties.get(JAAS).is_none()) else {
+        return ClientSecurity::read(&settings)
+            .map_err(|fault| properties.wrong(&fault.key, fault.message));
+    };
+    let in_file = |why: String| {
+        SettingError::new(format!("{path}, the JAAS file in {}: {why}", JaasFile::VARIABLE))
+    };
+    let text = read_text(Path::new(path)).map_err(|error| in_file(error.to_string()))?;
+    let file = JaasFile::parse(&text).map_err(|error| in_file(error.to_string()))?;
+    let modules = file.section(JAAS_SECTION);
+    if modules.is_empty() {
+        let mend = format!("write one, or set {JAAS}");
+        return Err(in_file(format!("no login module in {JAAS_SECTION} {{ … }}; {mend}")));
+    }
+    ClientSecurity::read_with(&settings, modules).map_err(|fault| match fault.key == JAAS {
+        true => in_file(fault.message.replace(JAAS, JAAS_SECTION)),
+        false => properties.wrong(&fault.key, fault.message),
+    })
 }
 
 fn millis(properties: &Properties, key: &str, default_ms: u64) -> Result<Duration, SettingError> {
@@ -419,6 +449,38 @@ mod tests {
         for pair in ["security.protocol=TLS", "security.protocol=SASL_SSL"] {
             let pairs = properties(&[pair]);
             assert!(ClusterOptions::from_properties("localhost:9092", "x", &pairs).is_err());
+        }
+    }
+
+    #[test]
+    fn jaas_file_in_kafka_opts_is_read_if_a_login_module_is_needed() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("jaas.conf");
+        let options = format!("-Xmx1g -Djava.security.auth.login.config={}", path.display());
+        let read = |pairs: &[&str]| security(&properties(pairs), &options);
+        let sasl = ["security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN"];
+        let class = "org.apache.kafka.common.security.plain.PlainLoginModule";
+        let module = format!("{class} required username=ada password=\"sö\";");
+        let expected = read(&[sasl[0], sasl[1], &format!("{JAAS}={module}")]).unwrap();
+        assert_eq!(read(&[]).unwrap(), ClientSecurity::default(), "there is no file yet");
+
+        let other = "x.ScramLoginModule required username=bob password=b;";
+        let text =
+            format!("KafkaServer {{{other}}};\r\nKafkaClient {{\r\n{other}\r\n{module}\r\n}};");
+        let utf16 = [0xff, 0xfe].into_iter().chain(text.encode_utf16().flat_map(u16::to_le_bytes));
+        for bytes in [text.clone().into_bytes(), utf16.collect()] {
+            std::fs::write(&path, bytes).unwrap();
+            assert_eq!(read(&sasl).unwrap(), expected);
+        }
+        for (text, said) in [
+            ("KafkaServer { a.A required; };", "no login module in KafkaClient"),
+            ("KafkaClient {\n a.A required\n};", "line 3: "),
+            ("KafkaClient { a.A required username=a; };", "KafkaClient has no password"),
+        ] {
+            std::fs::write(&path, text).unwrap();
+            let error = read(&sasl).unwrap_err().to_string();
+            let said = format!("jaas.conf, the JAAS file in KAFKA_OPTS: {said}");
+            assert!(error.contains(&said), "{error}");
         }
     }
 

@@ -18,8 +18,10 @@ use crate::controller::peer::Builds;
 use crate::controller::quorum_info;
 use crate::controller::raft::types::{EntryData, EntryOutcome, Raft};
 use crate::controller::tally::{Tally, Turns};
+use crate::controller::voter_notices::VoterNotices;
+use crate::metadata::features::ACCESS_IS_STORED;
 use crate::metadata::timeline::{LastSign, Occasion};
-use crate::metadata::{Image, MetadataRecord, MetadataSource};
+use crate::metadata::{AccessRecord, Image, MetadataRecord, MetadataSource};
 use crate::types::machine::Now;
 use crate::types::{Clock, ErrorCode, Random};
 
@@ -60,6 +62,8 @@ pub struct DecisionLoop {
     pub liveness: Liveness,
     /// The term in which `liveness` was gathered.
     pub liveness_term: Option<u64>,
+    /// What the timeline knows of the voters, in the same term.
+    pub voter_notices: VoterNotices,
     /// Counts the changes that were decided.
     pub tally: Arc<Tally>,
     /// This node's build and those of the nodes that it has met.
@@ -119,7 +123,7 @@ impl DecisionLoop {
             batch.retain(|pending| !pending.reply_to.is_closed());
             let (base, decided, drafts) = self.decide_all(term, batch);
             match self.commit(term, base, decided, drafts).await {
-                (_, Ok(())) => return,
+                (_, Ok(())) => return self.voter_notices.committed(),
                 (rest, Err(Failure::Outdated)) => batch = rest,
                 (rest, Err(Failure::NotController)) => {
                     batch = rest;
@@ -138,6 +142,8 @@ impl DecisionLoop {
         if self.liveness_term != Some(term) {
             self.liveness = Liveness::default();
             self.liveness_term = Some(term);
+            let members = Arc::clone(&self.raft.metrics().borrow().membership_config);
+            self.voter_notices = VoterNotices::begin(members.membership());
             let at = self.clock.monotonic();
             let image = self.metadata.image();
             for broker in image.brokers.values().filter(|broker| !broker.fenced) {
@@ -152,10 +158,11 @@ impl DecisionLoop {
 
     /// Decides the batch. Returns the version of the image that was decided on, the decided
     /// commands and their drafts.
-    fn decide_all(&self, term: u64, batch: Vec<Pending>) -> (u64, Vec<Decided>, Vec<Draft>) {
+    fn decide_all(&mut self, term: u64, batch: Vec<Pending>) -> (u64, Vec<Decided>, Vec<Draft>) {
         let mut working = Image::clone(&self.metadata.image());
         let base = working.version();
         let (mut decided, mut drafts) = (Vec::new(), Vec::new());
+        self.announce_voters(term, &mut working, &mut drafts);
         for pending in batch {
             let decision = self.decide(&working, pending.id, pending.command.clone());
             let sign = self.leadership.last_sign(&pending.command);
@@ -181,6 +188,23 @@ impl DecisionLoop {
         (base, decided, drafts)
     }
 
+    /// Begins the first entry with the changes of the voters, if there are any. It follows raft's own
+    /// entry about them in the log, so it is committed only if that is.
+    fn announce_voters(&mut self, term: u64, working: &mut Image, drafts: &mut Vec<Draft>) {
+        let members = Arc::clone(&self.raft.metrics().borrow().membership_config);
+        let predecessor = working.timeline.controller().filter(|(_, known)| *known != term);
+        let due = self.voter_notices.due(members.membership(), predecessor.map(|(node, _)| node));
+        if due.is_empty() || working.metadata_level() < ACCESS_IS_STORED {
+            return;
+        }
+        let records = due.into_iter().map(AccessRecord::Notice).map(MetadataRecord::Access);
+        if let Err(error) = take_in(working, drafts, &[records.collect()], (None, None)) {
+            tracing::error!("a change of the voters does not fit into the timeline: {error}");
+        }
+        // A client whose change goes into the same entry has not asked for this one.
+        drafts.iter_mut().for_each(|draft| draft.requester = Requester::Several);
+    }
+
     /// The first entry of a term names the new active controller. If there is nothing to decide, an
     /// entry is made for this alone; nobody waits for it.
     fn announce_leadership(&self, term: u64, image: &Image, drafts: &mut Vec<Draft>) {
@@ -191,7 +215,9 @@ impl DecisionLoop {
         if drafts.is_empty() {
             drafts.push(Draft::default());
         }
-        let sign = known.and_then(|(node, _)| self.leadership.connection_broke(node));
+        // A controller that has given up its vote ends its connections on purpose.
+        let lost = known.filter(|(node, _)| self.voter_notices.is_voter(*node));
+        let sign = lost.and_then(|(node, _)| self.leadership.connection_broke(node));
         if let Some(first) = drafts.first_mut() {
             first.last_signs.extend(sign);
         }

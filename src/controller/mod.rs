@@ -16,7 +16,9 @@
 //!   cannot reach gives way
 //! - [`admission`], [`formation`]: a node becomes a member, and a cluster is formed; `seeds`: the
 //!   controllers that the configuration names
-//! - [`membership`]: the members that the leader accepts, and changes of the voters
+//! - [`membership`]: the members that the leader accepts, and changes of the voters;
+//!   [`voter_notices`]: those changes in the timeline
+//! - [`clocks`]: whether this node's clock agrees with the active controller's
 //! - [`peer`]: the RPC between nodes; `service`: this node's answers
 //! - [`quorum_info`]: the quorum as DescribeQuorum shows it
 //! - [`tally`]: the counts of leader and ISR changes, by cause
@@ -25,6 +27,7 @@
 //! - `test_support`, `test_network`: for tests, clusters in one process and a network that can be cut
 
 pub mod admission;
+pub mod clocks;
 #[cfg(test)]
 mod cluster_tests;
 pub mod contact;
@@ -37,6 +40,8 @@ pub mod lifecycle;
 pub mod liveness;
 pub mod machine;
 pub mod membership;
+#[cfg(test)]
+mod operator_tests;
 pub mod peer;
 pub mod pulse;
 pub mod quorum_info;
@@ -56,6 +61,7 @@ mod test_support;
 #[cfg(test)]
 mod trouble_tests;
 pub mod unsafe_recovery;
+pub mod voter_notices;
 pub mod vouching;
 mod witnesses;
 

@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use uuid::Uuid;
 
 use crate::controller::handle::Controller;
+use crate::controller::machine::Command;
 use crate::controller::peer::frame::{Hello, Introduction};
 use crate::controller::peer::message::{
     FormQuery, FormResponse, PeerRequest, PeerResponse, Submission,
@@ -17,6 +18,9 @@ use crate::controller::peer::{Build, Kind, PeerService, Welcome, serve_peer};
 use crate::controller::raft::types::{MemberNode, Metrics};
 use crate::net::transport::{BoxStream, HostPort};
 use crate::types::{DirectoryId, ErrorCode};
+
+/// The longest time for which the answer to a change of the voters waits for the timeline.
+const TIMELINE_PATIENCE: Duration = Duration::from_millis(100);
 
 impl Controller {
     /// Serves a connection whose first bytes are the peer magic; the stream still has them.
@@ -195,6 +199,10 @@ impl Controller {
                 let patience = Duration::from_millis(remaining_ms);
                 let only_brokers = self.only_brokers();
                 let changed = self.membership.alter(raft, &only_brokers, &change, patience).await;
+                if changed.is_ok() {
+                    // Any decision takes the change into the timeline. If this one fails, the next does.
+                    let _ = self.submit_here(Command::Tick, None, None, TIMELINE_PATIENCE).await;
+                }
                 PeerResponse::ChangeQuorum(changed)
             }
             PeerRequest::Heartbeat(request) => {

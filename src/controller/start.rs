@@ -36,6 +36,7 @@ use crate::controller::raft::state_machine::StateMachine;
 use crate::controller::raft::types::{MemberNode, Raft, address, has_to_resign, leads};
 use crate::controller::seeds::{Bootstrap, Seeds};
 use crate::controller::tally::Tally;
+use crate::controller::voter_notices::VoterNotices;
 use crate::controller::vouching::Vouching;
 use crate::log::{Log, LogDirectory};
 use crate::metadata::MetadataSource;
@@ -246,6 +247,7 @@ impl Controller {
             queue,
             liveness: Liveness::default(),
             liveness_term: None,
+            voter_notices: VoterNotices::default(),
             tally: Arc::clone(&tally),
             builds: Arc::clone(&peers.builds),
         };
@@ -281,6 +283,7 @@ impl Controller {
             peers,
             route: Mutex::default(),
             missed: Mutex::default(),
+            clock_offset: Mutex::default(),
             failed: watch::Sender::new(None),
             stopping: watch::Sender::new(false),
             tasks: Mutex::new(JoinSet::new()),
@@ -335,6 +338,7 @@ impl Controller {
         self.supervise("cluster id", Controller::watch_cluster_id(Arc::downgrade(self)));
         self.supervise("sessions", Controller::watch_sessions(Arc::downgrade(self), tick));
         self.supervise("pulse", Controller::beat(Arc::downgrade(self)));
+        self.supervise("clocks", Controller::watch_clocks(Arc::downgrade(self)));
     }
 
     /// Asks for a vote until this node has one. If it loses the vote again, an administrator has

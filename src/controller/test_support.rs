@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use crate::controller::liveness::LivenessOptions;
 use crate::controller::machine::{
-    Command, NewTopic, PreviousRun, RegisterBroker, RegisteredDirectory, Reply,
+    Command, NewTopic, Options, PreviousRun, RegisterBroker, RegisteredDirectory, Reply,
 };
 use crate::controller::membership::MembershipOptions;
 use crate::controller::peer::{Build, Builds, PeerClientOptions, Presence, RoundTrips};
@@ -26,7 +26,7 @@ use crate::net::transport::{HostPort, Network};
 use crate::storage::{Catalog, CatalogBatch, Disk, InlineOffload, MemoryCatalog, MemoryDisk};
 use crate::types::clock::SystemClock;
 use crate::types::random::SystemRandom;
-use crate::types::{BrokerEpoch, DirectoryId, IncarnationId, NodeId, watch};
+use crate::types::{BrokerEpoch, Clock, DirectoryId, IncarnationId, NodeId, watch};
 
 /// One machine's disk, and what has been opened on it.
 pub struct Node {
@@ -183,6 +183,8 @@ pub struct Cluster {
     pub switch: Arc<Switch>,
     /// The builds of nodes that do not run today's.
     pub builds: BTreeMap<i32, Build>,
+    /// The clocks of nodes that do not go by the machine's.
+    pub clocks: BTreeMap<i32, Arc<dyn Clock>>,
     running: BTreeMap<i32, Running>,
 }
 
@@ -206,6 +208,7 @@ impl Cluster {
             bootstrap: Bootstrap::default(),
             switch: Arc::default(),
             builds: BTreeMap::new(),
+            clocks: BTreeMap::new(),
             running: BTreeMap::new(),
         }
     }
@@ -256,13 +259,16 @@ impl Cluster {
             bootstrap: self.bootstrap.clone(),
             directory: Arc::clone(&node.directory),
             build: self.builds.get(&id).cloned().unwrap_or_else(Build::this),
-            decisions: Default::default(),
+            decisions: Options { node_id: NodeId(id), ..Options::default() },
             liveness: self.liveness,
             membership: self.membership,
             raft: self.timings,
         };
-        let controller =
-            Controller::start(options, node.environment(Arc::new(network))).await.unwrap();
+        let mut environment = node.environment(Arc::new(network));
+        if let Some(clock) = self.clocks.get(&name) {
+            environment.clock = Arc::clone(clock);
+        }
+        let controller = Controller::start(options, environment).await.unwrap();
         let mut acceptor = JoinSet::new();
         let accepting = Arc::clone(&controller);
         acceptor.spawn(async move {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::metadata::features::{BALANCE_IS_STORED, METADATA_VERSION, level_name};
 use crate::types::{NodeId, TopicName};
 
 /// Configuration values by key. Cheap to clone.
@@ -14,6 +15,21 @@ pub type ConfigMap = Arc<BTreeMap<String, String>>;
 
 /// The key of a broker that names its cordoned data directories (KIP-1066).
 pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
+
+/// The key that says who balances the cluster.
+pub const BALANCE: &str = "ottla.balance";
+
+/// Returns why a cluster at this level of `metadata.version` cannot balance itself, if it cannot.
+pub fn why_not_self_balancing(metadata_level: i16) -> Option<String> {
+    (metadata_level < BALANCE_IS_STORED).then(|| {
+        let [needed, present] =
+            [BALANCE_IS_STORED, metadata_level].map(|level| level_name(METADATA_VERSION, level));
+        format!(
+            "{BALANCE}=automatic has no effect below {METADATA_VERSION} {needed}, and this cluster is \
+             at {present}; raise that first: ottla features upgrade --metadata {needed}"
+        )
+    })
+}
 
 /// The resource that a configuration belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -59,7 +59,9 @@ pub use access::{Access, AccessRecord, Limit, Token};
 pub use balancing::Balancing;
 pub use broker::{BrokerRegistration, Endpoint, FeatureRange};
 pub use cause::Cause;
-pub use config::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, is_sensitive};
+pub use config::{
+    BALANCE, CORDONED_LOG_DIRS, ConfigMap, ConfigResource, is_sensitive, why_not_self_balancing,
+};
 pub use delta::{BrokerDelta, LocalReplica, RemovedReplica, broker_delta};
 pub use done_commands::DoneCommand;
 pub use image::{ApplyError, Image};

@@ -6,7 +6,7 @@
 //!   answers the requests
 //! - [`secure`]: TLS and SASL, on both sides
 //! - [`client`]: [`client::Connection`], typed requests to another broker
-//! - [`fetch`]: one GET request over HTTP
+//! - [`fetch`]: one request over HTTP
 //! - `admission`: the limits on connections and requests, and their use; `pace`, the rate of new
 //!   connections
 //! - [`budget`]: the memory for large responses that are not sent yet; [`compressed`], the form in

@@ -98,6 +98,8 @@ pub struct ReplicaOptions {
     pub fetch_response_max_bytes: i32,
     /// `replica.socket.timeout.ms`.
     pub socket_timeout: Duration,
+    /// A fetch is given up if nothing comes for this long beyond the time that it may wait.
+    pub fetch_silence: Duration,
     /// The listener by which other brokers are reached: `inter.broker.listener.name`.
     pub inter_broker_listener: String,
     /// True if `replica.selector.class` is Kafka's rack-aware selector (KIP-392).
@@ -113,6 +115,7 @@ impl Default for ReplicaOptions {
             fetch_max_bytes: 1024 * 1024,
             fetch_response_max_bytes: 10 * 1024 * 1024,
             socket_timeout: Duration::from_secs(30),
+            fetch_silence: Duration::from_secs(3),
             inter_broker_listener: "PLAINTEXT".to_owned(),
             rack_aware_reads: false,
         }

@@ -1,4 +1,5 @@
-//! The facts of an X.509 certificate that name its owner and tell when it is valid.
+//! The facts of an X.509 certificate that name its owner and tell when it is valid, and the form that
+//! one of version 1 has in version 3.
 //!
 //! Mapping rules and ACLs are written for subjects as Java prints them, so every oddity of
 //! `X500Principal.getName()` is kept.
@@ -15,6 +16,8 @@ const PRINTABLE_STRING: u8 = 0x13;
 const T61_STRING: u8 = 0x14;
 const IA5_STRING: u8 = 0x16;
 const GENERAL_STRING: u8 = 0x1b;
+/// The first field of a certificate of version 3. One of version 1 has no such field.
+const VERSION_3: [u8; 5] = [der::CONTEXT_0, 3, der::INTEGER, 1, 2];
 
 /// What a certificate says about itself. Its signature is not checked here.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,6 +89,40 @@ pub fn facts(certificate: &[u8]) -> Option<CertificateFacts> {
         not_before: seconds(&validity.next().ok()?)?,
         not_after: seconds(&validity.next().ok()?)?,
     })
+}
+
+/// Writes a certificate of version 1 as one of version 3, with the same signature. None if it has
+/// another version.
+#[must_use]
+pub fn as_version3(certificate: &[u8]) -> Option<Vec<u8>> {
+    let mut parts = Reader::new(only_sequence(certificate)?);
+    let fields = parts.content(der::SEQUENCE).ok().filter(|fields| are_of_version1(fields))?;
+    let algorithm = parts.whole(der::SEQUENCE).ok()?;
+    let signature = parts.whole(der::BIT_STRING).ok()?;
+    let signed = der::encode(der::SEQUENCE, &[&VERSION_3, fields]);
+    parts.is_empty().then(|| der::encode(der::SEQUENCE, &[&signed, algorithm, signature]))
+}
+
+/// The reverse of [`as_version3`], for the part of a certificate that is signed. None if that says
+/// more than version 1 can.
+#[must_use]
+pub fn signed_as_version1(signed: &[u8]) -> Option<Vec<u8>> {
+    let fields = only_sequence(signed)?.strip_prefix(&VERSION_3)?;
+    are_of_version1(fields).then(|| der::encode(der::SEQUENCE, &[fields]))
+}
+
+/// The content of a sequence that nothing follows.
+fn only_sequence(bytes: &[u8]) -> Option<&[u8]> {
+    let mut reader = Reader::new(bytes);
+    reader.content(der::SEQUENCE).ok().filter(|_| reader.is_empty())
+}
+
+/// True for a serial number, an algorithm, an issuer, times, a subject and a key, and nothing more.
+fn are_of_version1(fields: &[u8]) -> bool {
+    let mut fields = Reader::new(fields);
+    fields.content(der::INTEGER).is_ok()
+        && (0..5).all(|_| fields.content(der::SEQUENCE).is_ok())
+        && fields.is_empty()
 }
 
 /// The parts in reverse order. A part can have several attributes.
@@ -291,6 +328,22 @@ MANPvQPAETUE3DfQE5vIE07syQuiAUuMzJYCIQDrxOz6+OrI5RzVf5Io8+eiqo4PFTcmCA2VKILFGE4G
                 assert_eq!(facts(&der[..length]), None, "{length}");
             }
         }
+    }
+
+    #[test]
+    fn only_certificates_without_extensions_change_their_version() {
+        let [version1, version3] = [0, 1].map(|at| STANDARD.decode(CERTIFICATES[at].3).unwrap());
+        let signed = |certificate: &[u8]| {
+            let mut parts = Reader::new(certificate).inner(der::SEQUENCE).unwrap();
+            parts.whole(der::SEQUENCE).unwrap().to_vec()
+        };
+        let rewritten = as_version3(&version1).unwrap();
+        assert_eq!(facts(&rewritten), facts(&version1));
+        assert_eq!(signed_as_version1(&signed(&rewritten)), Some(signed(&version1)));
+        assert_eq!(as_version3(&rewritten), None);
+        assert_eq!(as_version3(&[version1.as_slice(), &[0]].concat()), None);
+        assert_eq!(as_version3(&version3), None);
+        assert_eq!(signed_as_version1(&signed(&version3)), None, "it has extensions");
     }
 
     #[test]

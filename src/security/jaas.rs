@@ -1,4 +1,4 @@
-//! Values of `sasl.jaas.config`: one login module and its options.
+//! Login modules with their options: one in a value of `sasl.jaas.config`, several in a JAAS file.
 //!
 //! Kafka reads them with Java's `StreamTokenizer`, so these rules are that class's: a slash outside
 //! of quotes starts a comment, and a value that starts with a digit must stand in quotes.
@@ -36,6 +36,16 @@ pub enum JaasError {
     NoEnd { options: usize },
     #[error("the JAAS configuration goes on after the semicolon that ends its login module")]
     SecondModule,
+    #[error("a section of a JAAS file is written as Name {{ login modules }};")]
+    NoSection,
+}
+
+/// Why a JAAS file cannot be read, and where.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error("line {line}: {error}")]
+pub struct JaasFileError {
+    pub line: usize,
+    pub error: JaasError,
 }
 
 /// A login module and its options.
@@ -61,7 +71,16 @@ impl JaasConfig {
     /// If the text is not exactly one login module with its options.
     pub fn parse(text: &str) -> Result<Self, JaasError> {
         let mut tokens = Tokens { rest: text.chars().peekable() };
-        let Some(Token::Word(module)) = tokens.next().filter(|token| !token.is_empty()) else {
+        let config = Self::read(tokens.next(), &mut tokens)?;
+        if tokens.next().is_some() {
+            return Err(JaasError::SecondModule);
+        }
+        Ok(config)
+    }
+
+    /// Reads a login module that begins with `first`, up to its semicolon.
+    fn read(first: Option<Token>, tokens: &mut Tokens<'_>) -> Result<Self, JaasError> {
+        let Some(Token::Word(module)) = first.filter(|token| !token.is_empty()) else {
             return Err(JaasError::NoModule);
         };
         match tokens.next() {
@@ -80,12 +99,11 @@ impl JaasConfig {
                     options.insert(name, value);
                 }
                 Some(Token::Sign(';')) => break,
+                Some(Token::Sign('}')) | None => {
+                    return Err(JaasError::NoEnd { options: option - 1 });
+                }
                 Some(Token::Sign(_)) => return Err(JaasError::NoOption { option }),
-                None => return Err(JaasError::NoEnd { options: option - 1 }),
             }
-        }
-        if tokens.next().is_some() {
-            return Err(JaasError::SecondModule);
         }
         Ok(Self { module, options })
     }
@@ -101,6 +119,73 @@ impl JaasConfig {
         self.options
             .iter()
             .filter_map(|(name, value)| Some((name.strip_prefix(USER_PREFIX)?, value.as_str())))
+    }
+}
+
+/// The sections of a JAAS file, such as `KafkaClient { … };`, each with its login modules.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct JaasFile(BTreeMap<String, Vec<JaasConfig>>);
+
+impl JaasFile {
+    /// The variable in which Kafka's scripts take options for Java.
+    pub const VARIABLE: &str = "KAFKA_OPTS";
+
+    /// Returns the path of the JAAS file that options for Java name. The last one counts.
+    #[must_use]
+    pub fn path_in(options: &str) -> Option<&str> {
+        let (before, value) = options.rsplit_once("-Djava.security.auth.login.config=")?;
+        // With a second `=` Java reads no other file.
+        let value = value.strip_prefix('=').unwrap_or(value);
+        // Quotes stand around the whole option or around the path.
+        let quotes = ['"', '\''];
+        let opening = [before.chars().next_back(), value.chars().next()];
+        let path = match opening.into_iter().flatten().find(|sign| quotes.contains(sign)) {
+            Some(quote) => value.trim_start_matches(quote).split(quote).next(),
+            None => value.split(char::is_whitespace).next(),
+        }?;
+        let path = path.strip_prefix("file://").or(path.strip_prefix("file:")).unwrap_or(path);
+        (!path.is_empty()).then_some(path)
+    }
+
+    /// Reads the text of a file.
+    ///
+    /// # Errors
+    /// The first mistake, with its line.
+    pub fn parse(text: &str) -> Result<Self, JaasFileError> {
+        let mut tokens = Tokens { rest: text.chars().peekable() };
+        Self::read(&mut tokens).map_err(|error| {
+            let unread: usize = tokens.rest.map(char::len_utf8).sum();
+            let read = text.get(..text.len() - unread).unwrap_or(text);
+            JaasFileError { line: read.trim_end().lines().count().max(1), error }
+        })
+    }
+
+    fn read(tokens: &mut Tokens<'_>) -> Result<Self, JaasError> {
+        let mut file = Self::default();
+        while let Some(first) = tokens.next() {
+            let name = match first {
+                Token::Word(name) => name,
+                // It follows each section.
+                Token::Sign(';') => continue,
+                Token::Sign(_) => return Err(JaasError::NoSection),
+            };
+            let Some(Token::Sign('{')) = tokens.next() else { return Err(JaasError::NoSection) };
+            let modules = file.0.entry(name).or_default();
+            loop {
+                match tokens.next() {
+                    Some(Token::Sign('}')) => break,
+                    None => return Err(JaasError::NoSection),
+                    first => modules.push(JaasConfig::read(first, tokens)?),
+                }
+            }
+        }
+        Ok(file)
+    }
+
+    /// The login modules of a section; none if there is no such section.
+    #[must_use]
+    pub fn section(&self, name: &str) -> &[JaasConfig] {
+        self.0.get(name).map_or(&[], Vec::as_slice)
     }
 }
 
@@ -269,6 +354,47 @@ mod tests {
             ("x required; y required;", JaasError::SecondModule),
         ] {
             assert_eq!(JaasConfig::parse(text), Err(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn jaas_file_has_sections_of_login_modules() {
+        let text = "// nodes\r\nsasl_ssl.KafkaServer {\r\n a.A required x=\"};\";\r\n b.B optional;\r\n};\r\n\
+                    /* tools */ KafkaClient{c.C required\n\tusername=ada;}";
+        let file = JaasFile::parse(text).unwrap();
+        let parsed = |text| JaasConfig::parse(text).unwrap();
+        let of_server = [parsed("a.A required x=\"};\";"), parsed("b.B optional;")];
+        assert_eq!(file.section("sasl_ssl.KafkaServer"), of_server);
+        assert_eq!(file.section("KafkaClient"), [parsed("c.C required username=ada;")]);
+        assert!(file.section("Client").is_empty());
+    }
+
+    #[test]
+    fn jaas_file_error_names_the_line() {
+        for (text, line, error) in [
+            ("a.A required;", 1, JaasError::NoSection),
+            ("K {\n a.A required;\n\n", 2, JaasError::NoSection),
+            ("K {\n a.A required\n x=\"ä\"\n};", 4, JaasError::NoEnd { options: 1 }),
+            ("K {\n a.A required\n x=1secret;\n};", 3, JaasError::NoOption { option: 1 }),
+            ("K {\n a.A x=\"y\";\n};", 2, JaasError::NoControlFlag),
+        ] {
+            assert_eq!(JaasFile::parse(text), Err(JaasFileError { line, error }), "{text}");
+        }
+    }
+
+    #[test]
+    fn jaas_file_path_is_found_among_options_for_java() {
+        for (options, path) in [
+            ("-Xmx1g @=/a/b.conf -Dx=y", Some("/a/b.conf")),
+            ("@=first @==second", Some("second")),
+            ("@=\"/my files/b\" -Dx=y", Some("/my files/b")),
+            ("'@=/my files/b' -Dx=y", Some("/my files/b")),
+            ("@=file:///a/b", Some("/a/b")),
+            ("@= -Dx=y", None),
+            ("-Xmx1g", None),
+        ] {
+            let options = options.replace('@', "-Djava.security.auth.login.config");
+            assert_eq!(JaasFile::path_in(&options), path, "{options}");
         }
     }
 

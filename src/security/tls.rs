@@ -103,7 +103,8 @@ impl TlsSettings {
                 format!("{PROTOCOLS} has neither TLSv1.2 nor TLSv1.3; nothing older is spoken");
             return Err(SettingFault::new(PROTOCOLS, message));
         }
-        let client_auth = match settings(CLIENT_AUTH).as_deref().map(str::trim) {
+        let client_auth = settings(CLIENT_AUTH).map(|value| value.trim().to_lowercase());
+        let client_auth = match client_auth.as_deref() {
             None | Some("none") => ClientAuth::None,
             Some("requested") => ClientAuth::Requested,
             Some("required") => ClientAuth::Required,
@@ -223,6 +224,18 @@ mod tests {
         assert_eq!(settings.versions, [TlsVersion::V12]);
         assert!(!settings.verifies_host_names);
         assert!(!format!("{settings:?}").contains("secret"));
+    }
+
+    #[test]
+    fn store_type_and_client_auth_are_read_in_any_letter_case() {
+        let settings = read(&[
+            ("ssl.keystore.location", "k.p12"),
+            ("ssl.keystore.type", "pkcs12"),
+            ("ssl.client.auth", "REQUIRED"),
+        ])
+        .unwrap();
+        assert_eq!(settings.key_store.unwrap().store_type, StoreType::Pkcs12);
+        assert_eq!(settings.client_auth, ClientAuth::Required);
     }
 
     #[test]

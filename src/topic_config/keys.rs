@@ -28,6 +28,17 @@ impl TopicConfigKey {
     pub fn validate(&self, value: &str) -> Result<(), String> {
         self.kind.judge(self.name, value)
     }
+
+    /// Returns the broker key that has this key's default, and that default. As in Kafka, it is the
+    /// key with the largest unit (`log.retention.hours=168`).
+    pub fn broker_default(&self) -> Option<(&'static str, String)> {
+        let largest = self.synonyms.iter().rev().max_by_key(|synonym| synonym.to_topic_unit)?;
+        let default = match largest.to_topic_unit {
+            1 => self.default.to_owned(),
+            unit => (self.default.parse::<i64>().ok()? / unit).to_string(),
+        };
+        Some((largest.name, default))
+    }
 }
 
 pub fn key(name: &str) -> Option<&'static TopicConfigKey> {

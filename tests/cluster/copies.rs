@@ -1,4 +1,4 @@
-//! Copies of all nodes' directories, taken from running nodes as for a backup, are started beside
+//! Copies of all nodes' directories, taken from running nodes, are started beside
 //! the cluster. The cluster does not notice, and the copies are refused with the reason. One
 //! command makes them a cluster of their own.
 

@@ -201,9 +201,15 @@ impl Cluster {
     }
 
     /// Returns a copy of the cluster, whose nodes are stopped. The directories are copied as they
-    /// are now, as for a backup, and the properties name ports of their own.
+    /// are now, and the properties name ports of their own.
     #[allow(dead_code)] // not for benches
     pub fn copy(&self) -> Cluster {
+        self.copy_from(|node, index| node.directories[index].clone())
+    }
+
+    /// The same, but `source` says from where each of a node's directories is copied.
+    #[allow(dead_code)] // not for benches
+    pub fn copy_from(&self, source: impl Fn(&Node, usize) -> PathBuf) -> Cluster {
         let root = tempfile::tempdir().expect("a temporary directory");
         let texts: Vec<String> = self
             .nodes
@@ -224,9 +230,9 @@ impl Cluster {
                 root.path()
                     .join(path.strip_prefix(self.root.path()).expect("a path of the cluster's"))
             };
-            for directory in &node.directories {
-                let copied =
-                    Command::new("cp").arg("-a").arg(directory).arg(there(directory)).status();
+            for (index, directory) in node.directories.iter().enumerate() {
+                let from = source(node, index);
+                let copied = Command::new("cp").arg("-a").arg(from).arg(there(directory)).status();
                 assert!(copied.expect("cp").success(), "copying {}", directory.display());
             }
             let config = there(&node.config);

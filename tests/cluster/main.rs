@@ -18,6 +18,7 @@
 //! - `walled`: a firewall keeps everybody away from the controller
 //! - `lost_majority`: most controllers are dead
 //! - `copies`: a copy of a cluster beside it is refused, and becomes a cluster of its own
+//! - `backup`: a backup under load is restored; a group skips nothing, and transactions are whole
 //! - `recorded`: clients' histories under kills, pauses and cut networks, judged by the `checker`
 //!   of the simulation
 //! - `log_dirs`: a data directory disappears under a running broker; replicas move between two
@@ -34,10 +35,12 @@
 //! - `upgrade`: a running cluster of the last release is upgraded node by node; `old_data`: data
 //!   that the last release stored opens completely
 //! - `schemas`: the schema registry while its leaders are killed
+//! - `operator`: a broker that must not be unregistered, a throttled client, `ottla health`
 //! - `start_errors`: a start that cannot succeed says why in one line
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod attacks;
+mod backup;
 mod bit_rot;
 mod chaos;
 // Its own tests run in `tests/sim`.
@@ -67,6 +70,7 @@ mod namespaces;
 mod networks;
 mod old_data;
 mod open_files;
+mod operator;
 mod recorded;
 mod schemas;
 mod start_errors;

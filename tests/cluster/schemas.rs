@@ -77,7 +77,7 @@ fn get(port: u16, path: &str) -> std::io::Result<String> {
 }
 
 /// Registers a schema, which returns its id if it is registered already.
-async fn id_of(client: &Arc<Client>, number: usize) -> Result<i32, ClientFailure> {
+pub async fn id_of(client: &Arc<Client>, number: usize) -> Result<i32, ClientFailure> {
     let schema = format!(r#"{{"type":"fixed","name":"f{number}","size":1}}"#);
     let change = Change::Register {
         subject: format!("f{number}"),

@@ -169,7 +169,12 @@ def sees_a_broker_die(one) -> None:
     why = one.page.locator(".story li").filter(has_text=re.compile(rf"{TOPIC}.*3 → \d.*because"))
     expect(why.first, "the timeline says why the leader moved").to_be_visible()
     one.page.get_by_role("link", name="Overview").click()
-    one.sees(".attention", "3", "that broker 3 needs attention")
+    one.sees(".attention > li > span", "Broker 3 is out of service", "the cause")
+    one.sees(".attention > li li", "not in sync", "what follows from it, below")
+    # The machine's disk may be nearly full, which is a problem too.
+    causes = one.page.locator(".attention > li > span")
+    expect(causes.filter(has_text="partitions"), "no topic counts by itself").to_have_count(0)
+    one.sees("h1", f"{causes.count()} thing", "that only causes are counted")
 
 
 with browser() as window:

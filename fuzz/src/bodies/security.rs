@@ -3,8 +3,9 @@
 use std::sync::LazyLock;
 
 use bytes::Bytes;
-use ottla::security::bearer::{self, Keys, Terms};
-use ottla::security::jaas::JaasConfig;
+use ottla::security::bearer::{self, IssuedToken, Keys, Terms};
+use ottla::security::certificate;
+use ottla::security::jaas::{JaasConfig, JaasFile};
 use ottla::security::keystore::{StoreType, read_key_store, read_trust_store};
 use ottla::security::mapping_rules::MappingRules;
 use ottla::security::sasl::server::{Exchange, Step};
@@ -99,6 +100,10 @@ pub fn sign_in_seeds() -> Vec<Vec<u8>> {
 
 /// Key stores and trust stores of all types, with a password that opens the seeds.
 pub fn key_stores(data: &Bytes) {
+    let _ = certificate::signed_as_version1(data);
+    if let Some(rewritten) = certificate::as_version3(data) {
+        assert_eq!(certificate::facts(&rewritten), certificate::facts(data));
+    }
     for store_type in [StoreType::Pem, StoreType::Pkcs12, StoreType::Jks] {
         if let Ok(entry) = read_key_store(data, store_type, Some("changeit"), Some("changeit")) {
             assert!(!entry.chain.is_empty() && !entry.key.is_empty());
@@ -126,11 +131,12 @@ pub fn credentials(data: &Bytes) {
         assert!(!login.module.is_empty());
         let _ = login.users().count();
     }
+    let _ = (JaasFile::path_in(&jaas), JaasFile::parse(&format!("K {{{jaas}")));
     if let Ok(rules) = MappingRules::parse(&rules) {
         let _ = rules.name(&subject);
     }
     if let Some(keys) = text() {
-        let _ = Keys::parse(&keys);
+        let _ = (Keys::parse(&keys), IssuedToken::read(200, &keys));
     }
 }
 

@@ -159,6 +159,7 @@ impl BrokerConfig {
         faults: Vec<Fault>,
     ) -> Result<BrokerConfig, ConfigError> {
         let mut review = Review::new(&values, faults);
+        review.remark_on_syntax();
         topic_defaults::check_retention(&mut review);
         let roles = roles::read(&mut review);
         let node_id = quorum::node_id(&mut review);
@@ -225,7 +226,7 @@ impl BrokerConfig {
             groups: groups::read(&mut review),
             transactions: transactions::read(&mut review),
             topic_defaults: Arc::new(topic_defaults::read(&values)),
-            balance: balance::read(&mut review),
+            balance: balance::read(&mut review, roles),
             scrub: scrub::read(&mut review),
             http: http::read(&mut review, security.access.is_some()),
             security,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::broker::config::key_table::{RANGE_ASSIGNOR, UNIFORM_ASSIGNOR};
 use crate::broker::config::review::Review;
 use crate::coordinator::group::{GroupConfig, MigrationPolicy};
 use crate::coordinator::shard::ShardOptions;
@@ -96,13 +97,22 @@ fn group(review: &mut Review<'_>) -> GroupConfig {
         consumer_assignment_intervals: review.millis("group.consumer.min.assignment.interval.ms")
             ..=review.millis("group.consumer.max.assignment.interval.ms"),
         consumer_max_size: review.number("group.consumer.max.size"),
-        consumer_assignors: assignors.into_iter().map(str::to_owned).collect(),
+        consumer_assignors: assignors.into_iter().map(assignor_name).collect(),
         migration_policy: migration_policy(review),
         regex_refresh_interval: review.millis("group.consumer.regex.refresh.interval.ms"),
         offset_metadata_max_bytes: review.number("offset.metadata.max.bytes"),
         offsets_retention: Duration::from_secs(minutes * 60),
         offsets_retention_check_interval: review.millis("offsets.retention.check.interval.ms"),
     }
+}
+
+fn assignor_name(name_or_class: &str) -> String {
+    let name = match name_or_class {
+        UNIFORM_ASSIGNOR => "uniform",
+        RANGE_ASSIGNOR => "range",
+        name => name,
+    };
+    name.to_owned()
 }
 
 /// Checks that no value of `names` exceeds the next one.

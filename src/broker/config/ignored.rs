@@ -2,17 +2,18 @@
 //! refused, as users rely on them.
 
 use super::key::{ANY, MAX_INT};
-use super::security::keys::split;
+use super::security::keys::{split, without_mechanism};
 use crate::topic_config::Kind;
 
 const ZOOKEEPER: &str = "there is no ZooKeeper: the controllers keep the metadata";
 const LISTENER: &str = "limits hold for all listeners together";
 const JVM: &str = "there is no Java machine to set up or to watch";
+const KERBEROS: &str = "Kerberos is not supported";
 const CONFLUENT: &str = "for Confluent's own parts";
 
 /// Keys, by the reason why they have no effect.
 #[rustfmt::skip]
-const IGNORED: &[(&str, &[&str])] = &[
+pub(super) const IGNORED: &[(&str, &[&str])] = &[
     (ZOOKEEPER, &[
         "zookeeper.clientCnxnSocket", "zookeeper.connect", "zookeeper.connection.timeout.ms",
         "zookeeper.max.in.flight.requests", "zookeeper.metadata.migration.enable", "zookeeper.session.timeout.ms",
@@ -41,7 +42,7 @@ const IGNORED: &[(&str, &[&str])] = &[
         "security.providers", "ssl.allow.dn.changes", "ssl.allow.san.changes", "ssl.keymanager.algorithm",
         "ssl.protocol", "ssl.provider", "ssl.secure.random.implementation", "ssl.trustmanager.algorithm",
     ]),
-    ("Kerberos is not supported", &[
+    (KERBEROS, &[
         "sasl.kerberos.kinit.cmd", "sasl.kerberos.min.time.before.relogin", "sasl.kerberos.principal.to.local.rules",
         "sasl.kerberos.service.name", "sasl.kerberos.ticket.renew.jitter", "sasl.kerberos.ticket.renew.window.factor",
     ]),
@@ -155,11 +156,11 @@ const IGNORED: &[(&str, &[&str])] = &[
 ];
 
 /// Prefixes of open families: no key that begins so has an effect.
-const FAMILIES: &[(&str, &str)] =
+pub(super) const FAMILIES: &[(&str, &str)] =
     &[("zookeeper.ssl.", ZOOKEEPER), ("confluent.", CONFLUENT), ("jmx.", JVM)];
 
 /// Keys that users rely on: ignoring them would be worse than refusing them.
-const REFUSED: &[(&str, &str)] = &[
+pub(super) const REFUSED: &[(&str, &str)] = &[
     (
         "principal.builder.class",
         "JVM plug-ins cannot be loaded; ssl.principal.mapping.rules makes users of certificates",
@@ -172,6 +173,12 @@ const REFUSED: &[(&str, &str)] = &[
     ("host.name", "write listeners=PLAINTEXT://host:9092 instead"),
     ("advertised.port", "write advertised.listeners=PLAINTEXT://host:9092 instead"),
     ("advertised.host.name", "write advertised.listeners=PLAINTEXT://host:9092 instead"),
+];
+
+/// The plug-ins that Kafka uses unless it is given others. Ottla does what they do.
+const BUILT_IN: [&str; 2] = [
+    "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
+    "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
 ];
 
 const COUNT: Kind = Kind::Int(1, MAX_INT);
@@ -265,8 +272,11 @@ pub fn dynamic_kind(name: &str) -> Option<Kind> {
 /// Returns why the key has no effect, if it has none.
 pub fn why_ignored(name: &str) -> Option<&'static str> {
     if let (Some(_), rest) = split(name) {
+        if rest.starts_with("gssapi.") {
+            return Some(KERBEROS);
+        }
         let is_limit = ["max.connections", "max.connection.creation.rate"].contains(&rest);
-        return is_limit.then_some(LISTENER).or_else(|| why_ignored(rest));
+        return is_limit.then_some(LISTENER).or_else(|| why_ignored(without_mechanism(rest)));
     }
     let listed = IGNORED.iter().find(|(_, names)| names.contains(&name)).map(|(why, _)| *why);
     listed
@@ -298,7 +308,15 @@ pub fn summary(keys: &[String]) -> Vec<String> {
 
 /// Returns what to do instead of setting the key, if it is refused.
 pub fn why_refused(name: &str) -> Option<&'static str> {
+    let name = split(name).1;
     REFUSED.iter().find(|(refused, _)| *refused == name).map(|(_, advice)| *advice)
+}
+
+/// True if a refused key names no plug-in but Kafka's own, so that nothing is lost without it.
+pub fn names_no_plug_in(name: &str, value: &str) -> bool {
+    why_refused(name).is_some()
+        && name.ends_with(".class")
+        && (value.is_empty() || BUILT_IN.contains(&value))
 }
 
 /// Returns the keys without effect, except those of open families.

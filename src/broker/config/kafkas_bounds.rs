@@ -1,4 +1,5 @@
 //! Holds all keys and their bounds against those of Kafka, which `tests/kafka/configs.txt` lists.
+//! `tests/kafka/defaults.txt` has their defaults and update modes.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::collections::BTreeMap;
@@ -6,12 +7,31 @@ use std::sync::Arc;
 
 use super::keys::{self, Known, Update};
 use super::*;
-use crate::metadata::{ConfigResource, Image, group_config};
+use crate::metadata::{ConfigResource, Image, client_metrics_config, group_config};
 use crate::storage::is_about_providers;
 use crate::topic_config;
 use crate::types::NodeId;
 
 const LIST: &str = include_str!("../../../tests/kafka/configs.txt");
+
+const DEFAULTS: &str = include_str!("../../../tests/kafka/defaults.txt");
+
+/// A key as Kafka defines it.
+pub(super) struct KafkaKey {
+    /// `broker`, `topic`, `group` or `client-metrics`.
+    pub owner: &'static str,
+    pub update_mode: &'static str,
+    pub name: &'static str,
+    pub default: Option<&'static str>,
+}
+
+pub(super) fn kafka_keys() -> impl Iterator<Item = KafkaKey> {
+    DEFAULTS.lines().filter(|line| !line.starts_with('#')).map(|line| {
+        let (key, default) = line.split_once('=').map_or((line, None), |(key, it)| (key, Some(it)));
+        let words: Vec<&str> = key.split(' ').collect();
+        KafkaKey { owner: words[0], update_mode: words[1], name: words[2], default }
+    })
+}
 
 /// The node for which the list was made.
 const NODE: &str = "process.roles=broker,controller\nnode.id=1\nlog.dirs=/data\ncontroller.quorum.voters=1@localhost:9093\n\
@@ -116,10 +136,9 @@ fn topic_and_group_values_outside_kafkas_bounds_are_refused() {
 
 #[test]
 fn every_kafka_config_key_is_known() {
-    let is_missing = |line: &&str| {
-        let mut words = line.split(' ');
-        let (kind, name) = (words.next().unwrap(), words.next().unwrap());
-        !match kind {
+    let is_missing = |key: &KafkaKey| {
+        let name = key.name;
+        !match key.owner {
             "broker" => {
                 keys::find(name).is_some()
                     || ignored::why_refused(name).is_some()
@@ -127,12 +146,39 @@ fn every_kafka_config_key_is_known() {
             }
             "topic" => topic_config::key(name).is_some(),
             "group" => group_config::key(name).is_some(),
-            _ => panic!("{line}"),
+            "client-metrics" => client_metrics_config::key(name).is_some(),
+            other => panic!("{other}"),
         }
     };
-    let missing: Vec<&str> =
-        LIST.lines().filter(|line| !line.starts_with('#')).filter(is_missing).collect();
-    assert_eq!(missing, [""; 0]);
+    let missing = kafka_keys().filter(is_missing).map(|key| format!("{} {}", key.owner, key.name));
+    assert_eq!(missing.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn file_with_all_of_kafkas_defaults_loads() {
+    let of_brokers = kafka_keys().filter(|key| key.owner == "broker");
+    let lines = of_brokers.filter_map(|key| Some(format!("{}={}\n", key.name, key.default?)));
+    let text = lines.collect::<String>() + NODE;
+    BrokerConfig::load(&text, &[], |_| None).unwrap_or_else(|error| panic!("{error}"));
+}
+
+#[test]
+fn broker_keys_have_kafkas_update_modes() {
+    let differs = |key: &KafkaKey| {
+        // Kafka too changes the keys of TLS only for one listener.
+        let is_of_tls = key.name.starts_with("ssl.") && key.update_mode == "per-broker";
+        let prefix = if is_of_tls { "listener.name.a." } else { "" };
+        let mode = match keys::update_mode(&format!("{prefix}{}", key.name)) {
+            Some(Update::ClusterWide) => "cluster-wide",
+            Some(Update::PerBroker) => "per-broker",
+            Some(Update::ReadOnly) | None => "read-only",
+        };
+        mode != key.update_mode
+    };
+    let found = kafka_keys().filter(|key| key.owner == "broker").filter(differs);
+    // They name plug-ins.
+    let fixed = ["config.providers", "principal.builder.class", "ssl.engine.factory.class"];
+    assert_eq!(found.map(|key| key.name).collect::<Vec<_>>(), fixed);
 }
 
 #[test]

@@ -7,6 +7,11 @@
 use crate::broker::config::key::{ANY, Key, MAX_INT, MAX_LONG, MAX_SHORT, Update, key_table};
 use crate::topic_config::Kind::{Boolean, Double, Int, List, Long, Name, Text};
 
+/// Kafka takes an assignor by its name, or by its class.
+pub(super) const UNIFORM_ASSIGNOR: &str =
+    "org.apache.kafka.coordinator.group.assignor.UniformAssignor";
+pub(super) const RANGE_ASSIGNOR: &str = "org.apache.kafka.coordinator.group.assignor.RangeAssignor";
+
 /// Every key that is used, sorted by name.
 pub static KEYS: &[Key] = key_table! {
     "advertised.listeners" ANY, None, ReadOnly,
@@ -52,7 +57,8 @@ pub static KEYS: &[Key] = key_table! {
     "group.consumer.assignment.interval.ms" Int(0, MAX_INT), Some("1000"), ClusterWide,
         "For so long after an assignment a consumer group gathers changes for the next one; not while \
          partitions are nobody's.";
-    "group.consumer.assignors" List(&["uniform", "range"]), Some("uniform,range"), ReadOnly,
+    "group.consumer.assignors" List(&["uniform", "range", UNIFORM_ASSIGNOR, RANGE_ASSIGNOR]),
+        Some("uniform,range"), ReadOnly,
         "The assignors that groups of the consumer protocol may choose; the first is the default.";
     "group.consumer.heartbeat.interval.ms" Int(1, MAX_INT), Some("5000"), ReadOnly,
         "How often members of consumer groups are to send heartbeats.";
@@ -119,7 +125,7 @@ pub static KEYS: &[Key] = key_table! {
     "log.initial.task.delay.ms" Long(0, MAX_LONG), Some("30000"), ReadOnly,
         "How long after its start a broker looks for old segments for the first time.";
     "log.retention.check.interval.ms" Long(1, MAX_LONG), Some("300000"), ReadOnly,
-        "How often old segments are looked for.";
+        "How often old segments are looked for. A shorter retention takes effect at the next of these checks.";
     "max.connection.creation.rate" Int(0, MAX_INT), Some("2147483647"), ClusterWide,
         "How many connections are accepted in a second; ten seconds' worth may come at once. Not for brokers \
          that have a listener of their own.";
@@ -135,7 +141,7 @@ pub static KEYS: &[Key] = key_table! {
     "metadata.log.dir" ANY, None, ReadOnly,
         "The directory of the cluster's metadata; the default is the first of log.dirs.";
     "metadata.log.max.record.bytes.between.snapshots" Long(1, MAX_LONG), Some("20971520"), ReadOnly,
-        "A snapshot of the metadata is made after so many bytes of records.";
+        "Without effect: ottla.quorum.snapshot.entries says when a snapshot of the metadata is made.";
     "node.id" Int(0, MAX_INT), None, ReadOnly,
         "This node's id, unique in the cluster.";
     "num.partitions" Int(1, MAX_INT), Some("1"), ReadOnly,
@@ -161,7 +167,7 @@ pub static KEYS: &[Key] = key_table! {
     "offsets.topic.segment.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
         "How long a segment of __consumer_offsets may be.";
     "ottla.balance" Text(&["automatic", "on-request", "off"]), None, ClusterWide,
-        "Whether the cluster balances and heals itself: automatic, only on request, or not at all. The default is automatic for clusters that were formed by a release that can, else on-request.";
+        "Whether the cluster balances and heals itself: automatic, only on request, or not at all. Set it for all brokers. The default is automatic for clusters that were formed by a release that can, else on-request.";
     "ottla.balance.after.ms" Long(0, MAX_LONG), Some("300000"), ClusterWide,
         "How long no broker may have come or gone, and nobody may have moved replicas, before the cluster spreads partitions evenly by itself.";
     "ottla.balance.bytes.per.second" Long(1, MAX_LONG), Some("10000000"), ClusterWide,
@@ -169,11 +175,11 @@ pub static KEYS: &[Key] = key_table! {
     "ottla.balance.heal.after.ms" Long(0, MAX_LONG), Some("1800000"), ClusterWide,
         "How long a broker must have been away before the cluster makes its replicas anew on others.";
     "ottla.http.allow.anonymous" Boolean, Some("false"), ReadOnly,
-        "Whether ottla.http.listeners may name addresses that other machines reach: nobody is asked who he is there.";
+        "Whether ottla.http.listeners may name addresses that other machines reach, although nobody has to sign in.";
     "ottla.http.host.names" ANY, Some(""), ReadOnly,
         "What else the node is called over HTTP, by a reverse proxy for example: names of hosts, separated by commas. Requests for other names are refused.";
     "ottla.http.listeners" ANY, Some("http://127.0.0.1:8080,http://127.0.0.1:8081"), ReadOnly,
-        "Where this node serves its console, the schema registry, its metrics and its health: http://host:port or host:port, several separated by commas; empty: nowhere.";
+        "Where this node serves its console, the schema registry, its metrics and its health: addresses with http or https, separated by commas; empty: nowhere.";
     "ottla.http.read.only" Boolean, Some("false"), ReadOnly,
         "Whether the console and its API refuse every change.";
     "ottla.log.format" Text(&["text", "json"]), Some("text"), ReadOnly,
@@ -195,7 +201,7 @@ pub static KEYS: &[Key] = key_table! {
     "producer.id.expiration.ms" Int(1, MAX_INT), Some("86400000"), ClusterWide,
         "How long a partition remembers an idempotent producer that has fallen silent.";
     "queued.max.request.bytes" Long(-1, MAX_LONG), Some("268435456"), ReadOnly,
-        "How many bytes of requests are held at once; -1: no bound. Kafka's default is no bound.";
+        "How many bytes of requests are held at once; -1: no bound.";
     "replica.alter.log.dirs.io.max.bytes.per.second" Long(0, MAX_LONG), Some("9223372036854775807"), ClusterWide,
         "The bytes a second that this broker copies from one of its log directories to another.";
     "replica.fetch.max.bytes" Int(0, MAX_INT), Some("1048576"), ReadOnly,

@@ -12,7 +12,9 @@ use super::broker_config::BrokerConfig;
 use super::ignored::{why_ignored, why_too_late};
 use super::keys::{self, Known};
 use super::{listeners, precedence};
-use crate::metadata::{CORDONED_LOG_DIRS, ConfigMap, ConfigResource, Image, MetadataSource};
+use crate::metadata::{
+    BALANCE, CORDONED_LOG_DIRS, ConfigMap, ConfigResource, Image, MetadataSource,
+};
 use crate::types::watch;
 
 /// A node's configuration, which may change while the node runs. Tasks that work in rounds read
@@ -100,9 +102,19 @@ impl LiveConfig {
     /// Follows the cluster's metadata until the node stops.
     pub async fn follow(self, metadata: Arc<dyn MetadataSource>) {
         let mut versions = metadata.subscribe();
+        let mut logged = None;
         loop {
             versions.borrow_and_update();
-            self.at(&metadata.image());
+            let image = metadata.image();
+            let config = self.at(&image);
+            let warning = config.balance.warning(&image, config.values.origin(BALANCE));
+            if let Some(line) =
+                warning.as_ref().filter(|_| config.is_controller && warning != logged)
+            {
+                tracing::warn!("{line}");
+            }
+            logged = warning;
+            drop((image, config));
             if versions.changed().await.is_err() {
                 return;
             }

@@ -16,7 +16,7 @@
 //!    present configuration.
 //!
 //! Tests: `kafkas_bounds` holds all keys against Kafka's; `foreign_files` loads the files that
-//! people bring.
+//! people bring; `reference` makes `docs/keys.md` from the tables.
 //!
 //! Unknown keys and bad values are faults. All are reported at once, a line each, with the origin
 //! of the value and, if that is the file, the line number. Kafka's keys without effect here are
@@ -70,5 +70,7 @@ pub use values::{Values, misspelt};
 mod foreign_files;
 #[cfg(test)]
 mod kafkas_bounds;
+#[cfg(test)]
+mod reference;
 #[cfg(test)]
 mod tests;

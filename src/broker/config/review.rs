@@ -42,7 +42,12 @@ impl<'a> Review<'a> {
         }
         let set = keys.iter().find_map(|key| Some((*key, self.values.origin(key)?)));
         let (key, origin) = set.map_or(("", None), |(key, origin)| (key, Some(origin)));
-        self.faults.push(Fault { message: message.into(), origin, key: key.to_owned() });
+        let mut message = message.into();
+        let hinted = keys.iter().find_map(|key| Some((key, self.values.foreign_syntax(key)?)));
+        if let Some((key, hint)) = hinted {
+            message = format!("{message} (look at {key}: {hint})");
+        }
+        self.faults.push(Fault { message, origin, key: key.to_owned() });
     }
 
     /// Records that Kafka refuses the values of `keys`, although they do no harm here. A file that an
@@ -55,6 +60,22 @@ impl<'a> Review<'a> {
             self.wrong(keys, message);
         } else if self.knows(keys) {
             self.remarks.push(message.into());
+        }
+    }
+
+    /// Records a line for the node's log.
+    pub(super) fn remark(&mut self, message: String) {
+        self.remarks.push(message);
+    }
+
+    /// Remarks on the values that were written with quotes or a comment. None is shown: some are
+    /// passwords.
+    pub(super) fn remark_on_syntax(&mut self) {
+        let values = self.values;
+        for (key, _) in values.iter() {
+            if let Some(hint) = values.foreign_syntax(key) {
+                self.remark(format!("all that follows {key}= is taken for its value; {hint}"));
+            }
         }
     }
 

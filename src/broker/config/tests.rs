@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::*;
+use crate::metadata::{ConfigResource, Image, MetadataRecord};
 use crate::net::HostPort;
 use crate::net::server::ServerLimits;
 use crate::types::NodeId;
@@ -400,4 +402,90 @@ fn harmless_out_of_bounds_values_load_with_a_remark() {
         assert_eq!(remarks.len(), usize::from(message.is_some()), "{lines}: {remarks:?}");
         assert!(message.is_none_or(|message| remarks[0].contains(message)), "{lines}: {remarks:?}");
     }
+}
+
+#[test]
+fn keys_and_spellings_that_kafka_takes_load() {
+    for line in [
+        "sasl.oauthbearer.scope=kafka",
+        "sasl.oauthbearer.client.credentials.client.secret=s",
+        "listener.name.plaintext.oauthbearer.sasl.oauthbearer.scope=kafka",
+        "listener.name.plaintext.oauthbearer.sasl.oauthbearer.assertion.file=/a",
+        "listener.name.plaintext.oauthbearer.sasl.login.callback.handler.class=a.B",
+        "listener.name.plaintext.gssapi.sasl.jaas.config=a.B required;",
+        "ssl.engine.factory.class=",
+        "listener.name.plaintext.ssl.engine.factory.class=org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
+        "ssl.keystore.type=pkcs12",
+        "ssl.truststore.type=Pem",
+        "ssl.endpoint.identification.algorithm=Https",
+        "group.consumer.migration.policy=BIDIRECTIONAL",
+        "listener.security.protocol.map=plaintext:plaintext,controller:Plaintext",
+    ] {
+        load(&with(line)).expect(line);
+    }
+    let by_class = "group.consumer.assignors=org.apache.kafka.coordinator.group.assignor.RangeAssignor,uniform";
+    let assignors = load(&with(by_class)).unwrap().groups.group.consumer_assignors;
+    assert_eq!(assignors, ["range", "uniform"]);
+    for key in ["principal.builder.class", "listener.name.plaintext.principal.builder.class"] {
+        let error = load(&with(&format!("{key}=com.example.Builder"))).unwrap_err().to_string();
+        assert!(error.contains("JVM plug-ins cannot be loaded"), "{error}");
+    }
+}
+
+#[test]
+fn quotes_and_comments_in_values_are_named_in_errors_and_remarks() {
+    let (quotes, comment) =
+        ("a properties file needs no quotes", "a comment needs a line of its own");
+    for (line, hint) in [
+        ("controller.listener.names=\"CONTROLLER\"", quotes),
+        ("listeners='PLAINTEXT://:9092,CONTROLLER://:9093'", quotes),
+        ("num.partitions=3 # for orders", comment),
+        ("inter.broker.listener.name=PLAINTEXT\t# inside", comment),
+    ] {
+        let error = load(&with(line)).unwrap_err().to_string();
+        assert!(error.lines().next().unwrap().contains(hint), "{line}: {error}");
+    }
+    for (line, hint) in [
+        ("log.dirs=/data # the large disk", Some(comment)),
+        ("ssl.keystore.password=\"hunter2\"", Some(quotes)),
+        ("ssl.keystore.password=hunter#2", None),
+        ("sasl.jaas.config=a.B required password=\"hunter #2\";", None),
+    ] {
+        let remarks = load(&with(line)).unwrap().remarks.join("\n");
+        assert!(
+            hint.map_or(remarks.is_empty(), |hint| remarks.ends_with(hint)),
+            "{line}: {remarks}"
+        );
+        assert!(!remarks.contains("hunter"), "{remarks}");
+    }
+}
+
+#[test]
+fn automatic_balance_on_a_node_that_is_only_a_broker_is_remarked_or_refused() {
+    let broker = with("process.roles=broker").replace("node.id=1", "node.id=3");
+    let broker = broker.replace(",CONTROLLER://:9093", "");
+    let remarks = |text: &str| load(&format!("{text}\nottla.balance=automatic")).unwrap().remarks;
+    assert!(remarks(&broker)[0].contains("no effect on a node that is only a broker"));
+    assert!(remarks(GOOD).is_empty());
+
+    let live = LiveConfig::new(Arc::new(load(&broker).unwrap()));
+    let set = BTreeMap::from([("ottla.balance".to_owned(), "automatic".to_owned())]);
+    let judge = |resource| live.judge(&Image::default(), &resource, &set);
+    assert!(judge(ConfigResource::Broker(NodeId(3))).unwrap_err().contains("--broker-defaults"));
+    assert_eq!(judge(ConfigResource::DefaultBroker), Ok(()));
+}
+
+#[test]
+fn controller_warns_of_automatic_balance_that_may_have_no_effect() {
+    let balance = load(&with("ottla.balance=automatic")).unwrap().balance;
+    let (mut image, in_file) = (Image::default(), Some(Origin::File { line: 1 }));
+    assert_eq!(balance.warning(&image, in_file), None, "the cluster's level is not known yet");
+    image.apply(&MetadataRecord::ClusterFormed { cluster_id: "c".to_owned() }).unwrap();
+    assert!(balance.warning(&image, in_file).unwrap().contains("below metadata.version 4.4-IV2"));
+    assert_eq!(load(GOOD).unwrap().balance.warning(&image, None), None);
+    image
+        .apply(&MetadataRecord::Feature { name: "metadata.version".to_owned(), level: 33 })
+        .unwrap();
+    assert_eq!(balance.warning(&image, in_file), None);
+    assert!(balance.warning(&image, Some(Origin::Broker)).unwrap().contains("for this node only"));
 }

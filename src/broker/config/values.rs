@@ -5,9 +5,10 @@ use std::ffi::OsString;
 use std::fmt;
 
 use crate::broker::config::fault::Fault;
-use crate::broker::config::ignored::why_refused;
+use crate::broker::config::ignored::{names_no_plug_in, why_refused};
 use crate::broker::config::keys::{Known, find, names, nearest};
 use crate::broker::config::origin::{Origin, environment_name};
+use crate::broker::config::security::jaas_file::JaasSource;
 use crate::broker::config::security::keys::of_listener;
 use crate::storage::{ConfigProviders, is_about_providers};
 use crate::types::properties::{self, Property};
@@ -18,6 +19,8 @@ pub struct Values {
     set: BTreeMap<String, (String, Origin)>,
     /// Keys that were set and have no effect here.
     pub ignored: Vec<String>,
+    /// The login modules that hold where `sasl.jaas.config` is not set.
+    pub(super) jaas: JaasSource,
 }
 
 impl fmt::Debug for Values {
@@ -77,6 +80,18 @@ fn providers(
     }
 }
 
+/// Returns a hint if a value is written as in a shell script or in YAML. Java takes such quotes and
+/// comments for part of the value, and so does Ottla.
+fn foreign_syntax(value: &str) -> Option<&'static str> {
+    if value.starts_with(['"', '\'', '“', '„']) {
+        return Some("a properties file needs no quotes");
+    }
+    // A login module has quotes of its own, and in them any text.
+    let unquoted = value.split('"').next().unwrap_or_default();
+    let has_comment = unquoted.contains(" #") || unquoted.contains("\t#");
+    has_comment.then_some("a comment needs a line of its own")
+}
+
 /// A number, however it is written: `01` is `1`.
 fn number(value: &str) -> Option<i64> {
     value.parse().ok()
@@ -90,7 +105,7 @@ impl Values {
         overrides: &[(String, String)],
         environment: impl Fn(&str) -> Option<OsString>,
     ) -> (Values, Vec<Fault>) {
-        let mut values = Values::default();
+        let mut values = Values { jaas: JaasSource::read(&environment), ..Values::default() };
         let mut faults = Vec::new();
         let mut last = BTreeMap::new();
         for property in properties::read(text) {
@@ -196,11 +211,8 @@ impl Values {
     pub fn set(&mut self, name: &str, value: &str, origin: Origin) -> Result<(), Fault> {
         let value = value.trim();
         let at = |message: String| Fault::at(origin, name, message);
-        let quotes = match value.starts_with(['"', '\'']) {
-            true => "; a properties file needs no quotes",
-            false => "",
-        };
-        let wrong = |why: &str| at(format!("{name}={value}: {}{quotes}", reason(why)));
+        let hint = foreign_syntax(value).map_or(String::new(), |hint| format!("; {hint}"));
+        let wrong = |why: &str| at(format!("{name}={value}: {}{hint}", reason(why)));
         match find(name) {
             Some(Known::Broker(key)) => {
                 key.kind.judge(key.name, value).map_err(|why| wrong(&why))?;
@@ -210,9 +222,11 @@ impl Values {
                     .map_err(|why| wrong(&format!("{why} (as the default of {})", key.name)))?;
             }
             Some(Known::Ignored(_)) => {
-                if !self.ignored.iter().any(|ignored| ignored == name) {
-                    self.ignored.push(name.to_owned());
-                }
+                self.ignore(name);
+                return Ok(());
+            }
+            None if names_no_plug_in(name, value) => {
+                self.ignore(name);
                 return Ok(());
             }
             None => {
@@ -231,6 +245,18 @@ impl Values {
             self.set.insert(name.to_owned(), (value.to_owned(), origin));
         }
         Ok(())
+    }
+
+    fn ignore(&mut self, name: &str) {
+        if !self.ignored.iter().any(|ignored| ignored == name) {
+            self.ignored.push(name.to_owned());
+        }
+    }
+
+    /// Returns a hint if the value of `name` was written with quotes or a comment.
+    pub(super) fn foreign_syntax(&self, name: &str) -> Option<&'static str> {
+        let (value, _) = self.set.get(name).filter(|(_, origin)| *origin < Origin::Cluster)?;
+        foreign_syntax(value)
     }
 
     /// Replaces a value, whatever its origin.

@@ -159,6 +159,7 @@ pub(super) async fn run<R: Guarded, F: Future<Output = Outcome<R::Response>>>(
 ) -> Handled {
     let version = header.api_version;
     let Bounds { rights, charge } = bounds;
+    let charge = charge.filter(|_| !request.is_exempt_from_quotas(version, rights.as_ref()));
     let mut responder = Responder::<R> {
         requests: Arc::clone(&context.requests),
         version,

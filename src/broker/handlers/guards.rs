@@ -37,6 +37,11 @@ pub(crate) trait Guarded: Request {
     /// Judges a request.
     fn guard(&mut self, version: i16, rights: &Rights) -> Verdict<Self::Response>;
 
+    /// True if no client quota counts this request. `rights` is none where access is not restricted.
+    fn is_exempt_from_quotas(&self, _version: i16, _rights: Option<&Rights>) -> bool {
+        false
+    }
+
     /// Takes out what is over the client's quota before it is done. Most requests are charged after
     /// it.
     fn spend(&mut self, _version: i16, _charge: &Charge) -> Verdict<Self::Response> {

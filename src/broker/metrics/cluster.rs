@@ -3,8 +3,8 @@
 use std::fmt;
 
 use super::families::{
-    BROKERS, CONTROLLER_ACTIVE, ELECTIONS, ISR_EXPANDS, ISR_SHRINKS, METADATA_AGE, NOT_PREFERRED,
-    OFFLINE, PARTITIONS, RAFT_LOG_END, RAFT_MEMBER_LAG, RAFT_TERM, RAFT_UNAPPLIED,
+    BROKERS, CLOCK_OFFSET, CONTROLLER_ACTIVE, ELECTIONS, ISR_EXPANDS, ISR_SHRINKS, METADATA_AGE,
+    NOT_PREFERRED, OFFLINE, PARTITIONS, RAFT_LOG_END, RAFT_MEMBER_LAG, RAFT_TERM, RAFT_UNAPPLIED,
     RAFT_UNCOMMITTED, TOPICS,
 };
 use super::page::{Page, Value};
@@ -41,6 +41,8 @@ pub(super) fn write_metrics(
         }
     }
     page.gauge(&METADATA_AGE, controller.metadata_age().as_secs_f64())?;
+    let ahead_ms = controller.clock_offset().map_or(0, |offset| offset.ahead.0);
+    page.gauge(&CLOCK_OFFSET, ahead_ms as f64 / 1e3)?;
     quorum(page, node, &controller.quorum())
 }
 

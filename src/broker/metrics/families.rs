@@ -57,6 +57,7 @@ families! {
     ISR_SHRINKS Counter "ottla_isr_shrinks_total" ["cause"] "Times that replicas left an ISR, counted by the active controller, by cause.";
     ISR_EXPANDS Counter "ottla_isr_expands_total" ["cause"] "Times that replicas joined an ISR, counted by the active controller, by cause.";
     METADATA_AGE Gauge "ottla_metadata_age_seconds" [] "Time since this node was or heard an active controller: so old is all that it says about the cluster.";
+    CLOCK_OFFSET Gauge "ottla_clock_offset_seconds" [] "How far this node's clock is ahead of the active controller's; negative if it is behind. They are compared every 10 seconds.";
     RAFT_TERM Gauge "ottla_raft_term" [] "The term of the metadata quorum as this node knows it; each election raises it.";
     RAFT_LOG_END Gauge "ottla_raft_log_end_offset" [] "One past the last entry of this node's metadata log.";
     RAFT_UNCOMMITTED Gauge "ottla_raft_uncommitted_entries" [] "Entries that the quorum's leader has and no majority yet (commit lag); 0 elsewhere.";
@@ -89,6 +90,8 @@ families! {
     REQUEST_ERRORS Counter "ottla_request_errors_total" ["api", "error"] "Error codes in answers; one answer may hold several, such as one for each partition.";
     REQUEST_SECONDS Histogram "ottla_request_duration_seconds" ["api", "phase"] "Time that requests spent in each phase: handling, waiting (of those whose response was not ready at once), sending.";
     REQUESTS_WAITING Gauge "ottla_requests_waiting" ["api"] "Requests that are handled and wait for their answers, such as fetches for records (Kafka's purgatory).";
+    THROTTLED_REQUESTS Counter "ottla_throttled_requests_total" ["quota"] "Requests after which a client had to pause, as it was over that quota.";
+    THROTTLED_CLIENTS Gauge "ottla_throttled_clients" ["quota"] "Clients that had to pause within the last 5 minutes, 100 at most in all. The log names them.";
 
     GROUPS Gauge "ottla_groups" ["state"] "Groups coordinated here, by state.";
     REBALANCES Counter "ottla_group_rebalances_total" ["cause"] "Rebalances of groups coordinated here, by cause.";

@@ -30,7 +30,7 @@ use prometheus_client::encoding::prometheus_text;
 use prometheus_client::registry::Registry;
 
 use crate::broker::health::{HealthProbe, HealthState};
-use crate::broker::security::Entrances;
+use crate::broker::security::{Entrances, Limits};
 use crate::broker::start::directories::Directories;
 use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
@@ -57,6 +57,7 @@ pub(super) struct Sources {
     pub broker: Option<BrokerSources>,
     pub clock: Arc<dyn Clock>,
     pub entrances: Arc<Entrances>,
+    pub limits: Option<Arc<Limits>>,
 }
 
 /// The same for a broker.
@@ -98,6 +99,7 @@ impl Collector for Sources {
         let registration = image.broker(self.health.node_id);
         logs::write_metrics(page, &self.directories, registration.map(|broker| &**broker))?;
         requests::write_metrics(page, self.net.requests())?;
+        requests::write_throttling(page, self.limits.as_deref())?;
         groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
         let left_out = page.left_out();

@@ -1,9 +1,13 @@
-//! Requests by API.
+//! Requests by API, and those that quotas hold back.
 
 use std::fmt;
 
-use super::families::{REQUEST_ERRORS, REQUEST_SECONDS, REQUESTS, REQUESTS_WAITING};
+use super::families::{
+    REQUEST_ERRORS, REQUEST_SECONDS, REQUESTS, REQUESTS_WAITING, THROTTLED_CLIENTS,
+    THROTTLED_REQUESTS,
+};
 use super::page::{Page, Value};
+use crate::broker::security::Limits;
 use crate::meters::{Phase, Requests};
 
 pub(super) fn write_metrics(page: &mut Page<'_>, requests: &Requests) -> fmt::Result {
@@ -28,6 +32,19 @@ pub(super) fn write_metrics(page: &mut Page<'_>, requests: &Requests) -> fmt::Re
     let mut waiting = page.family(&REQUESTS_WAITING)?;
     for api in &apis {
         waiting.gauge(&[name(api)], api.waiting)?;
+    }
+    Ok(())
+}
+
+pub(super) fn write_throttling(page: &mut Page<'_>, limits: Option<&Limits>) -> fmt::Result {
+    let quotas = limits.map(Limits::throttling).unwrap_or_default();
+    let mut requests = page.family(&THROTTLED_REQUESTS)?;
+    for quota in &quotas {
+        requests.counter(&[Value::Text(quota.quantity.name())], quota.requests)?;
+    }
+    let mut clients = page.family(&THROTTLED_CLIENTS)?;
+    for quota in &quotas {
+        clients.gauge(&[Value::Text(quota.quantity.name())], quota.clients)?;
     }
     Ok(())
 }

@@ -1,7 +1,9 @@
 //! How much clients may use: keeps a meter for each quota, and tells how long a client has to rest.
 //!
 //! As in Kafka a client over its quota gets its answer at once, with the time that it has to wait, and
-//! nothing more is read from it until then.
+//! nothing more is read from it until then. `throttled` remembers those clients.
+
+mod throttled;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,16 +14,21 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use crate::broker::security::notices::Notices;
 use crate::metadata::{Access, Image, MetadataSource};
 use crate::net::server::RequestContext;
 use crate::protocol::ApiKey;
 use crate::security::quota::{Bucket, Key, Meter, Quantity, Quotas};
 use crate::types::{Clock, Monotonic, TopicId};
+use throttled::Throttled;
+pub(crate) use throttled::Throttling;
 
 /// Meters that were not used for so long are forgotten: they would begin anew anyway.
 const FORGOTTEN: Duration = Duration::from_secs(20);
 /// Once there are so many meters, the old ones are looked for.
 const MANY_METERS: usize = 1_000;
+/// The time between two looks for clients that have begun or ceased to be throttled.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Limits {
     clock: Arc<dyn Clock>,
@@ -29,6 +36,7 @@ pub(crate) struct Limits {
     meters: Mutex<BTreeMap<Key, Used>>,
     /// For partitions that are created and deleted, which come in bursts.
     buckets: Mutex<BTreeMap<Key, Bucket>>,
+    throttled: Mutex<Throttled>,
     metadata: Arc<dyn MetadataSource>,
 }
 
@@ -57,6 +65,7 @@ impl Limits {
             quotas: ArcSwap::default(),
             meters: Mutex::default(),
             buckets: Mutex::default(),
+            throttled: Mutex::default(),
             metadata,
         }
     }
@@ -78,6 +87,25 @@ impl Limits {
                 return;
             }
         }
+    }
+
+    /// Tells the log and the timeline of throttled clients, until the node stops.
+    pub async fn report(self: Arc<Self>, notices: Arc<Notices>) {
+        loop {
+            tokio::time::sleep(REPORT_INTERVAL).await;
+            let reports = self.throttled.lock().reports(self.clock.monotonic());
+            for report in reports {
+                tracing::info!("{}", report.sentence);
+                if report.is_for_timeline {
+                    notices.post(&report.sentence);
+                }
+            }
+        }
+    }
+
+    /// Returns how much each kind of quota throttles.
+    pub fn throttling(&self) -> Vec<Throttling> {
+        self.throttled.lock().by_quota()
     }
 
     /// Begins to count a request. None if there are no quotas at all.
@@ -115,9 +143,19 @@ impl Limits {
         let used = meters.entry(key).or_default();
         used.last = now;
         used.meter.record(now.0, amount);
-        match quantity {
+        let pause = match quantity {
             Quantity::RequestPercentage => used.meter.bounded_throttle(now.0, limit),
             _ => used.meter.throttle(now.0, limit),
+        };
+        drop(meters);
+        self.note_pause(charge, (quantity, limit), pause);
+        pause
+    }
+
+    fn note_pause(&self, charge: &Charge, quota: (Quantity, f64), pause: Duration) {
+        if !pause.is_zero() {
+            let (client, now) = ((&*charge.user, &*charge.client_id), self.clock.monotonic());
+            self.throttled.lock().note(client, quota, now, pause);
         }
     }
 }
@@ -172,6 +210,9 @@ impl Charge {
                 Some(bucket.throttle(now, limit)).filter(|rest| !rest.is_zero())
             }
         };
+        drop(buckets);
+        let quota = (Quantity::ControllerMutationRate, limit);
+        self.limits.note_pause(self, quota, rest.unwrap_or_default());
         let rest_ms = rest.map_or(0, |rest| u64::try_from(rest.as_millis()).unwrap_or(u64::MAX));
         self.rest_ms.fetch_max(rest_ms, Ordering::Relaxed);
         rest.is_none() || !knows_error

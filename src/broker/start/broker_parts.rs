@@ -349,5 +349,6 @@ fn replica_options(config: &BrokerConfig) -> ReplicaOptions {
         socket_timeout: config.replica.socket_timeout,
         inter_broker_listener: config.listeners.inter_broker.clone(),
         rack_aware_reads: config.replica.rack_aware_reads,
+        ..ReplicaOptions::default()
     }
 }

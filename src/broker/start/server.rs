@@ -19,7 +19,7 @@ use crate::broker::own_client::OwnClient;
 use crate::broker::schemas::Schemas;
 use crate::broker::security::entrances::{self, EntranceParts};
 use crate::broker::security::http_authenticator::HttpAuthenticator;
-use crate::broker::security::{Dialers, Entrances, Notices};
+use crate::broker::security::{Dialers, Entrances, Limits, Notices};
 use crate::broker::start::binding::{Bound, bind};
 use crate::broker::start::broker_parts::Broker;
 use crate::broker::start::directories::{self, Directories};
@@ -54,6 +54,8 @@ pub struct Server {
     entrances: Arc<Entrances>,
     notices: Arc<Notices>,
     http_authenticator: Option<Arc<HttpAuthenticator>>,
+    /// None until the listeners are served.
+    limits: Option<Arc<Limits>>,
     network: Arc<dyn Network>,
     clock: Arc<dyn Clock>,
     offload: Arc<dyn Offload>,
@@ -117,6 +119,7 @@ impl Server {
             entrances: Arc::clone(&entrances),
             notices: Arc::clone(&notices),
             http_authenticator: None,
+            limits: None,
             network: Arc::clone(&seams.network),
             clock: Arc::clone(&seams.clock),
             offload: Arc::clone(&seams.offload),
@@ -190,8 +193,9 @@ impl Server {
             failure: &self.failure,
             tasks: &mut self.tasks,
         };
-        let Started { broker, http_authenticator } = serving.start(bound)?;
+        let Started { broker, http_authenticator, limits } = serving.start(bound)?;
         self.broker = broker;
+        self.limits = Some(limits);
         self.http_authenticator = http_authenticator;
         Ok(())
     }
@@ -305,6 +309,7 @@ impl Server {
             }),
             clock: Arc::clone(&self.clock),
             entrances: Arc::clone(&self.entrances),
+            limits: self.limits.clone(),
         };
         MetricsProbe::new(sources, Arc::clone(&self.offload))
     }

@@ -55,6 +55,7 @@ pub(super) struct Started {
     pub broker: Option<Broker>,
     /// None if everybody may do everything.
     pub http_authenticator: Option<Arc<HttpAuthenticator>>,
+    pub limits: Arc<Limits>,
 }
 
 impl Serving<'_> {
@@ -73,13 +74,13 @@ impl Serving<'_> {
         if !self.config.is_broker {
             self.tasks.spawn(Arc::clone(self.schemas).follow(Gate::open()));
             self.listen(bound, &controller_service, None)?;
-            return Ok(Started { broker: None, http_authenticator });
+            return Ok(Started { broker: None, http_authenticator, limits: parts.limits });
         }
         let (broker, service) = self.start_broker(&bound, &parts, cordons);
         let open = of_brokers(&bound).cloned().collect();
         self.listen(bound, &controller_service, Some(&service))?;
         self.follow_listeners(&broker, service, open);
-        Ok(Started { broker: Some(broker), http_authenticator })
+        Ok(Started { broker: Some(broker), http_authenticator, limits: parts.limits })
     }
 
     fn authority(&self) -> Option<Arc<Authority>> {
@@ -146,6 +147,7 @@ impl Serving<'_> {
         let net = Arc::clone(self.net);
         let follow = Arc::clone(&limits).follow(move |quotas| net.set_quotas(quotas));
         self.tasks.spawn(follow);
+        self.tasks.spawn(Arc::clone(&limits).report(Arc::clone(self.notices)));
         limits
     }
 

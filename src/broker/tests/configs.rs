@@ -1,6 +1,6 @@
 //! Tests that a running node takes changes of its configuration, and that they hold at once.
 
-use super::world::Node;
+use super::world::{Node, seams};
 use crate::net::HostPort;
 use crate::net::client::{ClientOptions, Connection};
 use crate::protocol::messages::alter_configs::{
@@ -15,6 +15,7 @@ use crate::protocol::messages::incremental_alter_configs::{
 };
 use crate::protocol::messages::metadata::MetadataRequest;
 use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use crate::protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use crate::record::BatchBuilder;
 use crate::types::{ErrorCode, Offset, TimestampMs};
 
@@ -253,7 +254,7 @@ async fn config_change_takes_effect_without_a_restart() {
     assert_eq!(response.responses[0].error_code, 0);
     assert_eq!(described(&connection, TOPIC, "t", "segment.ms").await, (Some("9".to_owned()), 1));
     let gone = described(&connection, TOPIC, "t", "min.insync.replicas").await;
-    assert_eq!(gone, (Some("1".to_owned()), 5));
+    assert_eq!(gone, (Some("1".to_owned()), 3));
     node.stop().await;
 }
 
@@ -370,5 +371,76 @@ async fn dynamic_listener_is_served_while_it_is_configured() {
     };
     tokio::time::timeout(patience, is_gone).await.expect("waited for the listener to close");
     assert!(connection.call(&MetadataRequest::default()).await.is_ok());
+    node.stop().await;
+}
+
+/// Raises or lowers the level of a feature, whatever is lost by that.
+async fn set_feature(connection: &Connection, feature: &str, level: i16) {
+    let update = FeatureUpdateKey {
+        feature: feature.into(),
+        max_version_level: level,
+        upgrade_type: 3,
+        ..Default::default()
+    };
+    let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
+    let response = connection.call(&request).await.unwrap();
+    assert_eq!(response.error_code, 0, "{:?}", response.error_message);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn min_insync_replicas_is_a_default_of_all_brokers_while_there_are_eligible_leaders() {
+    let node = Node::start_with(seams(), "min.insync.replicas=2\n").await;
+    let connection = node.connect().await;
+    create(&connection, "t").await;
+    let minimum =
+        async |kind, name| described(&connection, kind, name, "min.insync.replicas").await;
+    for (kind, name) in [(TOPIC, "t"), (BROKER, "1"), (BROKER, "")] {
+        assert_eq!(minimum(kind, name).await, (Some("2".to_owned()), 3), "{name}");
+    }
+    set(&connection, BROKER, "", "min.insync.replicas", "3").await;
+    assert_eq!(minimum(TOPIC, "t").await, (Some("3".to_owned()), 3));
+    set_feature(&connection, "eligible.leader.replicas.version", 0).await;
+    alter(&connection, &[(BROKER, "", &[("min.insync.replicas", 1, None)])]).await;
+    assert_eq!(minimum(TOPIC, "t").await, (Some("2".to_owned()), 4), "the file counts again");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn automatic_balance_is_refused_below_its_metadata_version() {
+    let node = Node::start().await;
+    let connection = node.connect().await;
+    set(&connection, BROKER, "", "ottla.balance", "automatic").await;
+    set_feature(&connection, "metadata.version", 32).await;
+    // What was set before does not stand in the way of other changes.
+    set(&connection, BROKER, "", "max.connections", "100").await;
+    set(&connection, BROKER, "", "ottla.balance", "on-request").await;
+    for name in ["", "1"] {
+        let automatic = [("ottla.balance", 0, Some("automatic"))];
+        let (code, message) = alter(&connection, &[(BROKER, name, &automatic)]).await.remove(0);
+        assert_eq!(code, ErrorCode::InvalidConfig.code(), "{message}");
+        assert!(message.ends_with("ottla features upgrade --metadata 4.4-IV2"), "{message}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn newer_keys_of_kafka_are_set_while_a_node_runs() {
+    let node = Node::start().await;
+    let connection = node.connect().await;
+    create(&connection, "t").await;
+    for (kind, name, key, value) in [
+        (TOPIC, "t", "remote.copy.lag.ms", "1000"),
+        (TOPIC, "t", "remote.copy.lag.bytes", "1000"),
+        (TOPIC, "t", "errors.deadletterqueue.group.enable", "true"),
+        (GROUP, "g", "errors.deadletterqueue.topic.name", "dlq.g"),
+        (GROUP, "g", "streams.num.standby.replicas", "1"),
+        (GROUP, "g", "share.auto.offset.reset", "by_duration:PT1H"),
+        (BROKER, "", "group.consumer.assignment.interval.ms", "500"),
+    ] {
+        set(&connection, kind, name, key, value).await;
+        assert_eq!(described(&connection, kind, name, key).await.0.as_deref(), Some(value));
+    }
+    let inherited = described(&connection, GROUP, "g", "consumer.assignment.interval.ms").await;
+    assert_eq!(inherited, (Some("500".to_owned()), 3));
     node.stop().await;
 }

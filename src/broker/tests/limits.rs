@@ -6,10 +6,14 @@ use std::time::Duration;
 use futures::FutureExt;
 
 use super::world::{Still, context, image};
+use crate::broker::handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
 use crate::broker::security::limits::Limits;
 use crate::metadata::{AccessRecord, Limit, MetadataRecord};
-use crate::net::server::RequestContext;
+use crate::net::server::{Handled, RequestContext, ServiceResponse};
 use crate::protocol::ApiKey;
+use crate::protocol::codec::{Message, Writer};
+use crate::protocol::header::RequestHeader;
+use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
 use crate::security::quota::{Entity, Named, Quantity};
 use crate::types::TimestampMs;
 use crate::types::clock::ManualClock;
@@ -60,6 +64,36 @@ fn each_request_counts_towards_its_own_quota() {
             is_throttled,
             "{who} {api:?} {sent} {received}: {throttle_time:?}"
         );
+    }
+}
+
+struct EmptyFetch;
+
+impl Handler for EmptyFetch {
+    type Request = FetchRequest;
+
+    async fn handle(self: Arc<Self>, _: Call<FetchRequest>) -> Outcome<FetchResponse> {
+        Outcome::Now(FetchResponse::default())
+    }
+}
+
+#[tokio::test]
+async fn consumer_byte_rate_throttles_consumers_but_not_followers() {
+    let (limits, _) = limits(&[(user("ada"), Quantity::ConsumerByteRate, 0.001)]);
+    for (api_version, replica_id) in [(12, -1), (12, 2), (15, -1), (15, 2)] {
+        let (mut request, mut body) = (FetchRequest::default(), Writer::new());
+        match api_version {
+            15.. => request.replica_state.replica_id = replica_id,
+            _ => request.replica_id = replica_id,
+        }
+        request.encode(&mut body, api_version).unwrap();
+        let header = RequestHeader { api_key: 1, api_version, correlation_id: 0, client_id: None };
+        let bounds = Bounds { rights: None, charge: limits.begin(&of("ada"), ApiKey::Fetch, 0) };
+        let row = DispatchRow::new(EmptyFetch);
+        let handled = row.run(Arc::new(of("ada")), header, body.into_bytes(), bounds).await;
+        let Handled::Now(response) = handled else { panic!("the response waits") };
+        let is_throttled = matches!(response, ServiceResponse::Throttled(..));
+        assert_eq!(is_throttled, replica_id < 0, "version {api_version}, replica {replica_id}");
     }
 }
 

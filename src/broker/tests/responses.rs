@@ -257,7 +257,7 @@ async fn describe_configs_reports_sources_and_synonyms() {
             false,
             vec![(2, "11"), (3, "12"), (4, "13"), (5, "168")],
         ),
-        (2, "a", "min.insync.replicas", Some("2"), 4, false, vec![(4, "2"), (5, "1")]),
+        (2, "a", "min.insync.replicas", Some("2"), 3, false, vec![(3, "2"), (4, "2"), (5, "1")]),
         (2, "a", "cleanup.policy", Some("delete"), 5, false, vec![(5, "delete")]),
         (2, "a", "remote.storage.enable", Some("false"), 5, false, vec![]),
         (4, "1", "node.id", Some("1"), 4, true, vec![(4, "1")]),

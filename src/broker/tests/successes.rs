@@ -345,23 +345,25 @@ impl Round<'_> {
         })
         .await;
 
-        let hmac = self
+        let token = self
             .call(create_delegation_token::CreateDelegationTokenRequest {
                 owner_principal_type: (self.number > 2).then(|| "User".into()),
                 owner_principal_name: (self.number > 2).then(|| "ada".into()),
                 ..Default::default()
             })
-            .await
-            .hmac;
+            .await;
+        let hmac = token.hmac;
         self.call(renew_delegation_token::RenewDelegationTokenRequest {
             hmac: hmac.clone(),
             renew_period_ms: -1,
         })
         .await;
-        self.call(expire_delegation_token::ExpireDelegationTokenRequest {
+        let at_once = expire_delegation_token::ExpireDelegationTokenRequest {
             hmac,
             expiry_time_period_ms: -1,
-        })
-        .await;
+        };
+        let ended_at = self.call(at_once).await.expiry_timestamp_ms;
+        let life = token.issue_timestamp_ms..token.expiry_timestamp_ms;
+        assert!(life.contains(&ended_at), "a token that is ended at once expires now: {ended_at}");
     }
 }

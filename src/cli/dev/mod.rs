@@ -41,7 +41,7 @@ pub struct DevArgs {
     #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
     brokers: u16,
     /// Where the brokers keep their data, their properties files and their logs
-    #[arg(long, value_name = "DIR", default_value = "./ottla-data")]
+    #[arg(long, value_name = "DIR", default_value = plan::DEFAULT_DIRECTORY)]
     data_dir: PathBuf,
     /// The first broker's port for clients; the other brokers take the next ones
     #[arg(long, default_value_t = 9092, value_parser = clap::value_parser!(u16).range(1..))]

@@ -9,10 +9,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 
 use crate::broker::config::log_dirs::{self, lies_at};
+use crate::client::properties::Properties;
 use crate::log::{LOCK, META_PROPERTIES};
 use crate::storage::{Disk, FileDisk};
 use crate::types::{NodeId, properties};
 
+/// Where the brokers keep their files, unless the user says otherwise.
+pub(in crate::cli) const DEFAULT_DIRECTORY: &str = "./ottla-data";
 /// The first port to try for HTTP.
 const FIRST_HTTP_PORT: u16 = 8080;
 /// Where clients of schema registries look by default.
@@ -327,6 +330,18 @@ impl Plan {
             broker.node
         )
     }
+}
+
+/// The URL of the first broker's console, as `ottla dev` has last written it into `directory`; none
+/// if it has written nothing there. The locks of the brokers are left alone: one may be starting.
+pub(in crate::cli) fn first_console(directory: &Path) -> anyhow::Result<Option<String>> {
+    let file = directory.join("broker-1.properties");
+    if !file.is_file() {
+        return Ok(None);
+    }
+    let written = Properties::from_file(&file)?;
+    let listeners = written.get("ottla.http.listeners").unwrap_or_default();
+    Ok(listeners.split(',').map(str::trim).find(|url| !url.is_empty()).map(str::to_owned))
 }
 
 /// The number of voters in a cluster of `brokers`.

@@ -15,8 +15,8 @@ use crate::controller::machine::{
 use crate::metadata::election::{self, Change, Search};
 use crate::metadata::features::{self, CORDONS_ARE_STORED, METADATA_VERSION};
 use crate::metadata::{
-    CORDONED_LOG_DIRS, Cause, ConfigResource, MetadataRecord, Partition, Topic,
-    client_metrics_config, group_config, topic_name,
+    BALANCE, CORDONED_LOG_DIRS, Cause, ConfigResource, MetadataRecord, Partition, Topic,
+    client_metrics_config, group_config, topic_name, why_not_self_balancing,
 };
 use crate::topic_config;
 use crate::types::{ErrorCode, PartitionId};
@@ -196,6 +196,12 @@ fn validate(
                  {METADATA_VERSION} >= {level}"
             )))
         }
+        ConfigResource::Broker(_) | ConfigResource::DefaultBroker
+            if is_balance_automatic(next) && !is_balance_automatic(now) =>
+        {
+            let why = why_not_self_balancing(situation.image.metadata_level());
+            why.map_or(Ok(()), |why| Err(invalid(why)))
+        }
         ConfigResource::Broker(_) | ConfigResource::DefaultBroker => Ok(()),
         ConfigResource::Group(name) if name.is_empty() => {
             Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Group name can't be empty."))
@@ -206,6 +212,10 @@ fn validate(
         ConfigResource::ClientMetrics(name) => client_metrics_config::validate(name, next)
             .map_err(|(code, message)| ControllerRefusal::new(code, message)),
     }
+}
+
+fn is_balance_automatic(configs: &Configs) -> bool {
+    configs.get(BALANCE).is_some_and(|mode| mode.trim() == "automatic")
 }
 
 fn sets_cordons_too_early(situation: &Situation<'_>, now: &Configs, next: &Configs) -> bool {

@@ -1,10 +1,20 @@
 //! Checks the cluster for problems that the metadata does not show, in the background, so that no page
 //! waits for a node that is gone.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures::future::join_all;
+
+use crate::client::Cluster;
 use crate::http::node::Node;
 use crate::protocol::messages::describe_quorum::ReplicaState;
+use crate::protocol::own::describe_activity::DescribeActivityRequest;
+use crate::types::NodeId;
+
+/// The longest wait for a broker to tell its time.
+const CLOCK_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Starts a check if one is due.
 pub(super) fn begin(node: &Arc<Node>) {
@@ -14,10 +24,10 @@ pub(super) fn begin(node: &Arc<Node>) {
     let node = Arc::clone(node);
     // Not joined: the task ends by itself, because every request has a timeout.
     tokio::spawn(async move {
-        let (voters, sizes) = tokio::join!(voters(&node), node.log_sizes());
+        let (voters, sizes, clocks) = tokio::join!(voters(&node), node.log_sizes(), clocks(&node));
         let image = node.image();
         let fenced = image.brokers.values().filter(|it| it.fenced).map(|it| it.node_id);
-        node.vitals.take(&voters, &fenced.collect(), &sizes);
+        node.vitals.take(&voters, &fenced.collect(), &sizes, &clocks);
     });
 }
 
@@ -28,4 +38,23 @@ async fn voters(node: &Node) -> Vec<ReplicaState> {
     let topics =
         cluster.describe_quorum().await.map(|response| response.topics).unwrap_or_default();
     topics.into_iter().flat_map(|topic| topic.partitions).flat_map(|it| it.current_voters).collect()
+}
+
+/// Returns the time by the clock of each broker that tells it, to within a few seconds.
+async fn clocks(node: &Node) -> BTreeMap<NodeId, i64> {
+    let Ok(cluster) = node.cluster() else { return BTreeMap::new() };
+    let brokers = tokio::time::timeout(CLOCK_PATIENCE, cluster.live_brokers()).await;
+    let brokers = brokers.ok().and_then(Result::ok).unwrap_or_default();
+    let requests = brokers.into_keys().map(|broker| time_of(&cluster, broker));
+    join_all(requests).await.into_iter().flatten().collect()
+}
+
+/// Brokers of every release stamp a sample of their traffic every five seconds.
+async fn time_of(cluster: &Cluster, broker: NodeId) -> Option<(NodeId, i64)> {
+    let newest = async {
+        let request = DescribeActivityRequest::default();
+        let response = cluster.broker(broker).await.ok()?.call_at(0, &request).await.ok()?;
+        response.samples.last().map(|sample| (broker, sample.at_ms))
+    };
+    tokio::time::timeout(CLOCK_PATIENCE, newest).await.ok()?
 }

@@ -10,16 +10,13 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::broker::security::certificates;
+use crate::http::api::attention::{Attention, Severity, with_effects};
 use crate::http::api::check;
 use crate::http::api::consoles::Consoles;
-use crate::http::api::vitals::{Attention, Severity};
 use crate::http::node::Node;
 use crate::metadata::{BrokerRegistration, Image, Partition, Topic};
 use crate::topic_config::{self, TopicConfigKey};
 use crate::types::NodeId;
-
-/// The most topics with problems that are named one by one.
-const MAX_NAMED: usize = 5;
 
 /// An overview of the cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
@@ -120,9 +117,7 @@ pub(super) async fn show(State(node): State<Arc<Node>>) -> Json<ClusterView> {
 /// Builds the overview from the given metadata and controller.
 pub(super) fn view(node: &Node, image: &Image, controller: ControllerView) -> ClusterView {
     let defaults = Arc::clone(&node.live.at(image).topic_defaults);
-    let (counts, about_metadata) = examine(image, &defaults, controller);
-    let mut attention = node.vitals.attention();
-    attention.extend(about_metadata);
+    let (counts, mut attention) = examine(image, &defaults, controller, node.vitals.attention());
     attention.extend(about_certificates(node));
     ClusterView {
         cluster_id: image.cluster_id.as_deref().map(str::to_owned),
@@ -153,7 +148,7 @@ fn about_certificates(node: &Node) -> impl Iterator<Item = Attention> {
         let sentence = certificates::warning(&listener, times, now_s)?;
         let is_harmless = times.are_good(now_s) && times.unused.is_none();
         let severity = if is_harmless { Severity::Warning } else { Severity::Error };
-        Some(Attention { severity, topic: None, sentence })
+        Some(Attention::new(severity, sentence))
     })
 }
 
@@ -180,15 +175,18 @@ pub(super) fn count(topic: &Topic, min_isr: usize) -> PartitionCounts {
     }
 }
 
+/// `vitals` are the problems that the metadata does not show.
 fn examine(
     image: &Image,
     defaults: &BTreeMap<String, String>,
     controller: ControllerView,
+    vitals: Vec<Attention>,
 ) -> (PartitionCounts, Vec<Attention>) {
     let min_isr_key = topic_config::key("min.insync.replicas");
     let mut counts = PartitionCounts::default();
     let mut about_topics = Vec::new();
     for topic in image.topics.values() {
+        let topic: &Topic = topic;
         let of_topic = count(topic, min_isr(min_isr_key, topic, defaults));
         counts.total += of_topic.total;
         counts.under_replicated += of_topic.under_replicated;
@@ -196,31 +194,16 @@ fn examine(
         counts.offline += of_topic.offline;
         counts.not_preferred += of_topic.not_preferred;
         counts.reassigned += of_topic.reassigned;
-        about_topics.extend(about_topic(topic, of_topic));
+        about_topics.extend(about_topic(topic, of_topic).map(|about| (topic, about)));
     }
-    about_topics.sort_by_key(|it: &Attention| it.severity);
-    if about_topics.len() > MAX_NAMED {
-        let more = about_topics.len() - MAX_NAMED;
-        let severity = about_topics[MAX_NAMED].severity;
-        about_topics.truncate(MAX_NAMED);
-        about_topics.push(Attention {
-            severity,
-            topic: None,
-            sentence: format!("{more} more topics have partitions that need attention."),
-        });
-    }
-    // Causes come before their effects.
-    let no_controller = controller.node_id.is_none().then(|| Attention {
-        severity: Severity::Error,
-        topic: None,
-        sentence:
-            "No active controller is known: nothing can be changed, and leaders that fail are \
-                   not replaced. Start controllers until a majority runs."
-                .to_owned(),
+    let no_controller = controller.node_id.is_none().then(|| {
+        let sentence = "No active controller is known: nothing can be changed, and leaders that fail \
+                        are not replaced. Start controllers until a majority runs.";
+        Attention::new(Severity::Error, sentence.to_owned())
     });
     let about_brokers = image.brokers.values().filter_map(|broker| about_broker(broker));
-    let attention = no_controller.into_iter().chain(about_brokers).chain(about_topics);
-    (counts, attention.collect())
+    let causes = vitals.into_iter().chain(no_controller).chain(about_brokers);
+    (counts, with_effects(image, causes.collect(), about_topics))
 }
 
 fn min_isr(
@@ -304,7 +287,10 @@ fn about_topic(topic: &Topic, counts: PartitionCounts) -> Option<Attention> {
     } else {
         return None;
     };
-    Some(Attention { severity, topic: Some(topic.name.as_str().to_owned()), sentence })
+    Some(Attention {
+        topic: Some(topic.name.as_str().to_owned()),
+        ..Attention::new(severity, sentence)
+    })
 }
 
 fn about_broker(broker: &BrokerRegistration) -> Option<Attention> {
@@ -325,36 +311,77 @@ fn about_broker(broker: &BrokerRegistration) -> Option<Attention> {
         }
         BrokerStanding::Up => return None,
     };
-    Some(Attention { severity: Severity::Warning, topic: None, sentence })
+    Some(Attention::of_broker(node, sentence))
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::broker::tests::world::{image, topic_id};
+    use crate::broker::tests::world::image;
     use crate::metadata::{Cause, MetadataRecord};
     use crate::types::{PartitionEpoch, PartitionId};
 
     /// A cluster with `t-0`, whose replicas are 1, 2 and 3. Those in `isr` are in sync.
     fn with(leader: Option<i32>, isr: &[i32]) -> Image {
-        let mut image = Image::clone(&image(&[("t", &[1])]));
+        with_topics(&[("t", leader, isr)])
+    }
+
+    /// The same with several topics.
+    fn with_topics(topics: &[(&str, Option<i32>, &[i32])]) -> Image {
+        let created: Vec<(&str, &[i32])> = topics.iter().map(|it| (it.0, &[1][..])).collect();
+        let mut image = Image::clone(&image(&created));
         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
-        let mut state =
-            Partition::clone(image.topic("t").unwrap().partition(PartitionId(0)).unwrap());
-        state.replicas = nodes(&[1, 2, 3]);
-        state.directories = vec![state.directories[0]; 3];
-        state.isr = nodes(isr);
-        state.leader = leader.map(NodeId);
-        state.partition_epoch = PartitionEpoch(state.partition_epoch.0 + 1);
-        let record = MetadataRecord::Partition {
-            topic_id: topic_id(0),
-            partition: PartitionId(0),
-            state: Arc::new(state),
-            cause: Cause::Created,
-        };
-        image.apply(&record).unwrap();
+        for (name, leader, isr) in topics {
+            let topic = image.topic(name).unwrap();
+            let mut state = Partition::clone(topic.partition(PartitionId(0)).unwrap());
+            state.replicas = nodes(&[1, 2, 3]);
+            state.directories = vec![state.directories[0]; 3];
+            state.isr = nodes(isr);
+            state.leader = leader.map(NodeId);
+            state.partition_epoch = PartitionEpoch(state.partition_epoch.0 + 1);
+            let record = MetadataRecord::Partition {
+                topic_id: topic.id,
+                partition: PartitionId(0),
+                state: Arc::new(state),
+                cause: Cause::Created,
+            };
+            image.apply(&record).unwrap();
+        }
         image
+    }
+
+    #[test]
+    fn topics_that_only_lack_a_troubled_broker_are_its_effects() {
+        let controller = ControllerView { node_id: Some(1), term: 1 };
+        let many = ["a", "b", "c", "d", "e", "f", "g", "h"].map(|it| (it, Some(1), &[1, 2][..]));
+        let full = Attention::of_broker(NodeId(2), "Broker 2 is full".to_owned());
+        let alone = |name| (name, Some(1), &[1][..]);
+        // Broker 3 is fenced in all cases.
+        for (topics, vitals, causes, effects) in [
+            (many.to_vec(), None, vec!["Broker 3"], vec![vec![3]; 6]),
+            (vec![("a", None, &[][..])], None, vec!["Broker 3"], vec![vec![3]]),
+            (vec![alone("a"), many[1]], None, vec!["Broker 3", "of a "], vec![vec![3]]),
+            (vec![alone("a")], Some(full), vec!["is full", "Broker 3"], vec![vec![2, 3]]),
+            (
+                vec![alone("a"), alone("b")],
+                None,
+                vec!["Broker 3", "Broker 2 is in service, but its replicas of 2 topics"],
+                vec![vec![2, 3]; 2],
+            ),
+        ] {
+            let (image, vitals) = (with_topics(&topics), vitals.into_iter().collect());
+            let (_, all) = examine(&image, &BTreeMap::new(), controller, vitals);
+            let (own, following): (Vec<_>, Vec<_>) =
+                all.iter().partition(|it| it.caused_by.is_empty());
+            assert_eq!(own.len(), causes.len(), "{all:#?}");
+            assert!(
+                own.iter().zip(causes).all(|(it, part)| it.sentence.contains(part)),
+                "{all:#?}"
+            );
+            let found: Vec<_> = following.iter().map(|it| it.caused_by.clone()).collect();
+            assert_eq!(found, effects, "{all:#?}");
+        }
     }
 
     #[test]
@@ -370,7 +397,7 @@ mod tests {
             (None, &[], known, vec!["Broker 3", "of t "], [1, 1, 1, 0]),
             (Some(1), &[1, 2], unknown, vec!["controller", "Broker 3", "of t "], [1, 0, 0, 0]),
         ] {
-            let (it, attention) = examine(&with(leader, isr), &defaults, controller);
+            let (it, attention) = examine(&with(leader, isr), &defaults, controller, Vec::new());
             assert_eq!(attention.len(), subjects.len(), "{attention:?}");
             for (found, subject) in attention.iter().zip(subjects) {
                 assert!(found.sentence.contains(subject), "{leader:?} {isr:?}: {attention:?}");

@@ -1,6 +1,7 @@
 //! The API behind the console, one file per resource.
 //!
-//! - `cluster`: an overview with everything that needs attention; `vitals`: problems that the
+//! - `cluster`: an overview with everything that needs attention; `attention`: which problems follow
+//!   from others; `vitals`: problems that the
 //!   metadata does not show, which `check` looks for; `consoles`: the addresses of other nodes' consoles
 //! - `topics`: lists, creates, deletes and extends topics. `topic`: one topic with its partitions.
 //!   `purge`: empties a topic. `copies`: copies a topic; `copier`: copies its records; `copy_list`:
@@ -22,6 +23,7 @@
 //! - `events`: a stream of changes in the cluster
 
 pub(super) mod age;
+mod attention;
 mod brokers;
 mod check;
 mod cluster;

@@ -1,14 +1,14 @@
 //! Problems that the metadata does not show: controllers that do not answer, disks that are nearly
-//! full.
+//! full, clocks that are wrong.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serde::Serialize;
-use utoipa::ToSchema;
 
 use crate::client::log_sizes::LogSizes;
+use crate::controller::clocks::{AheadMs, WRONG_CLOCK_ADVICE};
+use crate::http::api::attention::{Attention, Severity};
 use crate::log::kept_bytes;
 use crate::protocol::messages::describe_quorum::ReplicaState;
 use crate::types::{Monotonic, NodeId};
@@ -20,26 +20,8 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const SILENCE_MS: i64 = 10_000;
 /// A disk with less free space than this percentage is nearly full.
 const ROOM_PERCENT: u64 = 5;
-
-/// A problem that needs attention.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub(super) struct Attention {
-    pub severity: Severity,
-    /// The topic with the problem; null if it concerns a broker, the controller or many topics.
-    pub topic: Option<String>,
-    /// The problem and its consequences.
-    pub sentence: String,
-}
-
-/// The severity of a problem.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Severity {
-    /// Something does not work.
-    Error,
-    /// Everything works, but one more failure may change that.
-    Warning,
-}
+/// Brokers whose times differ by this much have different clocks: a time may be some seconds old.
+const WRONG_CLOCK_MS: u64 = 30_000;
 
 /// The result of the last check.
 #[derive(Debug, Default)]
@@ -84,19 +66,27 @@ impl Vitals {
         voters: &[ReplicaState],
         fenced: &BTreeSet<NodeId>,
         sizes: &LogSizes,
+        clocks_ms: &BTreeMap<NodeId, i64>,
     ) {
-        self.0.lock().take(voters, fenced, sizes);
+        self.0.lock().take(voters, fenced, sizes, wrong_clocks(clocks_ms));
     }
 }
 
 impl Seen {
-    fn take(&mut self, voters: &[ReplicaState], fenced: &BTreeSet<NodeId>, sizes: &LogSizes) {
+    fn take(
+        &mut self,
+        voters: &[ReplicaState],
+        fenced: &BTreeSet<NodeId>,
+        sizes: &LogSizes,
+        clocks: Vec<Attention>,
+    ) {
         let mut attention = self.silent_controllers(voters, fenced);
+        attention.extend(clocks);
         attention.extend(sizes.disks().filter_map(|(node, disk)| {
             let path = &disk.path;
             if disk.usable_bytes < kept_bytes(disk.total_bytes) {
                 let free_mb = disk.usable_bytes as f64 / 1e6;
-                return Some(warning(format!(
+                return Some(Attention::of_broker(node, format!(
                     "Broker {node} is full: it has {free_mb:.1} MB left for {path} and takes no records there. \
                      Others lead what they have, too. Delete records or topics, shorten retention or add room."
                 )));
@@ -150,8 +140,27 @@ impl Seen {
     }
 }
 
+/// Finds the brokers whose clocks differ from the one that most agree with. Of equally many, the
+/// later time counts: clocks that stood still or were reset are behind.
+fn wrong_clocks(clocks_ms: &BTreeMap<NodeId, i64>) -> Vec<Attention> {
+    let agrees = |one: i64, other: i64| one.abs_diff(other) < WRONG_CLOCK_MS;
+    let followers = |time: i64| clocks_ms.values().filter(|other| agrees(time, **other)).count();
+    let common = clocks_ms.iter().max_by_key(|(_, time)| (followers(**time), **time));
+    let Some((witness, &common)) = common else { return Vec::new() };
+    let others = match followers(common) {
+        1 => format!("that of broker {witness}"),
+        _ => "those of the others".to_owned(),
+    };
+    let wrong = clocks_ms.iter().filter(|(_, time)| !agrees(common, **time));
+    let warnings = wrong.map(|(node, time)| {
+        let ahead = AheadMs(time.saturating_sub(common));
+        warning(format!("The clock of broker {node} is {ahead} {others}. {WRONG_CLOCK_ADVICE}."))
+    });
+    warnings.collect()
+}
+
 fn warning(sentence: String) -> Attention {
-    Attention { severity: Severity::Warning, topic: None, sentence }
+    Attention::new(Severity::Warning, sentence)
 }
 
 #[cfg(test)]
@@ -181,7 +190,7 @@ mod tests {
             ([-1, -1, -1], None, None),
         ] {
             let fenced = fenced.into_iter().map(NodeId).collect();
-            seen.take(&voters(heard), &fenced, &LogSizes::default());
+            seen.take(&voters(heard), &fenced, &LogSizes::default(), Vec::new());
             let found = seen.attention.first().map(|it| it.sentence.as_str());
             assert_eq!(found.is_some(), expected.is_some(), "{heard:?}: {found:?}");
             assert!(
@@ -189,8 +198,27 @@ mod tests {
                 "{found:?}"
             );
         }
-        seen.take(&[], &BTreeSet::new(), &LogSizes::default());
+        seen.take(&[], &BTreeSet::new(), &LogSizes::default(), Vec::new());
         assert!(seen.attention.is_empty(), "nobody tells");
+    }
+
+    #[test]
+    fn clock_that_differs_from_most_others_is_reported() {
+        const NOW: i64 = 1_800_000_000_000;
+        const HOUR: i64 = 3_600_000;
+        for (times, expected) in [
+            (&[][..], None),
+            (&[NOW, NOW - 10_000, NOW], None),
+            (&[NOW - 2 * HOUR, NOW, NOW], Some("1 is 2 h 0 min behind those of the others.")),
+            (&[NOW, NOW, NOW + HOUR], Some("3 is 1 h 0 min ahead of those of the others.")),
+            (&[NOW, NOW - 2 * HOUR], Some("2 is 2 h 0 min behind that of broker 1.")),
+        ] {
+            let found = wrong_clocks(&(1..).map(NodeId).zip(times.iter().copied()).collect());
+            assert_eq!(found.len(), usize::from(expected.is_some()), "{found:?}");
+            for (found, expected) in found.iter().zip(expected) {
+                assert!(found.sentence.contains(expected), "{found:?}");
+            }
+        }
     }
 
     #[test]
@@ -204,7 +232,7 @@ mod tests {
             (60 << 30, 3, None),
         ] {
             let disk = Disk { path: "/data".to_owned(), total_bytes: 1000 << 30, usable_bytes };
-            seen.take(&[], &BTreeSet::new(), &LogSizes::of_disk(NodeId(2), disk));
+            seen.take(&[], &BTreeSet::new(), &LogSizes::of_disk(NodeId(2), disk), Vec::new());
             assert_eq!(seen.version, version, "{usable_bytes}");
             let sentence = seen.attention.first().map(|it| it.sentence.as_str());
             assert_eq!(sentence.is_some(), said.is_some(), "{sentence:?}");

@@ -80,8 +80,9 @@ function heading(cluster) {
     ];
   }
   const worst = attention.some((one) => one.severity === 'error') ? 'bad' : attention.length ? 'warn' : 'good';
-  const sentence = attention.length
-    ? `${plural(attention.length, 'thing needs', 'things need')} attention`
+  const problems = withEffects(attention);
+  const sentence = problems.length
+    ? `${plural(problems.length, 'thing needs', 'things need')} attention`
     : 'All is well';
   return [
     h(`h1.state.${worst}`, null, sentence),
@@ -89,10 +90,26 @@ function heading(cluster) {
       `${up} of ${plural(brokers.length, 'broker')} up, ${plural(topics, 'topic')}, ${plural(total, 'partition')}. `,
       controller.node_id == null ? 'No controller' : `Controller: node ${controller.node_id}`,
       `, term ${count(controller.term)}. Ottla ${cluster.version}.`),
-    attention.length > 0 && h('ul.attention', { 'aria-live': 'polite' }, attention.map((one) =>
-      h('li', { key: one.topic ?? one.sentence, class: one.severity }, linked(one.sentence, one.topic, one.topic)))),
+    problems.length > 0 && h('ul.attention', { 'aria-live': 'polite' }, problems.map(problem)),
     topics === 0 && noTopics(),
   ];
+}
+
+/** The problems of their own, each with what follows from it. What has several causes stands below the last. */
+function withEffects(attention) {
+  const problems = attention.filter((one) => !one.caused_by?.length).map((one) => ({ ...one, effects: [] }));
+  for (const effect of attention.filter((one) => one.caused_by?.length)) {
+    problems.findLast((one) => effect.caused_by.includes(one.node_id))?.effects.push(effect);
+  }
+  return problems;
+}
+
+/** A cause is as bad as the worst that follows from it. */
+function problem({ severity, topic, sentence, effects = [] }) {
+  const isBad = effects.some((effect) => effect.severity === 'error');
+  return h('li', { key: topic ?? sentence, class: isBad ? 'error' : severity },
+    h('span', null, linked(sentence, topic, topic)),
+    effects.length > 0 && h('ul', { 'aria-label': 'What follows from it' }, effects.map(problem)));
 }
 
 /** Partitions by health: what is well is one bar, what is not is a number that leads to the topics. */

@@ -39,5 +39,5 @@ export function linked(text, topic, name) {
 /** Failures stand out by a line at the side; what follows a plan does not. */
 function tone({ sentence: text }) {
   if (/→ none|unclean|has failed/.test(text)) return 'bad';
-  return /out of service|left the ISR|connection|last heard|died/.test(text) ? 'warn' : '';
+  return /out of service|left the ISR|connection|last heard|died|is throttled/.test(text) ? 'warn' : '';
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::metadata::features::{
     ACCESS_IS_STORED, BALANCE_IS_STORED, FEATURE_EVENTS_ARE_STORED, OLDEST_METADATA_LEVEL,
 };
-use crate::metadata::timeline::InBurst;
+use crate::metadata::timeline::{InBurst, voters};
 use crate::metadata::{Cause, ConfigResource};
 use crate::types::{LeaderEpoch, NodeId, PartitionId, TimestampMs, TopicName, TopicPartition};
 
@@ -116,7 +116,8 @@ pub enum Fact {
         /// The new level.
         to: i16,
     },
-    /// Who may connect or do what changed, or somebody was refused something.
+    /// Who may connect or do what changed, or a node has given notice of something: a refusal, a
+    /// throttled client, a change of the voters.
     Access {
         /// In words.
         change: String,
@@ -215,6 +216,7 @@ impl Event {
             Fact::Isr { .. } => "isr",
             Fact::Config { .. } => "config",
             Fact::Feature { .. } => "feature",
+            Fact::Access { change } if voters::is_about_controller(change) => "controller",
             Fact::Access { .. } => "access",
             Fact::Replicas { .. } => "replicas",
             Fact::Balance { .. } => "balance",

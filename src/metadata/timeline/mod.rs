@@ -2,7 +2,7 @@
 //! same on every node.
 //!
 //! - `event`: the facts of an event; `sentence`: the same in words, and `access` for who may do what
-//! - `balance`: what the cluster does to balance and heal itself
+//! - `balance`: what the cluster does to balance and heal itself; `voters`: changes of the quorum
 //! - `observe`: finds the events in an entry's records; `burst`: joins the many like changes of one
 //!   client
 //! - `keep`: drops old events
@@ -24,6 +24,7 @@ mod sentence;
 mod stored;
 #[cfg(test)]
 mod tests;
+mod voters;
 
 use std::sync::Arc;
 
@@ -34,6 +35,7 @@ pub use burst::{Burst, InBurst};
 pub use event::{BrokerChange, Event, Fact, Touched, Whose};
 pub(super) use observe::Observed;
 pub use query::{Existence, TimelinePage, TimelineQuery};
+pub use voters::{Voters, lost_vote, voter_changes};
 
 use crate::metadata::Cause;
 use crate::types::{NodeId, TimestampMs, TopicName};
@@ -116,14 +118,19 @@ impl Timeline {
         occasion: &Occasion,
         term: u64,
     ) -> bool {
-        let mut news = Vec::new();
+        let mut news = observed.into_news();
         let before = self.controller.replace((occasion.controller, term));
         if before.is_none_or(|(_, known)| known != term) {
             let from = before.map(|(node, _)| node);
             let fact = Fact::Controller { from, to: occasion.controller, term };
-            news.push(News { cause: None, fact, touched: Vec::new() });
+            let has_lost_vote = |news: &News| match (&news.fact, from) {
+                (Fact::Access { change }, Some(from)) => voters::is_lost_vote(change, from),
+                _ => false,
+            };
+            // The nearest cause that all releases can read in a snapshot.
+            let cause = news.iter().any(has_lost_vote).then_some(Cause::ConfigChanged);
+            news.insert(0, News { cause, fact, touched: Vec::new() });
         }
-        news.extend(observed.into_news());
         let is_any = !news.is_empty();
         for News { cause, fact, touched } in news {
             let newest = self.newest_first().next().map_or(0, |event| event.id);

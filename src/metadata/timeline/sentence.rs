@@ -123,6 +123,9 @@ impl Event {
             Some(from) if from == to => write!(f, "controller: {to} elected again, in term {term}"),
             Some(from) => {
                 write!(f, "controller: {from} → {to}, in term {term}")?;
+                if self.cause == Some(Cause::ConfigChanged) {
+                    return write!(f, ", as controller {from} has given up its vote");
+                }
                 // Nobody is elected while a majority hears the former controller.
                 let Some(since) = self.since else {
                     return write!(f, ", as controller {from} was not heard any more");

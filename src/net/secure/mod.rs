@@ -4,12 +4,13 @@
 //! - [`sessions`]: the server's side of SASL, at the beginning and again later (KIP-368)
 //! - [`network`]: a [`crate::net::Network`] whose connections are secured
 //! - `sign_in`: the client's side of SASL; `renewing`: a connection that signs in again by itself;
-//!   `boundary`: where its frames end
+//!   `boundary`: where its frames end; `issuer`: where it gets bearer tokens
 //! - [`tls`]: the configurations of both sides, from key stores; `trust`: which certificates are
-//!   believed
+//!   believed; `version1`: those of version 1
 
 mod boundary;
 pub mod entrance;
+mod issuer;
 pub mod network;
 mod renewing;
 pub mod sessions;
@@ -18,6 +19,7 @@ mod sign_in;
 mod tests;
 pub mod tls;
 mod trust;
+mod version1;
 
 pub use entrance::{Entrance, SharedEntrance};
 pub use network::{ClientSecurity, Dialer, SecureNetwork, explained};

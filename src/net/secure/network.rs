@@ -7,11 +7,13 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 
+use crate::net::secure::issuer::TokenCache;
 use crate::net::secure::renewing::{Renewal, Renewing};
 use crate::net::secure::sign_in::sign_in;
 use crate::net::secure::tls::{ClientTls, TlsError};
 use crate::net::secure::trust::fault;
 use crate::net::transport::{BoxStream, HostPort, Listener, Network};
+use crate::security::jaas::JaasConfig;
 use crate::security::sasl::client::Credential;
 use crate::security::sasl::settings::SignIn;
 use crate::security::tls::TlsSettings;
@@ -33,6 +35,14 @@ impl ClientSecurity {
     /// # Errors
     /// A setting is missing or wrong.
     pub fn read(settings: Settings<'_>) -> Result<Self, SettingFault> {
+        Self::read_with(settings, &[])
+    }
+
+    /// The same with the login modules of the client's JAAS file.
+    ///
+    /// # Errors
+    /// A setting is missing or wrong.
+    pub fn read_with(settings: Settings<'_>, modules: &[JaasConfig]) -> Result<Self, SettingFault> {
         let key = "security.protocol";
         let name = settings(key).unwrap_or_else(|| "PLAINTEXT".to_owned());
         let protocol = SecurityProtocol::from_name(name.trim()).ok_or_else(|| {
@@ -41,7 +51,7 @@ impl ClientSecurity {
         })?;
         Ok(Self {
             tls: protocol.has_tls().then(|| TlsSettings::read(settings)).transpose()?,
-            sign_in: protocol.has_sasl().then(|| SignIn::read(settings)).transpose()?,
+            sign_in: protocol.has_sasl().then(|| SignIn::read(settings, modules)).transpose()?,
         })
     }
 }
@@ -51,6 +61,7 @@ impl ClientSecurity {
 pub struct Dialer {
     made_of: ClientSecurity,
     tls: Option<ClientTls>,
+    token: Arc<TokenCache>,
 }
 
 impl Dialer {
@@ -74,7 +85,7 @@ impl Dialer {
     ) -> Result<Dialer, TlsError> {
         let load = |settings| ClientTls::load_after(present.tls.as_ref(), settings, now_s);
         let tls = security.tls.as_ref().map(load).transpose()?;
-        Ok(Dialer { made_of: security.clone(), tls })
+        Ok(Dialer { made_of: security.clone(), tls, token: Arc::default() })
     }
 
     /// True if it was made of the same settings, and nothing would change if their stores were read
@@ -91,13 +102,20 @@ impl Dialer {
     }
 
     /// Returns what the client signs in with, if it does.
-    fn credential(&self) -> io::Result<Option<Credential>> {
+    async fn credential(
+        &self,
+        network: &dyn Network,
+        random: &dyn Random,
+    ) -> io::Result<Option<Credential>> {
         Ok(match &self.made_of.sign_in {
             None => None,
             Some(SignIn::With(credential)) => Some(credential.clone()),
             Some(SignIn::TokenFile(path)) => {
                 let token = read_text(path).map_err(io::Error::other)?;
                 Some(Credential::Token(token.trim().to_owned()))
+            }
+            Some(SignIn::Issuer(request)) => {
+                Some(Credential::Token(self.token.token(request, network, random).await?))
             }
         })
     }
@@ -170,10 +188,14 @@ impl SecureNetwork {
     /// settings have another user or mechanism by then.
     fn renewal(&self, address: &HostPort, first: Credential) -> Renewal {
         let (choose, address) = (Arc::clone(&self.choose), address.clone());
-        Arc::new(move || {
-            let present = choose(&address).credential()?;
-            let present = present.filter(|present| present.may_replace(&first));
-            Ok(present.unwrap_or_else(|| first.clone()))
+        let (inner, random) = (Arc::clone(&self.inner), Arc::clone(&self.random));
+        Arc::new(move || -> BoxFuture<'static, io::Result<Credential>> {
+            let (dialer, first) = (choose(&address), first.clone());
+            let (inner, random) = (Arc::clone(&inner), Arc::clone(&random));
+            Box::pin(async move {
+                let present = dialer.credential(&*inner, &*random).await?;
+                Ok(present.filter(|present| present.may_replace(&first)).unwrap_or(first))
+            })
         })
     }
 }
@@ -192,7 +214,8 @@ impl Network for SecureNetwork {
             if let Some(tls) = &dialer.tls {
                 stream = tls.connect(stream, address).await.map_err(explained)?;
             }
-            let Some(credential) = dialer.credential()? else { return Ok(stream) };
+            let credential = dialer.credential(&*self.inner, &*self.random).await?;
+            let Some(credential) = credential else { return Ok(stream) };
             let session = sign_in(&mut stream, &credential, &*self.random).await?;
             let Some(lasts) = session else { return Ok(stream) };
             let (renewal, random) = (self.renewal(address, credential), Arc::clone(&self.random));

@@ -35,7 +35,7 @@ const DUE_SPREAD_PERCENT: u64 = 10;
 pub struct SessionOver(String);
 
 /// Finds the credential for the next sign-in.
-pub type Renewal = Arc<dyn Fn() -> io::Result<Credential> + Send + Sync>;
+pub type Renewal = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Credential>> + Send + Sync>;
 
 /// A connection whose client has signed in.
 pub struct Renewing {
@@ -121,7 +121,7 @@ impl Renewing {
         let (renewal, random) = (Arc::clone(&self.renewal), Arc::clone(&self.random));
         let (passing, received) = (Arc::clone(&self.passing), self.received);
         self.state = State::SigningIn(Box::pin(async move {
-            let credential = renewal()?;
+            let credential = renewal().await?;
             let lasts =
                 sign_in_again(&mut stream, &credential, &*random, received, &passing).await?;
             Ok((stream, lasts))

@@ -2,7 +2,9 @@
 //! told.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod issuer;
 mod renewing;
+mod version1;
 
 use std::collections::BTreeMap;
 use std::io;

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::client::WebPkiServerVerifier;
-use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::net::secure::trust::{ClientVerifier, ServerVerifier, Trusted};
+use crate::net::secure::version1;
 use crate::net::transport::{BoxStream, HostPort};
 use crate::security::certificate::{self, Validity};
 use crate::security::keystore::{
@@ -145,6 +147,7 @@ impl ServerTls {
         let own = Own::new(stored, present.map(|present| &present.own), now_s);
         let trusted = trusted(settings, &stores)?;
         let provider = provider(&settings.cipher_suites)?;
+        let shown = certified(&own.entry, settings, &provider)?;
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&versions(settings))?;
         let builder = match client_auth_value(settings.client_auth) {
@@ -161,8 +164,7 @@ impl ServerTls {
                 builder.with_client_cert_verifier(Arc::new(judge))
             }
         };
-        let (chain, key) = certified(&own.entry);
-        let config = builder.with_single_cert(chain, key)?;
+        let config = builder.with_cert_resolver(shown);
         Ok(ServerTls {
             mapping_rules: settings.mapping_rules.clone(),
             acceptor: TlsAcceptor::from(Arc::new(config)),
@@ -260,7 +262,7 @@ impl ClientTls {
             trusted: Trusted(trusted),
             verifies_host_names: settings.verifies_host_names,
         };
-        let builder = ClientConfig::builder_with_provider(provider)
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&versions(settings))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(judge));
@@ -268,8 +270,7 @@ impl ClientTls {
         let own = own_key(settings, &stores)?.map(|stored| Own::new(stored, present, now_s));
         let config = match &own {
             Some(own) => {
-                let (chain, key) = certified(&own.entry);
-                builder.with_client_auth_cert(chain, key)?
+                builder.with_client_cert_resolver(certified(&own.entry, settings, &provider)?)
             }
             None => builder.with_no_client_auth(),
         };
@@ -313,9 +314,28 @@ fn roots(trusted: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
     Arc::new(roots)
 }
 
-fn certified(entry: &KeyEntry) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
-    let chain = entry.chain.iter().cloned().map(CertificateDer::from).collect();
-    (chain, PrivatePkcs8KeyDer::from(entry.key.clone()).into())
+/// Returns what the other side is shown, if the key belongs to its certificate.
+fn certified(
+    entry: &KeyEntry,
+    settings: &TlsSettings,
+    provider: &CryptoProvider,
+) -> Result<Arc<SingleCertAndKey>, TlsError> {
+    let in_store = |error| TlsError::Store {
+        place: settings.key_store.as_ref().map(place).unwrap_or_default(),
+        error,
+    };
+    let key = PrivatePkcs8KeyDer::from(entry.key.clone());
+    let key = provider.key_provider.load_private_key(key.into());
+    let key = key.map_err(|_| in_store(KeyStoreError::UnsupportedKey))?;
+    let chain: Vec<_> = entry.chain.iter().cloned().map(CertificateDer::from).collect();
+    let readable = chain.iter().map(|it| version1::readable(it).into_owned()).collect();
+    match CertifiedKey::new(readable, Arc::clone(&key)).keys_match() {
+        Ok(()) => Ok(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key)))),
+        Err(rustls::Error::InconsistentKeys(_)) => {
+            Err(in_store(KeyStoreError::NoCertificateForKey))
+        }
+        Err(other) => Err(other.into()),
+    }
 }
 
 fn versions(settings: &TlsSettings) -> Vec<&'static SupportedProtocolVersion> {
@@ -327,9 +347,8 @@ fn versions(settings: &TlsSettings) -> Vec<&'static SupportedProtocolVersion> {
 }
 
 /// Returns the cryptography, with only those cipher suites. Java names them without the version.
-#[allow(deprecated)] // It warns that ring has no post-quantum algorithms.
 fn provider(names: &[String]) -> Result<Arc<CryptoProvider>, TlsError> {
-    let mut provider = ring::default_provider();
+    let mut provider = version1::provider();
     if !names.is_empty() {
         let name = |suite: &rustls::SupportedCipherSuite| {
             format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")

@@ -1,9 +1,9 @@
 //! Which certificates are believed.
 //!
-//! Java is milder than the standard in three ways on which Kafka's users rely. A certificate that
+//! Java is milder than the standard in four ways on which Kafka's users rely. A certificate that
 //! stands in the trust store itself is believed, even if it is marked as an authority's. A
 //! certificate without alternative names may have the host in its common name. And the host's name
-//! need not be checked at all.
+//! need not be checked at all. The fourth is that certificates of version 1 are read: see `version1`.
 
 use std::sync::Arc;
 
@@ -14,6 +14,7 @@ use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
+use crate::net::secure::version1::{authorities, readable};
 use crate::security::certificate;
 
 /// The certificates in a trust store.
@@ -65,6 +66,11 @@ pub fn fault(why: &CertificateError) -> String {
             "its certificate is not trusted: add its authority to ssl.truststore.location"
                 .to_owned()
         }
+        Fault::UnsupportedSignatureAlgorithmContext { .. } => {
+            "its certificate is signed in a way that is not accepted, such as by SHA-1: sign it anew, \
+             with `openssl x509 -req -sha256`"
+                .to_owned()
+        }
         other => format!("its certificate is not accepted: {other:?}"),
     }
 }
@@ -86,7 +92,8 @@ impl ServerVerifier {
         if !self.verifies_host_names {
             return Ok(());
         }
-        match verify_server_name(&ParsedCertificate::try_from(end_entity)?, name) {
+        let shown = readable(end_entity);
+        match verify_server_name(&ParsedCertificate::try_from(&shown)?, name) {
             Err(error) if is_about_name(&error) && has_common_name(end_entity, name, &error) => {
                 Ok(())
             }
@@ -111,10 +118,20 @@ fn has_common_name(end_entity: &CertificateDer<'_>, name: &ServerName<'_>, error
         Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. })
             if !presented.is_empty()
     );
-    let host = name.to_str();
     let subject = certificate::facts(end_entity).map(|facts| facts.subject).unwrap_or_default();
     let mut common_names = subject.split(',').filter_map(|part| part.strip_prefix("CN="));
-    !has_others && common_names.any(|common| common.eq_ignore_ascii_case(&host))
+    !has_others && common_names.any(|common| fits(common, name))
+}
+
+/// A star stands for the first label of a name, below a domain that has at least two.
+fn fits(common_name: &str, name: &ServerName<'_>) -> bool {
+    let host = name.to_str();
+    match (common_name.strip_prefix("*."), name) {
+        (Some(domain), ServerName::DnsName(_)) if domain.contains('.') => {
+            host.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain))
+        }
+        _ => common_name.eq_ignore_ascii_case(&host),
+    }
 }
 
 impl ServerCertVerifier for ServerVerifier {
@@ -127,8 +144,8 @@ impl ServerCertVerifier for ServerVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let verified = self.standard.verify_server_cert(
-            end_entity,
-            intermediates,
+            &readable(end_entity),
+            &authorities(intermediates),
             server_name,
             ocsp_response,
             now,
@@ -149,7 +166,7 @@ impl ServerCertVerifier for ServerVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.standard.verify_tls12_signature(message, cert, dss)
+        self.standard.verify_tls12_signature(message, &readable(cert), dss)
     }
 
     fn verify_tls13_signature(
@@ -158,7 +175,7 @@ impl ServerCertVerifier for ServerVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.standard.verify_tls13_signature(message, cert, dss)
+        self.standard.verify_tls13_signature(message, &readable(cert), dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -192,7 +209,8 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        match self.standard.verify_client_cert(end_entity, intermediates, now) {
+        let (shown, intermediates) = (readable(end_entity), authorities(intermediates));
+        match self.standard.verify_client_cert(&shown, &intermediates, now) {
             Ok(verified) => Ok(verified),
             Err(error) => {
                 self.trusted.forgive(error, end_entity, now)?;
@@ -207,7 +225,7 @@ impl ClientCertVerifier for ClientVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.standard.verify_tls12_signature(message, cert, dss)
+        self.standard.verify_tls12_signature(message, &readable(cert), dss)
     }
 
     fn verify_tls13_signature(
@@ -216,7 +234,7 @@ impl ClientCertVerifier for ClientVerifier {
         cert: &CertificateDer<'_>,
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.standard.verify_tls13_signature(message, cert, dss)
+        self.standard.verify_tls13_signature(message, &readable(cert), dss)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

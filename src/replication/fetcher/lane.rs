@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 
 use super::Peers;
+use super::link::Link;
 use super::request::{
     Limits, OLDEST_FETCH, PartitionFetch, Portion, bounds_requests, fetch_request, listed_offset,
 };
@@ -15,6 +16,9 @@ use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
 use crate::types::{ErrorCode, Monotonic, NodeId, Offset};
 
+/// Keeps the factor from overflowing. `replica.socket.timeout.ms` ends a fetch long before.
+const MOST_DOUBLINGS: u32 = 20;
+
 /// The reason why a fetch failed as a whole.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FetchError {
@@ -22,6 +26,8 @@ pub(super) enum FetchError {
     NoAddress(NodeId),
     #[error("it serves Fetch up to version {0} only")]
     TooOld(i16),
+    #[error("nothing has come from it for {0:?}")]
+    Silent(Duration),
     #[error(transparent)]
     Client(#[from] ClientError),
 }
@@ -33,15 +39,17 @@ impl FetchError {
             FetchError::Client(error) => {
                 matches!(error, ClientError::Refused { .. } | ClientError::Closed { .. })
             }
-            FetchError::NoAddress(_) | FetchError::TooOld(_) => false,
+            FetchError::NoAddress(_) | FetchError::TooOld(_) | FetchError::Silent(_) => false,
         }
     }
 }
 
 /// The response to a fetch, and its connection if it can be used again.
 pub(super) struct FetchReply {
-    pub(super) connection: Option<Connection>,
-    pub(super) response: Result<FetchResponse, FetchError>,
+    link: Option<Link>,
+    response: Result<FetchResponse, FetchError>,
+    /// True if the response came within the shortest time that a leader may be silent.
+    was_prompt: bool,
 }
 
 /// A fetch under way.
@@ -63,8 +71,11 @@ pub(super) struct CompletedFetch {
 /// A connection and the fetch under way on it.
 #[derive(Default)]
 pub(super) struct Lane {
-    connection: Option<Connection>,
+    link: Option<Link>,
     flight: Option<InFlightFetch>,
+    /// The fetches that were given up for silence since the last prompt response. Each doubles the
+    /// time that the next one gets, so a leader that is only slow is heard in the end.
+    silences: u32,
     pub(super) portion: Portion,
 }
 
@@ -106,13 +117,13 @@ impl Lane {
     ) {
         let is_incremental = session_fields.is_incremental();
         let fetches = Arc::new(fetches);
-        let connection = self.connection.take().filter(|connection| !connection.is_closed());
+        let link = self.link.take().filter(|link| !link.connection.is_closed());
         let since = peers.context.clock.monotonic();
         let limits = Limits { max_bytes: self.portion.max_bytes(&peers.context.options), max_wait };
         let coming = connect_and_fetch(
             Arc::clone(peers),
             leader,
-            connection,
+            (link, self.silences),
             Arc::clone(&fetches),
             (session_fields, limits),
         );
@@ -126,7 +137,12 @@ impl Lane {
         let done = (&mut flight.coming).await;
         let (fetches, is_incremental) = (Arc::clone(&flight.fetches), flight.is_incremental);
         self.flight = None;
-        self.connection = done.connection;
+        self.link = done.link;
+        if done.was_prompt {
+            self.silences = 0;
+        } else if matches!(done.response, Err(FetchError::Silent(_))) {
+            self.silences = self.silences.saturating_add(1);
+        }
         CompletedFetch { fetches, is_incremental, response: done.response }
     }
 
@@ -140,13 +156,18 @@ impl Lane {
         }
     }
 
+    /// Closes the connection, unless a fetch is under way on it.
+    pub(super) fn close_if_idle(&mut self) {
+        self.link = None;
+    }
+
     /// Asks the leader for the start and the end of its log.
     pub(super) async fn locate(
         &mut self,
         node: NodeId,
         fetch: &PartitionFetch,
     ) -> Result<(Offset, Offset), ErrorCode> {
-        let connection = self.connection.as_ref().ok_or(ErrorCode::NetworkException)?;
+        let connection = &self.link.as_ref().ok_or(ErrorCode::NetworkException)?.connection;
         let mut bounds = [Offset::UNKNOWN; 2];
         for (request, bound) in bounds_requests(node, fetch).iter().zip(&mut bounds) {
             let response = connection.call(request).await.map_err(|error| {
@@ -162,23 +183,32 @@ impl Lane {
 async fn connect_and_fetch(
     peers: Arc<Peers>,
     leader: NodeId,
-    connection: Option<Connection>,
+    (link, silences): (Option<Link>, u32),
     fetches: Arc<Vec<PartitionFetch>>,
     (session_fields, limits): (SessionFields, Limits),
 ) -> FetchReply {
-    let connection = match connection {
-        Some(connection) => connection,
+    let link = match link {
+        Some(link) => link,
         None => match connect(&peers, leader).await {
-            Ok(connection) => connection,
-            Err(error) => return FetchReply { connection: None, response: Err(error) },
+            Ok(link) => link,
+            Err(error) => {
+                return FetchReply { link: None, response: Err(error), was_prompt: false };
+            }
         },
     };
-    let response = fetch(&peers, &connection, &fetches, (&session_fields, limits)).await;
-    let connection = response.is_ok().then_some(connection);
-    FetchReply { connection, response }
+    let (clock, shortest) = (&peers.context.clock, peers.context.options.fetch_silence);
+    let silence = limits.max_wait + shortest.saturating_mul(1 << silences.min(MOST_DOUBLINGS));
+    let (sent, prompt) = (clock.monotonic(), limits.max_wait + shortest);
+    let response = tokio::select! {
+        biased;
+        response = fetch(&peers, &link.connection, &fetches, (&session_fields, limits)) => response,
+        () = link.silence(silence) => Err(FetchError::Silent(silence)),
+    };
+    let was_prompt = response.is_ok() && clock.monotonic().since(sent) < prompt;
+    FetchReply { link: response.is_ok().then_some(link), response, was_prompt }
 }
 
-async fn connect(peers: &Peers, leader: NodeId) -> Result<Connection, FetchError> {
+async fn connect(peers: &Peers, leader: NodeId) -> Result<Link, FetchError> {
     let options = &peers.context.options;
     let address = peers.address_of(leader).ok_or(FetchError::NoAddress(leader))?;
     let client = ClientOptions {
@@ -187,7 +217,7 @@ async fn connect(peers: &Peers, leader: NodeId) -> Result<Connection, FetchError
         request_timeout: options.socket_timeout + options.fetch_wait_max,
         ..ClientOptions::default()
     };
-    Ok(Connection::connect(&*peers.network, &address, client).await?)
+    Ok(Link::connect(&peers.network, &address, client).await?)
 }
 
 async fn fetch(

@@ -3,7 +3,7 @@
 //!
 //! - `target`: one leader node: the partitions to fetch from it, and the task that does so
 //! - `member`: one of these partitions
-//! - `lane`: one fetch under way on a connection of its own
+//! - `lane`: one fetch under way on a connection of its own; `link`: that connection, and its silence
 //! - `quiet`: the lane of the partitions without new records
 //! - `disk_work`: what waits for the disk, beside the fetches of other partitions
 //! - `session`: the follower's side of a fetch session, so that a fetch names only changes
@@ -15,6 +15,7 @@
 
 mod disk_work;
 mod lane;
+mod link;
 mod member;
 mod quiet;
 mod request;

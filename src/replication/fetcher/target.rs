@@ -341,6 +341,10 @@ impl Fetching {
         if error.suggests_dead_leader() {
             self.suspect();
         }
+        if matches!(error, FetchError::Silent(_)) {
+            // A cut has hit the other connections too. Each would take as long to find that out.
+            self.lanes.iter_mut().chain([&mut self.quiet.lane]).for_each(Lane::close_if_idle);
+        }
         let pause = PAUSE_MIN.saturating_mul(1 << self.failures.min(10)).min(PAUSE_MAX);
         if self.failures == 0 {
             tracing::warn!(leader = %self.target.leader, %error, "cannot fetch from the leader");

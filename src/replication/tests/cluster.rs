@@ -244,6 +244,8 @@ pub(super) struct Cluster {
     machines: BTreeMap<NodeId, Machine>,
     settings: TopicConfig,
     options: ReplicaOptions,
+    /// The network by which followers connect.
+    network: Arc<dyn Network>,
     next_topic: u128,
 }
 
@@ -270,6 +272,15 @@ impl Cluster {
         settings: TopicConfig,
         options: ReplicaOptions,
     ) -> Self {
+        Self::start_on(Arc::new(TcpNetwork), count, settings, options).await
+    }
+
+    pub(super) async fn start_on(
+        network: Arc<dyn Network>,
+        count: i32,
+        settings: TopicConfig,
+        options: ReplicaOptions,
+    ) -> Self {
         let machine = || Machine {
             disk: Arc::new(MemoryDisk::new()),
             catalog: Arc::new(MemoryCatalog::new()),
@@ -290,6 +301,7 @@ impl Cluster {
             machines: (1..=count).map(|id| (NodeId(id), machine())).collect(),
             settings,
             options,
+            network,
             // The first few topic ids are reserved.
             next_topic: 100,
         };
@@ -350,7 +362,7 @@ impl Cluster {
             unopened,
             metadata: seen,
             alter_isr: Arc::new(Peers(Arc::clone(&self.controller), id)),
-            network: Arc::new(TcpNetwork),
+            network: Arc::clone(&self.network),
             offload: Arc::clone(&machine.offload) as _,
             clock,
             host: Arc::clone(&world) as _,

@@ -4,6 +4,7 @@
 //! - `cluster`: the nodes, their metadata and the controller's part
 //! - `service`: the few requests that a node answers
 //! - `replicating`: records, acknowledgements, ISR
+//! - `cuts`: networks that are cut or slow
 //! - `deleting`: DeleteRecords, retention, followers' log starts
 //! - `leading`: changes of leader, divergence, deposed leaders
 //! - `reading`: long polls, offsets, follower reads
@@ -17,6 +18,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod cluster;
+mod cuts;
 mod deleting;
 mod directories;
 mod held_offload;

@@ -1,9 +1,10 @@
 //! The algorithms that a token may be signed with.
 
+use p521::ecdsa::signature::Verifier as _;
 use ring::signature::{
-    ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, EcdsaVerificationAlgorithm,
-    RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_2048_8192_SHA384, RSA_PKCS1_2048_8192_SHA512,
-    RSA_PSS_2048_8192_SHA256, RSA_PSS_2048_8192_SHA384, RSA_PSS_2048_8192_SHA512, RsaParameters,
+    ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256,
+    RSA_PKCS1_2048_8192_SHA384, RSA_PKCS1_2048_8192_SHA512, RSA_PSS_2048_8192_SHA256,
+    RSA_PSS_2048_8192_SHA384, RSA_PSS_2048_8192_SHA512, RsaParameters, UnparsedPublicKey,
 };
 
 /// How a signature is checked.
@@ -14,6 +15,8 @@ use ring::signature::{
 pub(super) enum Algorithm {
     Rsa(&'static RsaParameters),
     Ecdsa(Curve),
+    /// EdDSA on the curve that issuers use. Ed448 is not here.
+    Ed25519,
 }
 
 /// The curve of an elliptic key.
@@ -21,6 +24,7 @@ pub(super) enum Algorithm {
 pub(super) enum Curve {
     P256,
     P384,
+    P521,
 }
 
 impl Algorithm {
@@ -35,6 +39,8 @@ impl Algorithm {
             "PS512" => Self::Rsa(&RSA_PSS_2048_8192_SHA512),
             "ES256" => Self::Ecdsa(Curve::P256),
             "ES384" => Self::Ecdsa(Curve::P384),
+            "ES512" => Self::Ecdsa(Curve::P521),
+            "EdDSA" | "Ed25519" => Self::Ed25519,
             _ => return None,
         })
     }
@@ -46,6 +52,7 @@ impl Curve {
         match name {
             "P-256" => Some(Self::P256),
             "P-384" => Some(Self::P384),
+            "P-521" => Some(Self::P521),
             _ => None,
         }
     }
@@ -55,14 +62,21 @@ impl Curve {
         match self {
             Self::P256 => 32,
             Self::P384 => 48,
+            Self::P521 => 66,
         }
     }
 
-    /// The check of a signature with a key on this curve.
-    pub(super) fn verification(self) -> &'static EcdsaVerificationAlgorithm {
-        match self {
+    /// Checks a signature with a key on this curve, an uncompressed point.
+    pub(super) fn verifies(self, point: &[u8], signed: &[u8], signature: &[u8]) -> bool {
+        let of_ring = match self {
             Self::P256 => &ECDSA_P256_SHA256_FIXED,
             Self::P384 => &ECDSA_P384_SHA384_FIXED,
-        }
+            Self::P521 => {
+                let key = p521::ecdsa::VerifyingKey::from_sec1_bytes(point);
+                let signature = p521::ecdsa::Signature::from_slice(signature);
+                return key.and_then(|key| key.verify(signed, &signature?)).is_ok();
+            }
+        };
+        UnparsedPublicKey::new(of_ring, point).verify(signed, signature).is_ok()
     }
 }

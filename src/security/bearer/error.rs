@@ -14,7 +14,7 @@ pub enum BearerError {
     #[error("the token's {0} cannot be read")]
     Malformed(&'static str),
     #[error(
-        "the token's algorithm is not accepted: sign it with RS256, PS256, ES256 or a longer form of these"
+        "the token's algorithm is not accepted: sign it with RS256, PS256, ES256, a longer form of these, or EdDSA"
     )]
     UnknownAlgorithm,
     #[error("the token's header has a critical field that is not known here")]

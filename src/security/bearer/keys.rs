@@ -1,6 +1,6 @@
 //! The issuer's public keys, and the check of a signature with them.
 
-use ring::signature::{RsaPublicKeyComponents, UnparsedPublicKey};
+use ring::signature::{ED25519, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde_json::Value;
 
 use super::algorithm::{Algorithm, Curve};
@@ -33,6 +33,7 @@ enum Material {
         curve: Curve,
         point: Vec<u8>,
     },
+    Ed25519(Vec<u8>),
     /// A key that checks no token. It is kept, so that its id is known and the document is not
     /// fetched again for it.
     Other,
@@ -136,26 +137,30 @@ impl Material {
                 }
                 Some(Self::Elliptic { curve, point })
             }
+            "OKP" if text("crv")? == "Ed25519" => decode(text("x")?).map(Self::Ed25519),
             _ => None,
         }
     }
 
     fn check(&self, method: Algorithm, signed: &[u8], signature: &[u8]) -> Result<(), BearerError> {
-        let result = match (self, method) {
+        let is_right = match (self, method) {
             (Self::Rsa { modulus, exponent }, Algorithm::Rsa(parameters)) => {
                 let bits = bits(modulus);
                 if !RSA_BITS.contains(&bits) {
                     return Err(BearerError::KeySize(bits));
                 }
                 let key = RsaPublicKeyComponents { n: modulus, e: exponent };
-                key.verify(parameters, signed, signature)
+                key.verify(parameters, signed, signature).is_ok()
             }
             (Self::Elliptic { curve, point }, Algorithm::Ecdsa(needed)) if *curve == needed => {
-                UnparsedPublicKey::new(curve.verification(), point).verify(signed, signature)
+                curve.verifies(point, signed, signature)
+            }
+            (Self::Ed25519(key), Algorithm::Ed25519) => {
+                UnparsedPublicKey::new(&ED25519, key).verify(signed, signature).is_ok()
             }
             _ => return Err(BearerError::NoFittingKey),
         };
-        result.map_err(|_| BearerError::WrongSignature)
+        is_right.then_some(()).ok_or(BearerError::WrongSignature)
     }
 }
 

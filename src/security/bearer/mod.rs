@@ -4,10 +4,14 @@
 //! a signature. They share `claims`. `keys` holds the issuer's public keys, and `algorithm` says
 //! which of them fits. `error` has the errors of all of them. The caller fetches the keys and brings
 //! the time.
+//!
+//! The client's side is in `grant`, its request for a token, and `assertion`, what it signs for that.
 
 mod algorithm;
+mod assertion;
 mod claims;
 mod error;
+mod grant;
 mod keys;
 mod message;
 #[cfg(test)]
@@ -15,7 +19,9 @@ mod tests;
 mod token;
 mod unsecured;
 
+pub use assertion::{AssertionAlgorithm, AssertionSettings};
 pub use error::{BearerError, KeysError};
+pub use grant::{Assertion, IssuedToken, TokenRequest};
 pub use keys::Keys;
 pub use message::{FirstMessage, is_extension, read_first_message, refusal, write_first_message};
 pub use token::{Terms, Token, verify};

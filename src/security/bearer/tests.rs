@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-//! Judges fixed tokens. Kafka 4.4's `BrokerJwtValidator` accepts and refuses the same ones.
+//! Judges fixed tokens. Kafka 4.4's `BrokerJwtValidator` accepts and refuses the same ones; those of
+//! ES512 and EdDSA, which Python's `cryptography` signed, were not shown to it.
 //!
 //! `tokens.txt` has a name and a token on each line. `keys.json` has the public keys; the private
 //! ones are gone, so a new case needs new keys and tokens.
@@ -56,6 +57,8 @@ fn valid_token_yields_principal_scopes_and_expiry() {
         ("PS512", Some("rsa"), &["read", "write"]),
         ("ES256", Some("p256"), &["read", "write"]),
         ("ES384", Some("p384"), &["read", "write"]),
+        ("ES512", Some("p521"), &["read", "write"]),
+        ("EdDSA", Some("ed25519"), &["read", "write"]),
         ("no_key_id", None, &["read", "write"]),
         ("two_audiences", Some("p256"), &["read", "write"]),
         ("scope_list", Some("p256"), &["read", "write"]),
@@ -96,6 +99,11 @@ fn each_invalid_token_has_its_own_error() {
         ("scope_twice", MalformedClaim(claim("scope"))),
         ("scope_number", MalformedClaim(claim("scope"))),
         ("other_key", WrongSignature),
+        ("ES512_other_key", WrongSignature),
+        ("ES512_zeros", WrongSignature),
+        ("ES512_other_curve", NoFittingKey),
+        ("EdDSA_other_key", WrongSignature),
+        ("EdDSA_other_type", NoFittingKey),
         ("changed_payload", WrongSignature),
         ("signature_missing", WrongSignature),
         ("signature_cut", Malformed("signature")),
@@ -164,7 +172,7 @@ fn any_issuer_and_audience_are_accepted_if_none_is_expected() {
 #[test]
 fn jwks_keys_are_found_by_id_and_malformed_sets_refused() {
     let keys = Keys::parse(KEYS).unwrap();
-    assert_eq!(keys.len(), 7);
+    assert_eq!(keys.len(), 9);
     assert!(keys.has("p256") && keys.has("damaged") && !keys.has("new"));
     assert!(Keys::parse(r#"{"keys":[]}"#).unwrap().is_empty());
     for json in ["", "[]", "{}", r#"{"keys":7}"#, "<html>"] {

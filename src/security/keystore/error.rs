@@ -24,6 +24,10 @@ pub enum KeyStoreError {
     NoPrivateKey,
     #[error("there is no certificate for the private key: add its certificate to the store")]
     NoCertificateForKey,
+    #[error(
+        "the private key is none of RSA with 2048 to 4096 bits, P-256, P-384 and Ed25519: make one with `openssl req -newkey rsa:2048`"
+    )]
+    UnsupportedKey,
     #[error("there is no trusted certificate in the store: add one")]
     NoTrustedCertificate,
     #[error("the store ends too early: copy the whole file again")]

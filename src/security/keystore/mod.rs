@@ -15,6 +15,7 @@ mod private_key;
 #[cfg(test)]
 mod tests;
 
+use crate::security::certificate::facts;
 use crate::security::der;
 use std::fmt;
 
@@ -105,6 +106,14 @@ pub fn read_key_store(
     }
 }
 
+/// Reads the first private key in a PEM text, as PKCS #8.
+///
+/// # Errors
+/// If there is none, or it does not open with the password.
+pub fn read_private_key(bytes: &[u8], password: Option<&str>) -> Result<Vec<u8>, KeyStoreError> {
+    pem::read_private_key(bytes, password)
+}
+
 /// Reads the trusted certificates of a trust store, as DER.
 ///
 /// As in Java, a private key's own certificate is trusted too, but not the rest of its chain.
@@ -116,6 +125,10 @@ pub fn read_trust_store(
     store_type: StoreType,
     password: Option<&str>,
 ) -> Result<Vec<Vec<u8>>, KeyStoreError> {
+    // One certificate in DER, as Windows exports it.
+    if facts(bytes).is_some() {
+        return Ok(vec![bytes.to_vec()]);
+    }
     store_type.check(bytes)?;
     let certificates = match store_type {
         StoreType::Pem => pem::read_certificates(bytes)?,

@@ -1,10 +1,13 @@
 //! PEM stores: armoured blocks in a text, for which Kafka also allows a single line.
 
+use std::borrow::Cow;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
 
 use super::{KeyEntry, KeyStoreError, certificate, private_key};
+use crate::types::text;
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
@@ -16,7 +19,28 @@ struct Block<'a> {
 
 /// Whether there is any block in it.
 pub(super) fn is_pem(bytes: &[u8]) -> bool {
-    memmem::find(bytes, BEGIN.as_bytes()).is_some()
+    memmem::find(&as_utf8(bytes), BEGIN.as_bytes()).is_some()
+}
+
+/// PowerShell saves UTF-16, and web pages give spaces that do not break.
+fn as_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
+    match text::decode(bytes) {
+        Ok(decoded) => Cow::Owned(decoded.replace('\u{a0}', " ").into_bytes()),
+        Err(_) => Cow::Borrowed(bytes),
+    }
+}
+
+/// Reads the first private key.
+pub(super) fn read_private_key(
+    bytes: &[u8],
+    password: Option<&str>,
+) -> Result<Vec<u8>, KeyStoreError> {
+    first_key(&blocks(&as_utf8(bytes))?, password)
+}
+
+fn first_key(blocks: &[Block<'_>], password: Option<&str>) -> Result<Vec<u8>, KeyStoreError> {
+    let first = blocks.iter().find_map(|block| key(block, password).transpose());
+    first.ok_or(KeyStoreError::NoPrivateKey)?
 }
 
 /// Reads the first private key with its certificates.
@@ -24,11 +48,9 @@ pub(super) fn read_key(
     bytes: &[u8],
     key_password: Option<&str>,
 ) -> Result<KeyEntry, KeyStoreError> {
-    let blocks = blocks(bytes)?;
-    let key = blocks
-        .iter()
-        .find_map(|block| key(block, key_password).transpose())
-        .ok_or(KeyStoreError::NoPrivateKey)??;
+    let bytes = as_utf8(bytes);
+    let blocks = blocks(&bytes)?;
+    let key = first_key(&blocks, key_password)?;
     let mut certificates = certificates(blocks);
     if certificates.is_empty() {
         return Err(KeyStoreError::NoCertificateForKey);
@@ -44,7 +66,7 @@ pub(super) fn read_key(
 
 /// Reads all certificates, in the order of the file.
 pub(super) fn read_certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, KeyStoreError> {
-    Ok(certificates(blocks(bytes)?))
+    Ok(certificates(blocks(&as_utf8(bytes))?))
 }
 
 fn certificates(blocks: Vec<Block<'_>>) -> Vec<Vec<u8>> {

@@ -183,6 +183,22 @@ fn pem_is_read_with_any_line_breaks_or_none() {
 }
 
 #[test]
+fn certificates_are_read_as_windows_and_web_pages_give_them() {
+    let text = str::from_utf8(EC).unwrap().replace('\n', "\r\n");
+    let utf16 = [0xff, 0xfe].into_iter().chain(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let expected = read_key_store(EC, Pem, None, None).unwrap();
+    for bytes in [utf16.collect::<Vec<u8>>(), text.replace(' ', "\u{a0}").into_bytes()] {
+        let entry = read_key_store(&bytes, Pem, None, None).unwrap();
+        assert!(entry.key == expected.key && entry.chain == expected.chain);
+        assert_eq!(read_trust_store(&bytes, Pem, None), Ok(blocks(EC, "CERTIFICATE")));
+        let other_type = KeyStoreError::OtherType { expected: Jks, found: Pem };
+        assert_eq!(read_trust_store(&bytes, Jks, None), Err(other_type));
+    }
+    let in_der = blocks(EC, "CERTIFICATE").remove(0);
+    assert_eq!(read_trust_store(&in_der, Pem, None), Ok(vec![in_der.clone()]));
+}
+
+#[test]
 fn incomplete_pem_error_names_the_missing_part() {
     let text = str::from_utf8(EC).unwrap();
     let (certificates, key) = text.split_at(text.find("-----BEGIN PRIVATE").unwrap());

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crate::security::bearer::TokenRequest;
 use crate::security::jaas::JaasConfig;
 use crate::security::sasl::Mechanism;
 use crate::security::sasl::client::Credential;
@@ -14,31 +15,46 @@ const TOKEN: &str = "tokenauth";
 const TOKEN_ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
 
 /// Where a client's credential comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum SignIn {
     With(Credential),
     /// A file with a bearer token, read at each sign-in: something else renews it.
     TokenFile(PathBuf),
+    /// An issuer of bearer tokens.
+    Issuer(Box<TokenRequest>),
 }
 
 impl SignIn {
-    /// Reads a client's settings.
+    /// Reads a client's settings. The login modules of its JAAS file count if the settings have none.
     ///
     /// # Errors
     /// A setting is missing or wrong.
-    pub fn read(settings: Settings<'_>) -> Result<Self, SettingFault> {
+    pub fn read(settings: Settings<'_>, of_file: &[JaasConfig]) -> Result<Self, SettingFault> {
         let name = settings(MECHANISM).unwrap_or_else(|| "GSSAPI".to_owned());
         let mechanism = Mechanism::from_name(name.trim())
             .map_err(|why| SettingFault::new(MECHANISM, format!("{MECHANISM}: {why}")))?;
-        let jaas = settings(JAAS).ok_or_else(|| {
-            SettingFault::new(
-                JAAS,
-                format!("{JAAS} is not set; {} needs it: {}", mechanism.name(), example(mechanism)),
-            )
-        })?;
-        let jaas = JaasConfig::parse(&jaas)
-            .map_err(|why| SettingFault::new(JAAS, format!("{JAAS}: {why}")))?;
-        Self::of_jaas(mechanism, &jaas, settings)
+        let jaas = match settings(JAAS) {
+            Some(text) => JaasConfig::parse(&text)
+                .map_err(|why| SettingFault::new(JAAS, format!("{JAAS}: {why}")))?,
+            None => module_for(mechanism, of_file)?.clone(),
+        };
+        if mechanism != Mechanism::OAuthBearer {
+            return Self::of_jaas(mechanism, &jaas, settings);
+        }
+        let url = settings(TOKEN_ENDPOINT).unwrap_or_default();
+        match url.trim().split_once(':') {
+            Some(("file", _)) => token_file(settings),
+            Some(("http" | "https", _)) => {
+                Ok(Self::Issuer(Box::new(TokenRequest::read(url.trim(), &jaas, settings)?)))
+            }
+            _ => Err(SettingFault::new(
+                TOKEN_ENDPOINT,
+                format!(
+                    "{TOKEN_ENDPOINT} must be the issuer's address, as https://…, or a file with a \
+                     token, as file:///run/token"
+                ),
+            )),
+        }
     }
 
     /// Takes the credential from a login module's options.
@@ -68,6 +84,16 @@ impl SignIn {
             _ => Credential::Password { mechanism, user, password },
         }))
     }
+}
+
+/// Finds the login module of the mechanism, or else the first.
+fn module_for(mechanism: Mechanism, modules: &[JaasConfig]) -> Result<&JaasConfig, SettingFault> {
+    let class = example(mechanism).split(' ').next();
+    let own = modules.iter().find(|it| Some(it.module.as_str()) == class);
+    own.or(modules.first()).ok_or_else(|| {
+        let (name, example) = (mechanism.name(), example(mechanism));
+        SettingFault::new(JAAS, format!("{JAAS} is not set; {name} needs it: {example}"))
+    })
 }
 
 fn token_file(settings: Settings<'_>) -> Result<SignIn, SettingFault> {
@@ -110,7 +136,7 @@ mod tests {
         let get = |key: &str| {
             pairs.iter().find(|(name, _)| *name == key).map(|(_, value)| (*value).to_owned())
         };
-        SignIn::read(&get).map_err(|fault| fault.to_string())
+        SignIn::read(&get, &[]).map_err(|fault| fault.to_string())
     }
 
     #[test]

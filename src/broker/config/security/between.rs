@@ -13,6 +13,9 @@ use crate::security::{SecurityProtocol, SettingFault, Settings};
 
 const JAAS: &str = "sasl.jaas.config";
 
+/// Finds the login module of a mechanism in the JAAS file, or says why there is none.
+type InFile<'a> = &'a dyn Fn(Mechanism) -> Result<JaasConfig, String>;
+
 /// Returns how this node connects to brokers, and how to controllers.
 pub(super) fn read(
     review: &mut Review<'_>,
@@ -20,7 +23,9 @@ pub(super) fn read(
 ) -> (ClientSecurity, ClientSecurity) {
     let mut client = |listener: &str, mechanism_key: &str| {
         let secured_by = protocol(review.values, listener).unwrap_or(SecurityProtocol::Plaintext);
-        let read = client(secured_by, mechanism_key, &of_listener(review.values, listener));
+        let values = review.values;
+        let in_file = |mechanism| values.jaas.login_module(listener, mechanism);
+        let read = client(secured_by, mechanism_key, &of_listener(values, listener), &in_file);
         read.unwrap_or_else(|fault| {
             wrong(review, listener, &fault);
             ClientSecurity::default()
@@ -36,13 +41,19 @@ fn client(
     protocol: SecurityProtocol,
     mechanism_key: &str,
     settings: Settings<'_>,
+    in_file: InFile<'_>,
 ) -> Result<ClientSecurity, SettingFault> {
     let tls = protocol.has_tls().then(|| TlsSettings::read(settings)).transpose()?;
-    let sign_in = protocol.has_sasl().then(|| sign_in(mechanism_key, settings)).transpose()?;
+    let sign_in =
+        protocol.has_sasl().then(|| sign_in(mechanism_key, settings, in_file)).transpose()?;
     Ok(ClientSecurity { tls, sign_in })
 }
 
-fn sign_in(mechanism_key: &str, settings: Settings<'_>) -> Result<SignIn, SettingFault> {
+fn sign_in(
+    mechanism_key: &str,
+    settings: Settings<'_>,
+    in_file: InFile<'_>,
+) -> Result<SignIn, SettingFault> {
     let name = settings(mechanism_key).filter(|name| !name.trim().is_empty()).ok_or_else(|| {
         let message = format!(
             "{mechanism_key} is not set, so nodes do not know how to sign in at each other; name one of \
@@ -59,13 +70,20 @@ fn sign_in(mechanism_key: &str, settings: Settings<'_>) -> Result<SignIn, Settin
         None if mechanism == Mechanism::OAuthBearer => {
             JaasConfig { module: String::new(), options: Default::default() }
         }
-        None => {
+        None => in_file(mechanism).and_then(with_user).map_err(|why| {
             let message = format!(
                 "nodes sign in at each other by {name}, and its {JAAS} is not set: it needs their \
-                 username and password (a JAAS file is not read: copy the login module from it)"
+                 username and password ({why})"
             );
-            return Err(SettingFault::new(JAAS, message));
-        }
+            SettingFault::new(JAAS, message)
+        })?,
     };
     SignIn::of_jaas(mechanism, &module, settings)
+}
+
+fn with_user(module: JaasConfig) -> Result<JaasConfig, String> {
+    match ["username", "password"].into_iter().find(|name| module.option(name).is_none()) {
+        Some(name) => Err(format!("the login module in the JAAS file has no {name}")),
+        None => Ok(module),
+    }
 }

@@ -66,7 +66,7 @@ pub static KEYS: &[Key] = key_table! {
         "Whether clients have to show a certificate.";
     "ssl.enabled.protocols" List(&[]), Some("TLSv1.2,TLSv1.3"), ReadOnly,
         "The versions of TLS that are spoken.";
-    "ssl.endpoint.identification.algorithm" Text(&["", "https", "HTTPS"]), Some("https"), ReadOnly,
+    "ssl.endpoint.identification.algorithm" Name(&["https", ""]), Some("https"), ReadOnly,
         "Whether a server's certificate must name its host; empty: no.";
     "ssl.key.password" Secret, None, ReadOnly,
         "The password of the private key.";
@@ -77,9 +77,9 @@ pub static KEYS: &[Key] = key_table! {
     "ssl.keystore.location" ANY, None, ReadOnly,
         "The file with the key and certificates of this node.";
     "ssl.keystore.password" Secret, None, ReadOnly,
-        "The password of that file.";
+        "The password of the key store.";
     "ssl.keystore.type" Name(&["JKS", "PKCS12", "PEM"]), Some("JKS"), ReadOnly,
-        "The format of that file.";
+        "The format of the key store.";
     "ssl.principal.mapping.rules" ANY, Some("DEFAULT"), ReadOnly,
         "How the subject of a client's certificate becomes the name of a user.";
     "ssl.truststore.certificates" Secret, None, ReadOnly,
@@ -87,9 +87,9 @@ pub static KEYS: &[Key] = key_table! {
     "ssl.truststore.location" ANY, None, ReadOnly,
         "The file with the certificates of trusted authorities.";
     "ssl.truststore.password" Secret, None, ReadOnly,
-        "The password of that file.";
+        "The password of the trust store.";
     "ssl.truststore.type" Name(&["JKS", "PKCS12", "PEM"]), Some("JKS"), ReadOnly,
-        "The format of that file.";
+        "The format of the trust store.";
     "super.users" ANY, Some(""), ReadOnly,
         "The users who may do everything, as User:ada;User:bob.";
 };
@@ -98,6 +98,14 @@ pub static KEYS: &[Key] = key_table! {
 pub fn split(name: &str) -> (Option<&str>, &str) {
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
     of_listener.map_or((None, name), |(listener, rest)| (Some(listener), rest))
+}
+
+/// Takes a mechanism off the beginning of a name, if it has one.
+pub fn without_mechanism(name: &str) -> &str {
+    let rest = Mechanism::ALL.iter().find_map(|mechanism| {
+        name.strip_prefix(&mechanism.name().to_ascii_lowercase())?.strip_prefix('.')
+    });
+    rest.unwrap_or(name)
 }
 
 /// Returns the names of all keys for one listener, and for its mechanisms.
@@ -113,11 +121,7 @@ pub fn of_listener(listener: &str) -> impl Iterator<Item = String> {
 
 /// Finds a key, for all listeners or for one.
 pub fn find(name: &str) -> Option<&'static Key> {
-    let (_, rest) = split(name);
-    let of_mechanism = Mechanism::ALL.iter().find_map(|mechanism| {
-        rest.strip_prefix(&mechanism.name().to_ascii_lowercase())?.strip_prefix('.')
-    });
-    let rest = of_mechanism.unwrap_or(rest);
+    let rest = without_mechanism(split(name).1);
     KEYS.binary_search_by(|key| key.name.cmp(rest)).ok().map(|index| &KEYS[index])
 }
 

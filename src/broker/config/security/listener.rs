@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::jaas_file::JaasSource;
 use super::keys::UNSECURED;
 use super::lookup::of_mechanism;
 use crate::security::jaas::JaasConfig;
@@ -61,11 +62,21 @@ pub enum KeySource {
     Unsecured,
 }
 
+/// Where a listener finds the login modules that its settings lack.
+#[derive(Clone, Copy)]
+pub(super) struct Fallback<'a> {
+    pub jaas: &'a JaasSource,
+    /// True if nodes reach each other at this listener. Elsewhere the file's SCRAM module makes no
+    /// user: in Kafka it never does, so a file may have a password that was changed long ago.
+    pub is_for_nodes: bool,
+}
+
 impl ListenerSecurity {
     pub(super) fn read(
         listener: &str,
         protocol: SecurityProtocol,
         settings: Settings<'_>,
+        fallback: Fallback<'_>,
     ) -> Result<Self, SettingFault> {
         let tls = protocol.has_tls().then(|| TlsSettings::read(settings)).transpose()?;
         if tls.as_ref().is_some_and(|tls| tls.key_store.is_none()) {
@@ -73,13 +84,20 @@ impl ListenerSecurity {
             let message = format!("{} needs a key: set {key}", protocol.name());
             return Err(SettingFault::new(key, message));
         }
-        let sasl = protocol.has_sasl().then(|| SaslConfig::read(listener, settings)).transpose()?;
+        let sasl = protocol
+            .has_sasl()
+            .then(|| SaslConfig::read(listener, settings, fallback))
+            .transpose()?;
         Ok(Self { protocol, tls, sasl })
     }
 }
 
 impl SaslConfig {
-    fn read(listener: &str, settings: Settings<'_>) -> Result<Self, SettingFault> {
+    fn read(
+        listener: &str,
+        settings: Settings<'_>,
+        fallback: Fallback<'_>,
+    ) -> Result<Self, SettingFault> {
         let names = settings(MECHANISMS).filter(|names| !names.trim().is_empty());
         let names = names.ok_or_else(|| {
             let message = format!(
@@ -100,11 +118,13 @@ impl SaslConfig {
         });
         let max_sessions = longest.filter(|(_, longest)| !longest.is_zero()).collect();
         let plain_users = match has(Mechanism::Plain) {
-            true => plain_users(listener, settings)?,
+            true => plain_users(listener, settings, fallback.jaas)?,
             false => BTreeMap::new(),
         };
         let of_scram = mechanisms.iter().filter(|mechanism| mechanism.scram_code().is_some());
-        let nodes = of_scram.filter_map(|mechanism| node_user(*mechanism, settings)).collect();
+        let nodes = of_scram
+            .filter_map(|mechanism| node_user(listener, *mechanism, settings, fallback))
+            .collect();
         let bearer =
             has(Mechanism::OAuthBearer).then(|| BearerConfig::read(settings)).transpose()?;
         Ok(Self { mechanisms, max_sessions, plain_users, nodes, bearer })
@@ -112,8 +132,17 @@ impl SaslConfig {
 }
 
 /// Returns the user in the login module of a mechanism, if it has one.
-fn node_user(mechanism: Mechanism, settings: Settings<'_>) -> Option<Credential> {
-    let module = JaasConfig::parse(&of_mechanism(settings, mechanism.name(), JAAS)?).ok()?;
+fn node_user(
+    listener: &str,
+    mechanism: Mechanism,
+    settings: Settings<'_>,
+    fallback: Fallback<'_>,
+) -> Option<Credential> {
+    let module = match of_mechanism(settings, mechanism.name(), JAAS) {
+        Some(text) => JaasConfig::parse(&text).ok()?,
+        None if fallback.is_for_nodes => fallback.jaas.login_module(listener, mechanism).ok()?,
+        None => return None,
+    };
     let option = |name: &str| module.option(name).map(str::to_owned);
     let (user, password) = (option("username")?, option("password")?);
     Some(Credential::Password { mechanism, user, password })
@@ -122,17 +151,19 @@ fn node_user(mechanism: Mechanism, settings: Settings<'_>) -> Option<Credential>
 fn plain_users(
     listener: &str,
     settings: Settings<'_>,
+    jaas: &JaasSource,
 ) -> Result<BTreeMap<String, Secret>, SettingFault> {
     let key = format!("listener.name.{}.plain.{JAAS}", listener.to_lowercase());
-    let text = of_mechanism(settings, Mechanism::Plain.name(), JAAS).ok_or_else(|| {
-        let message = format!(
-            "PLAIN has no users: set {key} to org.apache.kafka.common.security.plain.PlainLoginModule \
-             required user_ada=\"…\"; (a JAAS file is not read: copy the module from it)"
-        );
-        SettingFault::new(JAAS, message)
-    })?;
-    let module =
-        JaasConfig::parse(&text).map_err(|why| SettingFault::new(JAAS, format!("{key}: {why}")))?;
+    let module = match of_mechanism(settings, Mechanism::Plain.name(), JAAS) {
+        Some(text) => JaasConfig::parse(&text).map_err(|why| format!("{key}: {why}")),
+        None => jaas.login_module(listener, Mechanism::Plain).map_err(|why| {
+            format!(
+                "PLAIN has no users ({why}); set {key} to \
+                 org.apache.kafka.common.security.plain.PlainLoginModule required user_ada=\"…\";"
+            )
+        }),
+    };
+    let module = module.map_err(|message| SettingFault::new(JAAS, message))?;
     Ok(module
         .users()
         .map(|(user, password)| (user.to_owned(), Secret(password.to_owned())))
@@ -212,7 +243,8 @@ mod tests {
             };
             Some(value.to_owned())
         };
-        let sasl = SaslConfig::read("L", &settings).unwrap();
+        let fallback = Fallback { jaas: &JaasSource::NotNamed, is_for_nodes: false };
+        let sasl = SaslConfig::read("L", &settings, fallback).unwrap();
         let expected = [(Mechanism::ScramSha256, 10), (Mechanism::ScramSha512, 3_600)];
         let expected = expected.map(|(mechanism, s)| (mechanism, Duration::from_secs(s)));
         assert_eq!(sasl.max_sessions, BTreeMap::from(expected));

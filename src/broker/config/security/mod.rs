@@ -4,8 +4,12 @@
 //! - [`listener`]: how one listener lets clients in
 //! - `between`: how this node makes itself known to the others
 //! - `lookup`: which value holds for one listener, or for one mechanism
+//! - `jaas_file`: the login modules of the file that `KAFKA_OPTS` names; `jaas_file_tests`: its tests
 
 mod between;
+pub(super) mod jaas_file;
+#[cfg(test)]
+mod jaas_file_tests;
 pub mod keys;
 pub mod listener;
 pub(super) mod lookup;
@@ -13,6 +17,8 @@ pub(super) mod lookup;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use jaas_file::JaasSource;
+use listener::Fallback;
 pub use listener::{BearerConfig, KeySource, ListenerSecurity, SaslConfig};
 use lookup::{of_listener, wrong};
 
@@ -68,11 +74,19 @@ pub(super) fn read(review: &mut Review<'_>, listeners: &Listeners) -> SecurityCo
     let mut secured = BTreeMap::new();
     for listener in &listeners.all {
         let name = &listener.name;
-        let read = ListenerSecurity::read(name, listener.protocol, &of_listener(values, name));
+        let is_for_nodes = listener.is_controller || *name == listeners.inter_broker;
+        let fallback = Fallback { jaas: &values.jaas, is_for_nodes };
+        let settings = of_listener(values, name);
+        let read = ListenerSecurity::read(name, listener.protocol, &settings, fallback);
         match read {
             Ok(security) => drop(secured.insert(name.clone(), security)),
             Err(fault) => wrong(review, name, &fault),
         }
+    }
+    if let JaasSource::Unreadable(why) = &values.jaas
+        && secured.values().any(|listener| listener.sasl.is_some())
+    {
+        review.remark(format!("{why}; the node does without it"));
     }
     check_names(review, listeners);
     let (to_brokers, to_controllers) = between::read(review, listeners);

@@ -47,7 +47,8 @@ pub(super) fn admin_rows(parts: &Parts) -> Vec<DispatchRow> {
     let large = &parts.large;
     let has_authority = parts.authority.is_some();
     let delegation = parts.delegation.clone();
-    let tokens = Arc::new(Tokens { link: link(), metadata: metadata(), delegation });
+    let clock = Arc::clone(&parts.clock);
+    let tokens = Arc::new(Tokens { link: link(), metadata: metadata(), clock, delegation });
     vec![
         DispatchRow::describing(DescribeAcls { metadata: metadata(), has_authority }, large),
         DispatchRow::new(CreateAcls { link: link(), has_authority }),

@@ -10,11 +10,12 @@ use crate::controller::machine::{AlterAccess, Command, Reply};
 use crate::metadata::{MetadataSource, Token};
 use crate::net::server::RequestContext;
 use crate::security::ANONYMOUS;
-use crate::types::ErrorCode;
+use crate::types::{Clock, ErrorCode};
 
 pub(crate) struct Tokens {
     pub link: Arc<ControllerLink>,
     pub metadata: Arc<dyn MetadataSource>,
+    pub clock: Arc<dyn Clock>,
     /// None if there are no tokens.
     pub delegation: Option<Arc<Delegation>>,
 }
@@ -50,7 +51,7 @@ impl Tokens {
     }
 
     /// Changes the time at which the token with that password expires, and returns it; none removes the
-    /// token.
+    /// token, which thus expires now.
     pub async fn change(
         &self,
         password: &[u8],
@@ -65,6 +66,6 @@ impl Tokens {
             lasts,
         };
         let (_, token) = self.alter(change, context).await?;
-        Ok(if lasts.is_some() { token.expires_at.0 } else { -1 })
+        Ok(if lasts.is_some() { token.expires_at.0 } else { self.clock.wall().0 })
     }
 }

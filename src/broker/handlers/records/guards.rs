@@ -59,6 +59,12 @@ impl Guarded for FetchRequest {
     fn guard(&mut self, _: i16, _: &Rights) -> Verdict<Self::Response> {
         Verdict::Pass
     }
+
+    /// As in Kafka: a default quota for consumers would otherwise hold up every producer with acks=all.
+    fn is_exempt_from_quotas(&self, version: i16, rights: Option<&Rights>) -> bool {
+        super::fetch::replica(self, version).is_some()
+            && rights.is_none_or(|rights| rights.sees_cluster(ClusterAction))
+    }
 }
 
 impl Guarded for ListOffsetsRequest {

@@ -4,6 +4,7 @@
 //! - `view`: the configured values, and the source of each
 //!
 //! Deviation: Kafka's keys without effect here are shown only if they were set while brokers run.
+//! `min.insync.replicas` is shown as set for all brokers, as by Kafka, although it is not stored so.
 
 mod view;
 

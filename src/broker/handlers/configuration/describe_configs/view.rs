@@ -7,6 +7,7 @@ use crate::broker::config::keys::{self, KEYS as BROKER_KEYS, Known, Update};
 use crate::broker::config::security::keys::KEYS as SECURITY_KEYS;
 use crate::broker::config::{BalanceMode, BrokerConfig, LiveConfig};
 use crate::broker::logging::loggers::Level;
+use crate::metadata::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::metadata::group_config::GroupConfigKey;
 use crate::metadata::{
     ConfigMap, ConfigResource, Image, MetadataSource, client_metrics_config, group_config,
@@ -20,6 +21,8 @@ const THROTTLES: [&str; 3] = [
     "leader.replication.throttled.rate",
     "replica.alter.log.dirs.io.max.bytes.per.second",
 ];
+
+const MIN_ISR: &str = "min.insync.replicas";
 
 /// The source of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -233,10 +236,19 @@ impl ConfigView {
 
     fn levels(&self, image: &Image) -> Levels {
         let of = |resource| image.config(&resource).cloned().unwrap_or_default();
+        let (mut cluster, file) = (of(ConfigResource::DefaultBroker), self.live.started_with());
+        // With eligible leaders, Kafka's controller stores its minimum for all brokers, and tools
+        // expect that source. Here it is only shown so. If it were stored, a minimum in the brokers'
+        // files would silently stop counting.
+        if image.feature_level(ELIGIBLE_LEADER_REPLICAS) > 0 && !cluster.contains_key(MIN_ISR) {
+            let default = topic_config::key(MIN_ISR).map(|key| key.default);
+            let minimum = file.values.explicit(MIN_ISR).or(default).unwrap_or_default();
+            Arc::make_mut(&mut cluster).insert(MIN_ISR.to_owned(), minimum.to_owned());
+        }
         Levels {
             broker: of(ConfigResource::Broker(self.node_id())),
-            cluster: of(ConfigResource::DefaultBroker),
-            file: Arc::clone(self.live.started_with()),
+            cluster,
+            file: Arc::clone(file),
             topic_defaults: Arc::clone(&self.live.at(image).topic_defaults),
         }
     }
@@ -258,17 +270,6 @@ fn is_without_use(name: &str) -> bool {
 
 fn synonym(name: &str, value: &str, source: ConfigSource) -> ConfigSynonym {
     ConfigSynonym { name: name.to_owned(), value: Some(value.to_owned()), source }
-}
-
-/// Returns the broker key that has the default of a topic key, and that default. As in Kafka, it is
-/// the key with the largest unit (`log.retention.hours=168`).
-fn default_of(key: &TopicConfigKey) -> Option<(&'static str, String)> {
-    let largest = key.synonyms.iter().rev().max_by_key(|synonym| synonym.to_topic_unit)?;
-    let default = match largest.to_topic_unit {
-        1 => key.default.to_owned(),
-        unit => (key.default.parse::<i64>().ok()? / unit).to_string(),
-    };
-    Some((largest.name, default))
 }
 
 /// The levels at which broker keys can be set.
@@ -318,7 +319,7 @@ impl Levels {
         }
         let names: Vec<&str> = key.synonyms.iter().map(|synonym| synonym.name).collect();
         synonyms.extend(self.of(&names));
-        if let Some((name, default)) = default_of(key) {
+        if let Some((name, default)) = key.broker_default() {
             synonyms.push(synonym(name, &default, ConfigSource::Default));
         }
         DescribedConfig {
@@ -332,7 +333,7 @@ impl Levels {
     }
 
     fn broker_key_of_topic(&self, key: &TopicConfigKey, synonym: &Synonym) -> DescribedConfig {
-        let default = default_of(key).filter(|(name, _)| *name == synonym.name);
+        let default = key.broker_default().filter(|(name, _)| *name == synonym.name);
         let default = default.as_ref().map(|(_, default)| default.as_str());
         self.broker_key(synonym.name, Some(key.kind), key.doc, default)
     }

@@ -182,7 +182,7 @@ fn refused(error: ErrorCode) -> FetchResponse {
 }
 
 /// Returns the replica that fetches, with the epoch that it claims; `None` for a consumer.
-fn replica(request: &FetchRequest, version: i16) -> Option<(NodeId, BrokerEpoch)> {
+pub(super) fn replica(request: &FetchRequest, version: i16) -> Option<(NodeId, BrokerEpoch)> {
     let (id, epoch) = match version {
         15.. => (request.replica_state.replica_id, request.replica_state.replica_epoch),
         _ => (request.replica_id, -1),
