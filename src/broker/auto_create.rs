@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::broker::config::internal_replicas::{Brokers, InternalReplicas};
 use crate::broker::config::{BrokerConfig, GroupsConfig, TransactionsConfig};
 use crate::broker::reported_deletions::ReportedDeletions;
 use crate::broker::start::controller_link::ControllerLink;
@@ -21,6 +22,8 @@ pub(crate) const CREATION_WAIT: Duration = Duration::from_secs(1);
 /// The time after which the controller is asked again for a topic that it has refused. Clients ask all the
 /// time, and their other requests wait behind the answer.
 const RESPITE: Duration = Duration::from_secs(1);
+/// The time after a broker's start in which internal topics wait for brokers that were started with it.
+const STARTING: Duration = Duration::from_secs(10);
 
 /// Creates topics with the default numbers of partitions and replicas; internal ones with their
 /// own.
@@ -33,9 +36,8 @@ pub(crate) struct AutoCreate {
     /// Partitions and replicas of a new topic. These are this broker's defaults, not the
     /// controller's.
     defaults: (i32, i16),
-    /// The number of voters if they are brokers too, as this node is. While a cluster starts, more brokers will come than
-    /// are registered.
-    combined_nodes: usize,
+    internal: Arc<InternalReplicas>,
+    started_at: Monotonic,
     deletions: Arc<ReportedDeletions>,
     /// The topics being created, so that a crowd of clients asks the controller only once.
     under_way: Arc<Mutex<BTreeSet<TopicName>>>,
@@ -47,12 +49,13 @@ impl AutoCreate {
     /// Creates topics through `link`, if `config` allows it; internal ones in any case.
     pub fn new(link: Arc<ControllerLink>, config: &BrokerConfig) -> AutoCreate {
         AutoCreate {
+            started_at: link.now(),
             link,
             enabled: config.auto_create_topics,
             groups: Arc::new(config.groups.clone()),
             transactions: Arc::new(config.transactions.clone()),
             defaults: (config.num_partitions, config.default_replication_factor),
-            combined_nodes: if config.is_controller { config.voters.len() } else { 0 },
+            internal: Arc::new(InternalReplicas::of(config)),
             deletions: Arc::default(),
             under_way: Arc::default(),
             refused: Arc::default(),
@@ -96,6 +99,16 @@ impl AutoCreate {
         self.link.await_image(wait, all_there).await;
     }
 
+    /// Says what to do if `topic` is an internal one for which there are too few brokers.
+    pub fn shortage(&self, topic: &str) -> Option<String> {
+        self.internal.shortage(topic, self.brokers())
+    }
+
+    fn brokers(&self) -> Brokers {
+        let is_starting = self.link.now().since(self.started_at) < STARTING;
+        Brokers { registered: self.link.uncordoned_brokers(), is_starting }
+    }
+
     fn is_refused(&self, topic: &TopicName) -> bool {
         let now = self.link.now();
         let mut refused = self.refused.lock();
@@ -123,6 +136,8 @@ impl AutoCreate {
                         }
                         Err(refusal) if refusal.code == ErrorCode::TopicAlreadyExists => {}
                         Err(refusal) => {
+                            let refusal =
+                                self.shortage(&created.name).unwrap_or_else(|| refusal.to_string());
                             tracing::warn!(topic = created.name, %refusal, "cannot create the topic that a client asked for");
                             let topic = TopicName::new(&created.name);
                             self.refused.lock().insert(topic, self.link.now());
@@ -145,13 +160,16 @@ impl AutoCreate {
     fn new_topic(&self, topic: &TopicName) -> NewTopic {
         let (groups, transactions) = (&self.groups, &self.transactions);
         let mut configs = vec![("cleanup.policy", "compact".to_owned())];
+        let factor = self.internal.factor(topic, self.brokers());
+        let replicas = i16::try_from(factor).unwrap_or(i16::MAX);
         let (num_partitions, replication_factor) = match topic.as_str() {
             topic_name::TRANSACTION_STATE => {
                 configs.push(("compression.type", "uncompressed".to_owned()));
-                configs.push(("min.insync.replicas", transactions.topic_min_isr.to_string()));
+                let min_isr = self.internal.min_isr(factor);
+                configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
                 configs.push(("segment.bytes", transactions.topic_segment_bytes.to_string()));
                 configs.push(("unclean.leader.election.enable", "false".to_owned()));
-                (transactions.topic_partitions, transactions.topic_replication_factor)
+                (transactions.topic_partitions, replicas)
             }
             name @ (topic_name::CONSUMER_OFFSETS | topic_name::GROUP_HISTORY) => {
                 configs.push(("compression.type", "producer".to_owned()));
@@ -159,12 +177,9 @@ impl AutoCreate {
                 let is_history = name == topic_name::GROUP_HISTORY;
                 let partitions =
                     if is_history { HISTORY_PARTITIONS } else { groups.topic_partitions };
-                (partitions, groups.topic_replication_factor)
+                (partitions, replicas)
             }
-            topic_name::SCHEMAS => {
-                let brokers = self.combined_nodes.max(self.link.registered_brokers());
-                (1, schema_replicas(groups.topic_replication_factor, brokers))
-            }
+            topic_name::SCHEMAS => (1, replicas),
             _ => {
                 configs.clear();
                 self.defaults
@@ -179,12 +194,6 @@ impl AutoCreate {
             configs: configs.collect(),
         }
     }
-}
-
-/// A cluster of few brokers can have schemas without a setting, as with other registries. What is created with fewer
-/// replicas keeps them, so schemas wait for the brokers that are still to come.
-fn schema_replicas(configured: i16, brokers: usize) -> i16 {
-    configured.min(i16::try_from(brokers).unwrap_or(i16::MAX)).max(1)
 }
 
 /// The partitions of the topic with the history of groups. It gets few writes.
@@ -202,19 +211,5 @@ impl Drop for Claim<'_> {
         self.topics.iter().for_each(|topic| {
             under_way.remove(topic);
         });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn schemas_have_as_many_replicas_as_configured_or_as_there_are_brokers() {
-        for (configured, brokers, expected) in
-            [(3, 1, 1), (3, 2, 2), (3, 5, 3), (1, 3, 1), (3, 0, 1)]
-        {
-            assert_eq!(schema_replicas(configured, brokers), expected, "{brokers} brokers");
-        }
     }
 }

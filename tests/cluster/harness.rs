@@ -258,6 +258,40 @@ impl Cluster {
         &self.nodes[id as usize - 1]
     }
 
+    /// Starts one more node, which is only a broker, on the host of the first.
+    #[allow(dead_code)] // not for benches
+    pub fn add_broker(&mut self, extra: &str) {
+        let (id, port, first) = (self.nodes.len() as i32 + 1, free_port(), self.node(1));
+        let (host, program) = (first.host.clone(), first.program.clone());
+        let firsts = fs::read_to_string(&first.config).expect("the properties");
+        let quorum: Vec<&str> = firsts.lines().filter(|it| it.starts_with("controller.")).collect();
+        let directory = self.root.path().join(format!("data-{id}"));
+        let text = format!(
+            "process.roles=broker\nnode.id={id}\n{}\nlisteners=PLAINTEXT://{}:{port}\n\
+             ottla.http.listeners=\nlog.dirs={}\n{extra}\n",
+            quorum.join("\n"),
+            host.address,
+            directory.display(),
+        );
+        let config = self.root.path().join(format!("broker-{id}.properties"));
+        fs::write(&config, text).expect("writing the properties");
+        let log = self.root.path().join(format!("broker-{id}.log"));
+        let directories = vec![directory.clone()];
+        let process = None;
+        self.nodes.push(Node {
+            id,
+            host,
+            port,
+            directory,
+            directories,
+            config,
+            program,
+            log,
+            process,
+        });
+        self.spawn(id);
+    }
+
     /// Starts node `id`'s process.
     pub fn spawn(&mut self, id: i32) {
         let node = &mut self.nodes[id as usize - 1];

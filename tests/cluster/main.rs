@@ -5,6 +5,7 @@
 //! - `logs`: replicas as read from their files
 //! - `data_path`: produced records come back byte for byte
 //! - `topics`: creating, describing and deleting topics
+//! - `internal_topics`: a lone node needs no settings for them; they grow when brokers join
 //! - `compaction`: compacted topics as clients see them
 //! - `configs`: configurations that change while the cluster runs
 //! - `console_groups`: groups as the command line's user sees them
@@ -62,6 +63,7 @@ mod groups;
 mod harness;
 mod history;
 mod hostile_peers;
+mod internal_topics;
 mod log_dirs;
 mod logs;
 mod lost_majority;

@@ -9,7 +9,8 @@
 //! - `log_ends`: reports for partitions that have lost all replicas in sync; `lost_brokers`: makes
 //!   consumers notice that a broker is gone
 //! - `group_lag`: the lag of groups where another broker leads
-//! - `balancer`: the cluster balances and heals itself, if this node is the active controller
+//! - `balancer`: the cluster balances and heals itself, if this node is the active controller;
+//!   `internal_topics`: they get more replicas when brokers join
 
 pub(in crate::broker) mod balancer;
 pub(in crate::broker) mod cleaner;
@@ -18,6 +19,7 @@ pub(in crate::broker) mod failed_directories;
 pub(in crate::broker) mod full_directories;
 pub(in crate::broker) mod group_lag;
 pub(in crate::broker) mod housekeeping;
+pub(in crate::broker) mod internal_topics;
 pub(in crate::broker) mod log_ends;
 pub(in crate::broker) mod lost_brokers;
 pub(in crate::broker) mod mending;

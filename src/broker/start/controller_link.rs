@@ -76,9 +76,9 @@ impl ControllerLink {
         self.controller.change_quorum(change, self.clock.monotonic().plus(wait)).await
     }
 
-    /// The number of registered brokers. Some may be down at the moment.
-    pub fn registered_brokers(&self) -> usize {
-        self.metadata.image().brokers.len()
+    /// The number of registered brokers that may get replicas. Some may be down at the moment.
+    pub fn uncordoned_brokers(&self) -> usize {
+        self.metadata.image().brokers.values().filter(|broker| !broker.is_cordoned()).count()
     }
 
     /// Waits at most `wait` until this node has applied metadata for which `is_there` is true: a

@@ -121,6 +121,8 @@ async fn find_coordinator_does_not_wait_if_its_topic_cannot_be_created() {
             let response = connection.call(&request).await.unwrap();
             let code = response.coordinators[0].error_code;
             assert_eq!(code, ErrorCode::CoordinatorNotAvailable.code());
+            let why = response.coordinators[0].error_message.as_deref().unwrap();
+            assert!(why.contains("offsets.topic.replication.factor asks for them"), "{why}");
         }
     };
     tokio::time::timeout(PATIENCE, calling).await.expect("waited for answers that come at once");

@@ -108,7 +108,10 @@ impl FindCoordinator {
         let image = self.metadata.image();
         let find = |key: &Str| {
             let found = self.find(&image, request.key_type, key, context);
-            found.unwrap_or_else(|error| none(key, error))
+            found.unwrap_or_else(|error| {
+                let missing = topic(request.key_type).filter(|it| image.topic(it).is_none());
+                none(key, error, missing.and_then(|it| self.auto_create.shortage(it)))
+            })
         };
         if *version >= BATCHED {
             let coordinators = request.coordinator_keys.iter().map(find).collect();
@@ -167,13 +170,13 @@ fn topic(key_type: i8) -> Option<&'static str> {
     }
 }
 
-fn none(key: &Str, error: ErrorCode) -> Coordinator {
+fn none(key: &Str, error: ErrorCode, why: Option<String>) -> Coordinator {
     Coordinator {
         key: key.clone(),
         node_id: -1,
         host: Str::default(),
         port: -1,
         error_code: error.code(),
-        error_message: Some(error.message().into()),
+        error_message: Some(why.as_deref().unwrap_or(error.message()).into()),
     }
 }

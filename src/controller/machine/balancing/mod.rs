@@ -4,10 +4,12 @@
 //!
 //! - [`calm`]: what a node has seen of late; [`due`]: what is due, from that and the metadata
 //! - [`spreading`]: the moves that spread partitions evenly
+//! - [`growth`]: internal topics get more replicas when brokers join
 //! - `memory`: what the cluster remembers, also of what people have moved
 
 mod calm;
 mod due;
+pub mod growth;
 pub(super) mod memory;
 mod spreading;
 
