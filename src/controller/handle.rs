@@ -362,6 +362,11 @@ impl Controller {
             };
             match response {
                 Some(response) if !is_not_controller(&response) => return Ok(response),
+                // A node that starts has no leader for a few milliseconds only.
+                Some(_) | None if leader.is_none() => {
+                    let elected = self.until_led_by_other_than(None);
+                    let _ = tokio::time::timeout(RETRY_PAUSE.min(remaining), elected).await;
+                }
                 Some(_) | None => tokio::time::sleep(RETRY_PAUSE.min(remaining)).await,
             }
         }

@@ -224,6 +224,15 @@ impl BrokerLifecycle {
         self.shared.hurry.notify_one();
     }
 
+    /// Notes that this node's metadata has the broker unfenced. It is live only once the answer to a
+    /// heartbeat says so too, so that is sent at once. Waits for it, at most for `patience`.
+    pub async fn confirm_unfenced(&self, patience: Duration) {
+        self.shared.hurry.notify_one();
+        let mut state = self.state();
+        let confirmed = state.wait_for(|state| !matches!(state, BrokerState::Fenced(_)));
+        let _ = tokio::time::timeout(patience, confirmed).await;
+    }
+
     /// Changes the broker's listeners and tells the cluster.
     pub fn set_endpoints(&self, endpoints: Vec<Endpoint>) {
         *self.shared.endpoints.lock() = Some(endpoints);

@@ -133,6 +133,11 @@ impl GroupCoordinator {
         self.coordinator.stop().await;
     }
 
+    /// The shards, for requests that wait while one is taken over.
+    pub fn shards(&self) -> &Arc<Coordinator<GroupMachine>> {
+        &self.coordinator
+    }
+
     /// The partition of `__consumer_offsets` for `group`; none before the topic exists.
     pub fn partition_for(&self, group: &str) -> Option<PartitionId> {
         self.coordinator.partition_for(group)

@@ -3,6 +3,7 @@
 //!
 //! - [`shard`]: one partition of such a topic, with its machine
 //! - [`shards`]: all partitions of one topic that this broker leads
+//! - [`takeovers`]: the shards that are not ready yet, for the requests that wait for them
 //! - [`group`]: groups and committed offsets (no I/O); [`group_coordinator`]: the interface for handlers
 //! - [`transaction`]: transactions (no I/O); [`transaction_coordinator`]: the interface for handlers
 //! - [`history`]: the stored form of rebalances (no I/O)
@@ -14,6 +15,7 @@ pub mod history;
 mod names;
 pub mod shard;
 pub mod shards;
+pub mod takeovers;
 pub mod transaction;
 pub mod transaction_coordinator;
 

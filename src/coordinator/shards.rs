@@ -1,17 +1,21 @@
 //! All partitions of one internal topic that this broker leads, each with its shard.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use futures::FutureExt;
 use parking_lot::{Mutex, RwLock};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
+use tokio::time::timeout;
 
 use super::shard::{Perform, RequestId, Shard, ShardMachine, ShardOptions, ShardSeams, Submission};
+use super::takeovers::{Load, TAKEOVER_WAIT, Takeovers};
 use crate::metadata::Image;
 use crate::replication::{Partition, Replicas};
-use crate::types::{ErrorCode, LeaderEpoch, PartitionId, TopicName, TopicPartition, watch};
+use crate::types::{
+    ErrorCode, LeaderEpoch, Monotonic, PartitionId, TopicName, TopicPartition, watch,
+};
 
 /// A running shard.
 struct Running<M: ShardMachine> {
@@ -35,6 +39,7 @@ pub struct Coordinator<M: ShardMachine> {
     perform: Perform<M>,
     new_machine: Box<dyn Fn(PartitionId, LeaderEpoch) -> M + Send + Sync>,
     shards: RwLock<BTreeMap<PartitionId, Running<M>>>,
+    takeovers: Arc<Takeovers>,
     images: watch::Sender<Arc<Image>>,
     stopping: watch::Sender<bool>,
     task: Mutex<Option<JoinHandle<()>>>,
@@ -61,6 +66,7 @@ impl<M: ShardMachine> Coordinator<M> {
         Arc::new(Self {
             topic,
             images: watch::Sender::new(replicas.image()),
+            takeovers: Takeovers::new(Arc::clone(&seams.clock)),
             replicas,
             seams,
             options,
@@ -131,6 +137,76 @@ impl<M: ShardMachine> Coordinator<M> {
         partitions.into_iter().flatten().map(|it| self.submit_to(it, &make)).collect()
     }
 
+    /// False if no request has a takeover to wait for. Cheap enough for every request.
+    pub fn may_be_taking_over(&self) -> bool {
+        let image = self.replicas.image();
+        !self.takeovers.are_shards_made(image.version())
+            || self.takeovers.is_any_loading()
+            || image.topic(&self.topic).is_none()
+            || self.replicas.may_suspect_any()
+    }
+
+    /// Waits while this broker takes over the shards of `keys`, at most for [`TAKEOVER_WAIT`].
+    pub async fn await_takeover(&self, keys: &[impl AsRef<str> + Sync]) {
+        if keys.is_empty() {
+            return;
+        }
+        let waiting = async {
+            self.takeovers.wait(|| self.topic_awaited_since()).await;
+            let partitions = keys.iter().filter_map(|key| self.partition_for(key.as_ref()));
+            let partitions: BTreeSet<PartitionId> = partitions.collect();
+            self.await_shards(partitions).await;
+        };
+        timeout(TAKEOVER_WAIT, waiting).await.unwrap_or_default();
+    }
+
+    /// Waits while this broker takes over any shard, at most for [`TAKEOVER_WAIT`].
+    pub async fn await_all_takeovers(&self) {
+        let partitions: BTreeSet<PartitionId> = match self.replicas.image().topic(&self.topic) {
+            Some(topic) => topic.partitions.keys().copied().collect(),
+            None => return,
+        };
+        timeout(TAKEOVER_WAIT, self.await_shards(partitions)).await.unwrap_or_default();
+    }
+
+    async fn await_shards(&self, partitions: BTreeSet<PartitionId>) {
+        for partition in partitions {
+            self.takeovers.wait(|| self.shard_awaited_since(partition)).await;
+        }
+    }
+
+    /// The start of the wait for the topic; none if there is nothing to wait for. Another broker may
+    /// have seen the topic first, and sent clients here.
+    fn topic_awaited_since(&self) -> Option<Monotonic> {
+        let image = self.replicas.image();
+        let may_come = image.topic(&self.topic).is_none() && image.brokers.len() > 1;
+        (may_come && !*self.stopping.borrow())
+            .then(|| self.takeovers.missing_since(image.version()))
+    }
+
+    /// The start of the partition's takeover; none if there is nothing to wait for.
+    fn shard_awaited_since(&self, partition: PartitionId) -> Option<Monotonic> {
+        if *self.stopping.borrow() {
+            return None;
+        }
+        let (image, node_id) = (self.replicas.image(), self.replicas.node_id());
+        let state = image.topic(&self.topic)?.partition(partition)?;
+        let missing_since = || self.takeovers.missing_since(image.version());
+        if state.leader != Some(node_id) {
+            // Another broker may have seen first that this one follows a dead leader.
+            let leader = image.broker(state.leader?)?;
+            let may_follow = state.isr.contains(&node_id) && self.replicas.is_suspect(leader);
+            return may_follow.then(missing_since);
+        }
+        // This is read first: the shard may be made in between.
+        let are_shards_made = self.takeovers.are_shards_made(image.version());
+        let epoch = self.shards.read().get(&partition).map(|running| running.shard.leader_epoch());
+        match epoch.filter(|epoch| *epoch >= state.leader_epoch) {
+            Some(epoch) => self.takeovers.loading_since((partition, epoch)),
+            None => (!are_shards_made).then(missing_since),
+        }
+    }
+
     pub fn replicas(&self) -> &Replicas {
         &self.replicas
     }
@@ -189,10 +265,11 @@ impl<M: ShardMachine> Coordinator<M> {
         let mut stopping = self.stopping.subscribe();
         let mut tasks = JoinSet::new();
         loop {
-            applied.borrow_and_update();
+            let version = *applied.borrow_and_update();
             let image = self.replicas.image();
             self.images.send_replace(Arc::clone(&image));
             self.assume_roles(&image, &mut tasks);
+            self.takeovers.note_shards_made(version);
             // Finished tasks have reported their errors themselves.
             while tasks.try_join_next().is_some() {}
             tokio::select! {
@@ -203,6 +280,8 @@ impl<M: ShardMachine> Coordinator<M> {
         }
         let shards = std::mem::take(&mut *self.shards.write());
         shards.values().for_each(Running::end);
+        // No more will be made, so nobody is to wait for one.
+        self.takeovers.note_shards_made(u64::MAX);
         tasks.shutdown().await;
     }
 
@@ -230,7 +309,8 @@ impl<M: ShardMachine> Coordinator<M> {
                 let perform = Arc::clone(&self.perform);
                 let shard = Shard::new(replica, leader_epoch, seams, options, perform);
                 let machine = (self.new_machine)(partition, leader_epoch);
-                let task = run(Arc::clone(&shard), machine, self.images.subscribe());
+                let load = self.takeovers.begin_load((partition, leader_epoch));
+                let task = run(Arc::clone(&shard), machine, self.images.subscribe(), load);
                 Running { shard, task: tasks.spawn(task) }
             };
             shards.entry(partition).or_insert_with(begin);
@@ -243,8 +323,9 @@ async fn run<M: ShardMachine>(
     shard: Arc<Shard<M>>,
     machine: M,
     images: watch::Receiver<Arc<Image>>,
+    load: Load,
 ) {
-    let running = AssertUnwindSafe(Arc::clone(&shard).run(machine, images));
+    let running = AssertUnwindSafe(Arc::clone(&shard).run(machine, images, load));
     if running.catch_unwind().await.is_err() {
         tracing::error!(?shard, "a coordinator's shard has panicked; it serves no more");
         shard.fail();

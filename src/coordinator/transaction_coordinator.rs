@@ -87,6 +87,11 @@ impl TransactionCoordinator {
         self.coordinator.stop().await;
     }
 
+    /// The shards, for requests that wait while one is taken over.
+    pub fn shards(&self) -> &Arc<Coordinator<TransactionMachine>> {
+        &self.coordinator
+    }
+
     /// The partition of `__transaction_state` for an id; none before the topic exists.
     pub fn partition_for(&self, id: &str) -> Option<PartitionId> {
         self.coordinator.partition_for(id)

@@ -19,6 +19,7 @@
 //! - [`large`]: responses that may be much larger than their requests
 //! - `leadership`: holds back responses that only the present leader or coordinator may give
 //! - `election_wait`: responses that wait for the next leader
+//! - `takeover_wait`: requests that wait while this broker takes over as their coordinator
 //! - [`leaders`], `operations`, `refusals`: fields that several responses have
 
 mod access;
@@ -37,6 +38,7 @@ mod parts;
 mod records;
 mod refusals;
 mod schemas;
+mod takeover_wait;
 pub(crate) mod topics;
 mod transactions;
 

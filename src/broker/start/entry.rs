@@ -1,6 +1,7 @@
 //! Brings a broker into service.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::broker::background::cordons::Cordons;
 use crate::broker::start::service::Gate;
@@ -11,6 +12,9 @@ use crate::metadata::BrokerRegistration;
 use crate::replication::Replicas;
 use crate::storage::{Offload, offload};
 use crate::types::{BrokerEpoch, NodeId, watch};
+
+/// The longest wait of clients for the heartbeat that makes an unfenced broker live.
+const LIVE_WAIT: Duration = Duration::from_millis(500);
 
 /// The parts that a broker needs to come into service.
 pub(crate) struct IntoService {
@@ -58,6 +62,8 @@ impl IntoService {
             .await
             .is_some()
         {
+            // Until then it would refuse them as their leader and coordinator.
+            self.lifecycle.confirm_unfenced(LIVE_WAIT).await;
             self.gate.let_in();
         }
     }

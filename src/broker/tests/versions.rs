@@ -83,7 +83,7 @@ type Ask = Box<dyn Fn(Arc<Connection>) -> BoxFuture<'static, Result<BTreeSet<i16
 
 /// Asks for the errors in the answer to each request in each version.
 #[derive(Default)]
-struct Exchanges(BTreeMap<(i16, i16), Ask>);
+pub(super) struct Exchanges(pub BTreeMap<(i16, i16), Ask>);
 
 impl Table for Exchanges {
     fn row<R: Guarded + Sync>(
@@ -108,7 +108,7 @@ impl Table for Exchanges {
 }
 
 /// The errors while a coordinator's partition is loaded: each group may have another one.
-const STARTING: [i16; 3] = [
+pub(super) const STARTING: [i16; 3] = [
     ErrorCode::CoordinatorLoadInProgress as i16,
     ErrorCode::CoordinatorNotAvailable as i16,
     ErrorCode::NotCoordinator as i16,

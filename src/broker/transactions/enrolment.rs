@@ -75,6 +75,10 @@ impl Enrolment {
         partitions: BTreeSet<TopicPartition>,
     ) -> Result<BTreeMap<TopicPartition, ErrorCode>, ErrorCode> {
         let Enrolling { transactional_id, producer, adds } = enrolling;
+        let shards = self.transactions.shards();
+        if shards.may_be_taking_over() {
+            shards.await_takeover(&[transactional_id]).await;
+        }
         if adds {
             let added =
                 partitions.iter().map(|partition| (partition.clone(), ErrorCode::None)).collect();

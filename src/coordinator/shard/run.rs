@@ -8,6 +8,7 @@ use futures::future::{BoxFuture, FutureExt, OptionFuture};
 use super::active::{Active, LeadershipLost, earliest};
 use super::replay::{Replay, ReplayError};
 use super::{Shard, ShardMachine, State};
+use crate::coordinator::takeovers::Load;
 use crate::metadata::Image;
 use crate::replication::Movements;
 use crate::types::{ErrorCode, Monotonic, Offset, watch};
@@ -32,8 +33,14 @@ struct Plan {
 }
 
 impl<M: ShardMachine> Shard<M> {
-    /// Loads `machine`, which must be new, and serves until the leadership is lost.
-    pub async fn run(self: Arc<Self>, machine: M, mut images: watch::Receiver<Arc<Image>>) {
+    /// Loads `machine`, which must be new, and serves until the leadership is lost. `load` is
+    /// dropped once the shard is not loading any more.
+    pub(in crate::coordinator) async fn run(
+        self: Arc<Self>,
+        machine: M,
+        mut images: watch::Receiver<Arc<Image>>,
+        load: Load,
+    ) {
         let movements = self.partition.movements();
         let started = self.seams.clock.monotonic();
         match self.load(machine, &mut images, &movements).await {
@@ -50,6 +57,7 @@ impl<M: ShardMachine> Shard<M> {
                 return self.fail();
             }
         }
+        drop(load);
         self.serve(&movements, &mut images).await;
         self.close();
     }

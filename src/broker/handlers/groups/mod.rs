@@ -34,6 +34,7 @@ use crate::broker::auto_create::AutoCreate;
 use crate::broker::handlers::dispatch::DispatchRow;
 use crate::broker::handlers::leadership::while_leading;
 use crate::broker::handlers::parts::{BrokerWork, Parts};
+use crate::broker::handlers::takeover_wait::after_takeover;
 
 use consumer_group_describe::ConsumerGroupDescribe;
 use consumer_group_heartbeat::ConsumerGroupHeartbeat;
@@ -77,6 +78,7 @@ pub(super) fn rows(
         DispatchRow::new(ConsumerGroupHeartbeat { groups: groups(), protocol: protocol.clone() }),
         DispatchRow::describing(ConsumerGroupDescribe { groups: groups(), protocol }, large),
     ];
+    let of_coordinator = after_takeover(work.groups.shards(), of_coordinator);
     let mut rows = while_leading(work.lifecycle, of_coordinator);
     // Every broker answers this one.
     let find_coordinator = FindCoordinator {

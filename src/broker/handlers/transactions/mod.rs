@@ -26,6 +26,7 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::DispatchRow;
 use crate::broker::handlers::leadership::while_leading;
 use crate::broker::handlers::parts::{BrokerWork, Parts};
+use crate::broker::handlers::takeover_wait::after_takeover;
 use crate::broker::producer_ids::ProducerIds;
 
 use add_offsets_to_txn::AddOffsetsToTxn;
@@ -45,7 +46,7 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
     let producer_ids = Arc::new(ProducerIds::new(parts.link(), metadata()));
     let producer_ids = || Arc::clone(&producer_ids);
     let large = &parts.large;
-    let rows = vec![
+    let of_coordinator = vec![
         DispatchRow::new(InitProducerId {
             producer_ids: producer_ids(),
             transactions: transactions(),
@@ -57,16 +58,20 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
             auto_create: parts.auto_create(),
         }),
         DispatchRow::new(EndTxn { transactions: transactions(), producer_ids: producer_ids() }),
-        DispatchRow::new(TxnOffsetCommit {
-            groups: Arc::clone(work.groups),
-            replicas: Arc::clone(&work.transaction_services.markers.replicas),
-            metadata: metadata(),
-            enrolment: Arc::clone(&work.transaction_services.enrolment),
-        }),
         DispatchRow::describing(ListTransactions { transactions: transactions() }, large),
         DispatchRow::describing(DescribeTransactions { transactions: transactions() }, large),
+    ];
+    let of_groups_coordinator = vec![DispatchRow::new(TxnOffsetCommit {
+        groups: Arc::clone(work.groups),
+        replicas: Arc::clone(&work.transaction_services.markers.replicas),
+        metadata: metadata(),
+        enrolment: Arc::clone(&work.transaction_services.enrolment),
+    })];
+    let mut rows = vec![
         DispatchRow::describing(DescribeProducers { replicas: Arc::clone(work.replicas) }, large),
         DispatchRow::new(WriteTxnMarkers { markers: work.transaction_services.markers.clone() }),
     ];
+    rows.extend(after_takeover(work.transaction_services.transactions.shards(), of_coordinator));
+    rows.extend(after_takeover(work.groups.shards(), of_groups_coordinator));
     while_leading(work.lifecycle, rows)
 }

@@ -3,8 +3,10 @@
 //! - `world`: the broker and the machine
 //! - `responses`: responses that are held, released, refused or given up
 //! - `leadership`: loading, lost leadership, ticks, metadata
+//! - `takeovers`: requests that wait for a shard
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod leadership;
 mod responses;
+mod takeovers;
 mod world;

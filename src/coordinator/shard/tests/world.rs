@@ -209,6 +209,22 @@ impl World {
     }
 
     pub async fn start_with(partitions: i32, isr: &[i32], settings: TopicConfig) -> World {
+        let world = Self::new(settings);
+        world.create(TOPIC, partitions, isr);
+        world.replicas.start();
+        world.coordinator.start();
+        world
+    }
+
+    /// Starts a broker that does not know the topic yet.
+    pub fn without_topic() -> World {
+        let world = Self::new(TopicConfig::default());
+        world.replicas.start();
+        world.coordinator.start();
+        world
+    }
+
+    fn new(settings: TopicConfig) -> World {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let catalog = Arc::new(MemoryCatalog::new());
         let environment = LogEnvironment {
@@ -257,9 +273,6 @@ impl World {
         for node in 1..=2 {
             world.record(broker(node));
         }
-        world.create(TOPIC, partitions, isr);
-        world.replicas.start();
-        world.coordinator.start();
         world
     }
 

@@ -1,0 +1,119 @@
+//! Lets a request wait while this broker takes over as its coordinator (`coordinator::takeovers`).
+//!
+//! The wait belongs to phase one. So a connection's requests are decided in their order, and each
+//! connection has only one that waits. It comes before all else, because the size of a response can
+//! only be estimated once the shard is loaded.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::FutureExt;
+
+use crate::broker::handlers::dispatch::{DispatchRow, decode};
+use crate::coordinator::shard::ShardMachine;
+use crate::coordinator::shards::Coordinator;
+use crate::protocol::messages::{
+    add_offsets_to_txn::AddOffsetsToTxnRequest, add_partitions_to_txn::AddPartitionsToTxnRequest,
+    consumer_group_describe::ConsumerGroupDescribeRequest,
+    consumer_group_heartbeat::ConsumerGroupHeartbeatRequest, delete_groups::DeleteGroupsRequest,
+    describe_groups::DescribeGroupsRequest, describe_transactions::DescribeTransactionsRequest,
+    end_txn::EndTxnRequest, heartbeat::HeartbeatRequest, init_producer_id::InitProducerIdRequest,
+    join_group::JoinGroupRequest, leave_group::LeaveGroupRequest,
+    offset_commit::OffsetCommitRequest, offset_delete::OffsetDeleteRequest,
+    offset_fetch::OffsetFetchRequest, sync_group::SyncGroupRequest,
+    txn_offset_commit::TxnOffsetCommitRequest,
+};
+use crate::protocol::{ApiKey, Request, Str};
+
+/// A larger request waits for all shards: its keys could take much memory meanwhile.
+const MAX_DECODED_BYTES: usize = 64 << 10;
+
+/// Returns the same rows, whose requests wait for their shards of `coordinator`.
+pub(super) fn after_takeover<M: ShardMachine>(
+    coordinator: &Arc<Coordinator<M>>,
+    rows: Vec<DispatchRow>,
+) -> Vec<DispatchRow> {
+    rows.into_iter().map(|row| waiting(row, coordinator)).collect()
+}
+
+fn waiting<M: ShardMachine>(
+    mut row: DispatchRow,
+    coordinator: &Arc<Coordinator<M>>,
+) -> DispatchRow {
+    let (api, run, coordinator) = (row.api, row.run, Arc::clone(coordinator));
+    row.run = Arc::new(move |context, header, body, mut bounds| {
+        if !coordinator.may_be_taking_over() {
+            return run(context, header, body, bounds);
+        }
+        let (run, coordinator) = (Arc::clone(&run), Arc::clone(&coordinator));
+        async move {
+            match keys(api, &body, header.api_version) {
+                Some(keys) => coordinator.await_takeover(&keys).await,
+                None => coordinator.await_all_takeovers().await,
+            }
+            if let Some(charge) = &mut bounds.charge {
+                charge.begin_again();
+            }
+            run(context, header, body, bounds).await
+        }
+        .boxed()
+    });
+    row
+}
+
+/// Returns the groups or transactional ids that a request is about; none if it may be about any.
+fn keys(api: ApiKey, body: &Bytes, version: i16) -> Option<Vec<Str>> {
+    if body.len() > MAX_DECODED_BYTES {
+        return None;
+    }
+    let body = Body { bytes: body, version };
+    Some(match api {
+        ApiKey::JoinGroup => body.keys(|it: JoinGroupRequest| vec![it.group_id]),
+        ApiKey::SyncGroup => body.keys(|it: SyncGroupRequest| vec![it.group_id]),
+        ApiKey::Heartbeat => body.keys(|it: HeartbeatRequest| vec![it.group_id]),
+        ApiKey::LeaveGroup => body.keys(|it: LeaveGroupRequest| vec![it.group_id]),
+        ApiKey::OffsetCommit => body.keys(|it: OffsetCommitRequest| vec![it.group_id]),
+        ApiKey::OffsetDelete => body.keys(|it: OffsetDeleteRequest| vec![it.group_id]),
+        ApiKey::TxnOffsetCommit => body.keys(|it: TxnOffsetCommitRequest| vec![it.group_id]),
+        ApiKey::OffsetFetch => body.keys(|it: OffsetFetchRequest| match it.groups.is_empty() {
+            true => vec![it.group_id],
+            false => it.groups.into_iter().map(|group| group.group_id).collect(),
+        }),
+        ApiKey::DescribeGroups => body.keys(|it: DescribeGroupsRequest| it.groups),
+        ApiKey::DeleteGroups => body.keys(|it: DeleteGroupsRequest| it.groups_names),
+        ApiKey::ConsumerGroupHeartbeat => {
+            body.keys(|it: ConsumerGroupHeartbeatRequest| vec![it.group_id])
+        }
+        ApiKey::ConsumerGroupDescribe => body.keys(|it: ConsumerGroupDescribeRequest| it.group_ids),
+        ApiKey::InitProducerId => {
+            body.keys(|it: InitProducerIdRequest| Vec::from_iter(it.transactional_id))
+        }
+        ApiKey::AddPartitionsToTxn => {
+            body.keys(|it: AddPartitionsToTxnRequest| match it.transactions.is_empty() {
+                true => vec![it.v3_and_below_transactional_id],
+                false => it.transactions.into_iter().map(|it| it.transactional_id).collect(),
+            })
+        }
+        ApiKey::AddOffsetsToTxn => {
+            body.keys(|it: AddOffsetsToTxnRequest| vec![it.transactional_id])
+        }
+        ApiKey::EndTxn => body.keys(|it: EndTxnRequest| vec![it.transactional_id]),
+        ApiKey::DescribeTransactions => {
+            body.keys(|it: DescribeTransactionsRequest| it.transactional_ids)
+        }
+        _ => return None,
+    })
+}
+
+/// A request that is not decoded yet.
+struct Body<'a> {
+    bytes: &'a Bytes,
+    version: i16,
+}
+
+impl Body<'_> {
+    /// A request that cannot be read has no keys. Its row reports the error.
+    fn keys<R: Request>(&self, of: impl FnOnce(R) -> Vec<Str>) -> Vec<Str> {
+        decode(self.bytes.clone(), self.version).map(of).unwrap_or_default()
+    }
+}
