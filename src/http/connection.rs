@@ -13,6 +13,7 @@ use tokio::time::Sleep;
 
 use crate::http::memory::delivery::Outbox;
 use crate::http::memory::stall::Stall;
+use crate::net::send_buffer::LARGE_WRITE_BYTES;
 use crate::net::transport::BoxStream;
 
 /// The longest time without a write to the connection: from the end of one response to the next
@@ -118,6 +119,12 @@ impl AsyncWrite for Guarded {
         context: &mut Context<'_>,
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        // A large write would get a large send buffer, which hides a client that does not read.
+        let is_large = parts.iter().map(|part| part.len()).sum::<usize>() >= LARGE_WRITE_BYTES;
+        let first = parts.iter().find(|part| is_large && !part.is_empty());
+        let first =
+            first.map(|part| [IoSlice::new(&part[..part.len().min(LARGE_WRITE_BYTES / 2)])]);
+        let parts = first.as_ref().map_or(parts, |first| &first[..]);
         let Poll::Ready(written) =
             Pin::new(&mut self.stream).poll_write_vectored(context, parts)?
         else {

@@ -1,7 +1,8 @@
 //! Connections: the abstraction of the network, the server side of Kafka's framing, and the client
 //! with which brokers and tools call brokers.
 //!
-//! - [`transport`]: [`Network`], its TCP implementation, host and port
+//! - [`transport`]: [`Network`], its TCP implementation, host and port; `send_buffer`, what the
+//!   kernel keeps for a client
 //! - [`server`]: [`server::Server`], its listeners, limits and shutdown; [`server::Service`], which
 //!   answers the requests
 //! - [`secure`]: TLS and SASL, on both sides
@@ -29,6 +30,7 @@ mod pace;
 mod responses;
 pub(crate) mod rewound;
 pub mod secure;
+pub(crate) mod send_buffer;
 pub mod server;
 mod service;
 mod stopwatch;

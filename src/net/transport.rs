@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
+use crate::net::send_buffer::SendBuffers;
+
 /// The maximum number of connections that the kernel queues until they are accepted.
 const ACCEPT_BACKLOG: u32 = 1024;
 
@@ -67,7 +69,10 @@ impl Network for TcpNetwork {
             let mut last_error = None;
             for candidate in bind_candidates(address).await? {
                 match listen(candidate) {
-                    Ok(listener) => return Ok(Box::new(TcpAccepts(listener)) as Box<dyn Listener>),
+                    Ok(listener) => {
+                        return Ok(Box::new(TcpAccepts(listener, SendBuffers::default()))
+                            as Box<dyn Listener>);
+                    }
                     // Falling back to another address of the host would hide that this one is
                     // taken.
                     Err(error) if error.kind() == io::ErrorKind::AddrInUse => return Err(error),
@@ -104,15 +109,8 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(ACCEPT_BACKLOG)
 }
 
-/// The socket option `TCP_NOTSENT_LOWAT`: the kernel takes no more for a connection while it has
-/// this much that is not on its way yet. Otherwise it keeps megabytes for each client that does not
-/// read, and they count against a container's memory. What is on its way is not limited, so clients
-/// far away are as fast as before.
-#[cfg(target_os = "linux")]
-const TCP_NOTSENT_LOWAT_BYTES: u32 = 128 << 10;
-
 #[derive(Debug)]
-struct TcpAccepts(TcpListener);
+struct TcpAccepts(TcpListener, SendBuffers);
 
 impl Listener for TcpAccepts {
     fn accept(&self) -> BoxFuture<'_, io::Result<(BoxStream, SocketAddr)>> {
@@ -120,9 +118,7 @@ impl Listener for TcpAccepts {
             let (stream, peer) = self.0.accept().await?;
             // Fails only if the peer is already gone, which the first read will show.
             let _ = stream.set_nodelay(true);
-            #[cfg(target_os = "linux")]
-            let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(TCP_NOTSENT_LOWAT_BYTES);
-            Ok((Box::new(stream) as BoxStream, peer))
+            Ok((Box::new(self.1.limit(stream)) as BoxStream, peer))
         })
     }
 
