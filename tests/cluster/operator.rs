@@ -42,6 +42,23 @@ fn unregister_refuses_a_broker_that_runs_and_has_replicas() {
 }
 
 #[test]
+fn followers_describe_producers_so_that_find_hanging_works_by_broker() {
+    let cluster = Cluster::start(2, "");
+    let run = |line: &str| cluster.ottla(&line.split(' ').collect::<Vec<_>>());
+    run("topics --create --topic t --replica-assignment 1:2");
+    cluster.await_in_sync("t", 2);
+    run("producer-perf-test --topic t --num-records 1 --record-size 1 --throughput -1");
+    let producers_at = |broker: i32| {
+        run(&format!(
+            "transactions describe-producers --topic t --partition 0 --broker-id {broker}"
+        ))
+    };
+    assert_eq!(producers_at(1).lines().count(), 2, "a heading and the producer");
+    assert_eq!(producers_at(2).lines().count(), 2);
+    run("transactions find-hanging --broker-id 2");
+}
+
+#[test]
 fn throttled_client_is_named_in_the_log_and_the_timeline() {
     let cluster = Cluster::start(1, "");
     let run = |line: &str| {

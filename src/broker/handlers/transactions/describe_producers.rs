@@ -1,5 +1,5 @@
-//! DescribeProducers (key 61), version 0: the producers that a partition's leader remembers, and the
-//! transactions that they have open there.
+//! DescribeProducers (key 61), version 0: the producers that a replica remembers, and the transactions that they
+//! have open there. Followers answer too, as in Kafka: `find-hanging --broker-id` asks one broker about all its replicas.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -62,7 +62,6 @@ impl Describe for DescribeProducers {
 impl DescribeProducers {
     fn producers(&self, place: &TopicPartition) -> Result<Vec<DescribedProducer>, ErrorCode> {
         let partition = self.replicas.partition(place)?;
-        partition.leading_epoch()?;
         let producers = partition.log().producer_states().into_iter();
         let described = producers.map(|(id, state)| DescribedProducer {
             producer_id: id.0,
