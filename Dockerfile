@@ -1,4 +1,6 @@
-# The image of one Ottla node: the binary and the C library, run as nobody in particular.
+# The image of one Ottla node: the binary, a shell, and the paths and commands of Kafka's images (docs/containers.md).
+#
+#   docker build --tag ottla:8.0.0 .        (Testcontainers read the tag as a version of Confluent's image)
 #
 # Both base images can be replaced, for machines that reach no image registry:
 # ./scripts/docker-base-images.sh makes them from Debian's packages and the installed Rust toolchain.
@@ -25,14 +27,27 @@ COPY src src
 RUN touch src/lib.rs src/main.rs \
     && cargo build --profile "$PROFILE" --locked --bin ottla && mv "target/$PROFILE/ottla" /ottla
 
-FROM ${RUN_IMAGE}
-COPY --from=build /ottla /usr/local/bin/ottla
-COPY cluster-configs/compose.properties /etc/ottla/server.properties
-# A new volume takes the owner of what it covers.
-RUN mkdir -p /var/lib/ottla && chown 65532:65532 /var/lib/ottla
+FROM ${RUN_IMAGE} AS assembly
+COPY deploy/image/packages.txt /src/deploy/image/
+# A base image that has the packages needs no network.
+RUN packages=$(cat /src/deploy/image/packages.txt) && { dpkg-query --status $packages >/dev/null 2>&1 \
+    || { apt-get update && apt-get install --yes --no-install-recommends $packages; }; }
+COPY LICENSE /src/
+COPY cluster-configs /src/cluster-configs
+COPY scripts/kafka /src/scripts/kafka
+COPY deploy/image /src/deploy/image
+COPY --from=build /ottla /ottla
+RUN /src/deploy/image/assemble.sh /ottla /image
+
+# tests/containers/folder_engine.py reads this stage, too.
+FROM scratch
+COPY --from=assembly /image /
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/kafka/bin
+ENV KAFKA_HOME=/opt/kafka
 USER 65532:65532
+WORKDIR /home/appuser
 VOLUME /var/lib/ottla
 EXPOSE 9092 8080
 STOPSIGNAL SIGTERM
-ENTRYPOINT ["ottla"]
-CMD ["broker", "--config", "/etc/ottla/server.properties"]
+# No HEALTHCHECK: the image also runs tools, and Testcontainers for Node would wait for it instead of the ports.
+ENTRYPOINT ["/usr/local/bin/docker-entrypoint.sh"]

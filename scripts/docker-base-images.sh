@@ -6,7 +6,7 @@
 #   export OTTLA_BUILD_IMAGE=ottla-base-build:local OTTLA_RUN_IMAGE=ottla-base-run:local
 #   docker compose up --build
 #
-# The build needs no network then. Run this again when Cargo.lock or the toolchain changes.
+# The build needs no network then. Run this again when Cargo.lock, the toolchain or deploy/image/packages.txt changes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,27 +23,18 @@ trap 'rm -rf "$work"' EXIT
 root=$work/root
 
 echo "== packages of Debian $suite"
-debootstrap --variant=minbase --include=gcc,g++,libc6-dev,make,pkg-config "$suite" "$root" >"$work/log" ||
+packages=gcc,g++,libc6-dev,make,pkg-config,$(paste -sd, deploy/image/packages.txt)
+debootstrap --variant=minbase --include="$packages" "$suite" "$root" >"$work/log" ||
   { tail -n 20 "$work/log" >&2; exit 1; }
+rm -rf "$root"/var/cache/apt/* "$root"/var/lib/apt/lists/* "$root"/usr/share/{man,locale,info}/*
 
-echo "== ottla-base-run:local (the C library, a shell and the basic tools)"
-# Only these packages' files: no package manager, no perl, no compiler.
-kept="base-files base-passwd libc6 libgcc-s1 dash coreutils libacl1 libattr1 libgmp10 libselinux1 libpcre2-8-0"
-for package in $kept; do
-  cat "$root"/var/lib/dpkg/info/"$package".list "$root"/var/lib/dpkg/info/"$package":*.list 2>/dev/null || true
-done | sed -E 's#^/(bin|sbin|lib|lib64)/#/usr/\1/#; s#^/##; /^\.?$/d' |
-  grep -vE '^usr/(share/(doc|man|locale|info|lintian)|lib/x86_64-linux-gnu/gconv)(/|$)' >"$work/files"
-for file in bin sbin lib lib64 etc/passwd etc/group etc/ld.so.cache usr/lib64; do
-  [ ! -e "$root/$file" ] || echo "$file"
-done >>"$work/files"
-sort -u "$work/files" | (cd "$root" && while read -r file; do [ ! -e "$file" ] && [ ! -L "$file" ] || echo "$file"; done) >"$work/kept"
-tar -C "$root" --no-recursion -T "$work/kept" -c | docker import \
+echo "== ottla-base-run:local (the system that deploy/image/assemble.sh takes its few files from)"
+tar -C "$root" -c . | docker import \
   --change 'ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' \
   - ottla-base-run:local >/dev/null
 
-echo "== ottla-base-build:local (with gcc, make, the installed Rust toolchain and the crates of Cargo.lock)"
+echo "== ottla-base-build:local (the same, with the installed Rust toolchain and the crates of Cargo.lock)"
 cargo fetch --locked --quiet --target "$triple"
-rm -rf "$root"/var/cache/apt/* "$root"/var/lib/apt/lists/* "$root"/usr/share/{doc,man,locale,info}/*
 mkdir -p "$root/opt/rust/bin" "$root/opt/rust/lib/rustlib" "$root/opt/cargo/registry"
 cp -a "$sysroot"/bin/{rustc,cargo} "$root/opt/rust/bin/"
 cp -a "$sysroot"/lib/*.so* "$root/opt/rust/lib/"

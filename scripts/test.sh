@@ -2,14 +2,15 @@
 # Runs every check and test of the project.
 #
 # Needs: a Rust toolchain, a C compiler, make and Python 3. The clients' libraries and some tools are fetched into target/.
-# System packages (kcat, chromium, tmux) are installed only with INSTALL_SYSTEM_PACKAGES=1, which .ci/run sets; a JDK,
-# Maven, Go, Node.js and a Docker engine never are. What lacks something says so in one line, and is skipped.
+# System packages (kcat, chromium, tmux, bubblewrap and what goes into the image) are installed only with
+# INSTALL_SYSTEM_PACKAGES=1, which .ci/run sets; a JDK, Maven, Go, Node.js and a Docker engine never are. What lacks something
+# says so in one line, and is skipped.
 #
 # A test that fails runs twice more, by itself (scripts/steady.py). If it passes both times the run goes on, and shows
 # the test in the end as unsteady: mend such a test before anything else.
 #
 #   ./scripts/test.sh            everything
-#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java cluster clients schemas deny compose
+#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java cluster clients schemas deny containers compose
 set -uo pipefail
 cd "$(dirname "$0")/.."
 
@@ -17,7 +18,7 @@ export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 # The quick parts run first, then two lanes beside each other, which take about equally long on two cores.
 quick=(format lint scripts)
 left_lane=(unit console kafka java)
-right_lane=(cluster clients schemas deny compose)
+right_lane=(cluster clients schemas deny containers compose)
 known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}")
 parts=("$@")
 [ ${#parts[@]} -gt 0 ] || parts=("${known[@]}")
@@ -80,6 +81,12 @@ console() {
 kafka() { ./scripts/kafka-suite.sh --quick; }
 
 java() { steady ./tests/java/run.sh; }
+
+# The image in the place of Kafka's, without an engine.
+containers() {
+  command -v python3 >/dev/null || { skip 'containers: no python3 on this machine'; return; }
+  steady ./tests/containers/run.sh
+}
 
 # Finds a program, or fetches it from conda-forge where micromamba can.
 fetch() {

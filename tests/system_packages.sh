@@ -1,21 +1,22 @@
 # shellcheck shell=bash
 # For scripts that need programs from the system's packages. Only INSTALL_SYSTEM_PACKAGES=1 lets them change the machine.
 #
-#   need_package NAME WHAT    true if the program NAME is there, or Debian's package of that name could be installed;
-#                             otherwise says that WHAT is skipped, and how to get the program
+#   need_package NAME WHAT [PACKAGE]    true if the program NAME is there, or Debian's package (of that name) could be installed;
+#                                       otherwise says that WHAT is skipped, and how to get the program
 need_package() {
-  local name=$1 what=$2 how="install it (apt-get install $1)"
+  local name=$1 what=$2 package=${3:-$1}
+  local how="install it (apt-get install $package)"
   command -v "$name" >/dev/null && return
   if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
-    how="install it with the system's package manager (on Debian: sudo apt-get install $name)"
+    how="install it with the system's package manager (on Debian: sudo apt-get install $package)"
   elif [ "${INSTALL_SYSTEM_PACKAGES:-}" != 1 ]; then
     how+=", or set INSTALL_SYSTEM_PACKAGES=1"
   else
     # The other lane of test.sh may be installing something, too.
-    local install=(apt-get install -y -q -o DPkg::Lock::Timeout=300 "$name")
+    local install=(apt-get install -y -q -o DPkg::Lock::Timeout=300 "$package")
     { "${install[@]}" || { apt-get update -q && "${install[@]}"; }; } >/dev/null 2>&1 || true
     command -v "$name" >/dev/null && return
-    how="'apt-get install $name' failed"
+    how="'apt-get install $package' failed"
   fi
   echo "skipped: $what: $name is not on this machine; $how"
   return 1

@@ -28,7 +28,7 @@ def build(profile: str, folder: Path) -> None:
     is_build_stage = takes_profile = False
     for name, _, rest in (line.partition(" ") for line in instructions):
         if name == "FROM":
-            is_build_stage, takes_profile = " AS " in rest, False
+            is_build_stage, takes_profile = rest.endswith((" AS dependencies", " AS build")), False
         elif name == "ARG" and rest == "PROFILE":
             takes_profile = True
         elif name == "COPY" and is_build_stage:
@@ -44,6 +44,18 @@ def build(profile: str, folder: Path) -> None:
             assert built.read_text() == (ROOT / "src" / "main.rs").read_text(), f"{built} is not built from the source"
 
 
+def check_context() -> None:
+    """The engine gets only what .dockerignore lets through, and assemble.sh only what the Dockerfile copies."""
+    allowed = [line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")]
+    copies = [line.split()[1:-1] for line in (ROOT / "Dockerfile").read_text().splitlines() if re.match("COPY (?!--from)", line)]
+    copied = [source for sources in copies for source in sources]
+    used = re.findall(r'\$project"?/([\w./*-]+)', (ROOT / "deploy" / "image" / "assemble.sh").read_text())
+    for paths, folders, lack in (copied, allowed, ".dockerignore keeps out"), (used, copied, "the Dockerfile does not copy"):
+        for path in paths:
+            assert any(Path(path).is_relative_to(folder) for folder in folders), f"{lack} {path}"
+
+
+check_context()
 for profile in "dist", "release":
     with tempfile.TemporaryDirectory() as folder:
         build(profile, Path(folder))

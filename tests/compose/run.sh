@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The docker-compose.yml itself: start, produce, kill the leader's container, consume everything,
 # start it again, ISR back to three. Uses whatever ports the file maps, on loopback.
+# Then the tests of tests/containers, with the image that the engine has built.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -67,4 +68,10 @@ tool "$other" console-consumer --topic orders --from-beginning --max-messages 60
 "${compose[@]}" start "ottla-$leader"
 await "the ISR to be whole again" in_sync "$other"
 await "three healthy containers" healthy 3
+
+"${compose[@]}" stop
+size=$(docker image inspect --format '{{.Size}}' ottla:local)
+[ "$size" -le 70000000 ] || { echo "the image has $size bytes, more than 70 MB"; exit 1; }
+# Indented: scripts/steady.py repeats this script as one test.
+python3 tests/containers/main.py --docker ottla:local 2>&1 | sed 's/^/  /'
 echo "compose: ok"
