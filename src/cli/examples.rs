@@ -100,7 +100,7 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla storage backup --config server.properties --to /backup/monday",
             "ottla storage backup --config server.properties --to /backup/monday --paused",
             "ottla storage new-cluster --config server.properties",
-            "ottla storage random-uuid",
+            "ottla storage format --config server.properties --cluster-id staging --add-scram 'SCRAM-SHA-512=[name=ada,password=secret]'",
         ],
         "dump-log" => &[
             "ottla dump-log --files ottla-data/broker-1/orders-0",

@@ -235,7 +235,7 @@ fn of_release(release: &str) -> anyhow::Result<BTreeMap<String, i16>> {
     Ok(levels)
 }
 
-fn mapping(release: Option<&str>) -> anyhow::Result<String> {
+pub(super) fn mapping(release: Option<&str>) -> anyhow::Result<String> {
     let newest = level_name(METADATA_VERSION, NEWEST_METADATA_LEVEL);
     let mut levels = of_release(release.unwrap_or(&newest))?;
     let metadata = levels.remove(METADATA_VERSION).unwrap_or_default();
@@ -246,7 +246,7 @@ fn mapping(release: Option<&str>) -> anyhow::Result<String> {
 }
 
 /// None of the supported features depends on another.
-fn dependencies(features: &[String]) -> anyhow::Result<String> {
+pub(super) fn dependencies(features: &[String]) -> anyhow::Result<String> {
     let known = features::supported();
     let mut text = String::new();
     for feature in features {

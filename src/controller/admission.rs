@@ -69,7 +69,9 @@ pub struct Admission {
     pub peers: Arc<PeerClientOptions>,
     pub contacts: Arc<Contacts>,
     pub offload: Arc<dyn Offload>,
-    /// The source of a new cluster's id.
+    /// The id of a cluster that this node forms, if one was chosen.
+    pub new_cluster_id: Option<String>,
+    /// The source of a new cluster's id otherwise.
     pub random: Arc<dyn Random>,
     /// Set to true once this node may take part in the quorum.
     pub place_is_ours: watch::Sender<bool>,
@@ -151,7 +153,8 @@ impl Admission {
             cluster_id: self.directory.cluster_id(),
             clients,
         };
-        let fresh_id = || uuid_to_base64(self.random.uuid());
+        let fresh_id =
+            || self.new_cluster_id.clone().unwrap_or_else(|| uuid_to_base64(self.random.uuid()));
         let Formation::Agreed { cluster_id, members } = candidate.agree(fresh_id).await? else {
             return Ok(());
         };
@@ -182,7 +185,7 @@ impl Admission {
             }
             let mut explanations = Vec::new();
             for client in clients.values() {
-                match client.call(&request, JOIN_PATIENCE).await {
+                match self.request_to_join(client, &request).await {
                     Ok(PeerResponse::Join(JoinResponse::Member)) => return Ok(()),
                     Ok(PeerResponse::Join(JoinResponse::Refused { reason })) => {
                         return Err(AdmissionError::Refused(reason));
@@ -208,6 +211,36 @@ impl Admission {
             tokio::time::sleep(JOIN_PAUSE).await;
         }
         Ok(())
+    }
+
+    /// Sends the request to join, unless the leader's cluster only has the id of this broker's. With a
+    /// chosen id, controllers that have lost their disks form such a cluster, and its log must not be
+    /// mixed with this node's. The true leader may have other voters by now, but never a shorter log.
+    async fn request_to_join(
+        &self,
+        client: &PeerClient,
+        request: &PeerRequest,
+    ) -> Result<PeerResponse, PeerError> {
+        let own = self.raft.metrics().borrow().clone();
+        if let Some(last_index) = own.last_log_index.filter(|_| !self.is_controller) {
+            let response = client.call(&PeerRequest::DescribeQuorum, JOIN_PATIENCE).await?;
+            let PeerResponse::DescribeQuorum(Ok(quorum)) = response else {
+                return Ok(PeerResponse::Join(JoinResponse::NotLeader));
+            };
+            let members = own.membership_config.membership();
+            let is_foreign =
+                quorum.voters.iter().all(|voter| members.get_node(&voter.directory_id).is_none());
+            if is_foreign && quorum.high_watermark.0.unsigned_abs() <= last_index {
+                let reason = format!(
+                    "its controllers have formed it anew under the same id, and lack the metadata \
+                     that {} has. Give them their former directories back; or empty this broker's \
+                     directories, whose records are lost then",
+                    self.directory.path().display()
+                );
+                return Ok(PeerResponse::Join(JoinResponse::Refused { reason }));
+            }
+        }
+        client.call(request, JOIN_PATIENCE).await
     }
 
     /// Returns where the leader is, by what another node knows: it may have become a voter after this

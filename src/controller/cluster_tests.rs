@@ -459,7 +459,7 @@ async fn controller_that_is_gone_can_be_unregistered() {
 async fn controllers_with_only_bootstrap_servers_form_a_cluster_and_admit_others() {
     let mut cluster = Cluster::new(3);
     let servers = cluster.voters.drain(..).map(|it| HostPort::new(it.host, it.port)).collect();
-    cluster.bootstrap = Bootstrap { servers, is_controller: true, joins_voters: false };
+    cluster.bootstrap = Bootstrap { servers, is_controller: true, ..Bootstrap::default() };
     cluster.start_all().await;
     assert_eq!(voters(&cluster).await, [1, 2, 3]);
     cluster.bootstrap.joins_voters = true;

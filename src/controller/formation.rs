@@ -1,6 +1,6 @@
 //! The formation of a cluster. The lowest listed voter initialises the raft group once it has
 //! spoken with all listed voters, each of them is free, and each has durably bound itself to the
-//! cluster's id. There is no separate format step.
+//! cluster's id. No format step is needed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -7,7 +7,7 @@ use crate::controller::raft::types::{MemberNode, address};
 use crate::net::transport::HostPort;
 use crate::types::NodeId;
 
-/// The settings of a node whose configuration has no list of voters, and its wish to be one.
+/// The settings by which a node forms or joins a quorum, beside the list of voters.
 #[derive(Debug, Clone, Default)]
 pub struct Bootstrap {
     /// `controller.quorum.bootstrap.servers`
@@ -16,6 +16,8 @@ pub struct Bootstrap {
     pub is_controller: bool,
     /// True if it becomes one without being told to.
     pub joins_voters: bool,
+    /// The id of a cluster that this node forms; none for a random one.
+    pub cluster_id: Option<String>,
 }
 
 /// Voters with their ids, or addresses alone.

@@ -288,12 +288,8 @@ impl Controller {
             stopping: watch::Sender::new(false),
             tasks: Mutex::new(JoinSet::new()),
         });
-        controller.spawn_tasks(
-            decisions,
-            options.liveness.tick,
-            environment.random,
-            options.bootstrap.joins_voters,
-        );
+        let (tick, bootstrap) = (options.liveness.tick, options.bootstrap);
+        controller.spawn_tasks(decisions, tick, environment.random, bootstrap);
         Ok(controller)
     }
 
@@ -302,7 +298,7 @@ impl Controller {
         decisions: DecisionLoop,
         tick: Duration,
         random: Arc<dyn Random>,
-        joins_voters: bool,
+        bootstrap: Bootstrap,
     ) {
         let admission = Admission {
             raft: self.raft.clone(),
@@ -313,11 +309,12 @@ impl Controller {
             peers: Arc::clone(&self.peers),
             contacts: Arc::clone(&self.contacts),
             offload: Arc::clone(&self.offload),
+            new_cluster_id: bootstrap.cluster_id,
             random,
             place_is_ours: self.place_is_ours.clone(),
         };
         let failed = self.failed.clone();
-        let joining = joins_voters.then(|| Arc::downgrade(self));
+        let joining = bootstrap.joins_voters.then(|| Arc::downgrade(self));
         let admission = async move {
             let admitted = async {
                 admission.run().await?;

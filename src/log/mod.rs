@@ -49,7 +49,7 @@ pub use compact::{CleanError, Cleanable, Cleaned, Cleaning, PassLimits, Step};
 pub use directory::free_space::kept_bytes;
 pub use directory::kafkas::trace_of_kafka;
 pub use directory::marker::{PreviousRun, kernel_boot_id};
-pub use directory::meta_properties::META_PROPERTIES;
+pub use directory::meta_properties::{META_PROPERTIES, MetaProperties};
 pub use directory::new_cluster::{NewCluster, NewClusterError, found_new_cluster};
 pub use directory::new_log::NewLog;
 pub use directory::opening::{CATALOG, LOCK};

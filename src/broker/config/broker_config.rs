@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::balance::{self, BalanceConfig};
+use super::bootstrap::{self, BootstrapConfig};
 use super::cleaner::{self, CleanerConfig};
 use super::fault::{ConfigError, Fault};
 use super::groups::{self, GroupsConfig};
@@ -122,6 +123,8 @@ pub struct BrokerConfig {
     pub topic_defaults: Arc<BTreeMap<String, String>>,
     /// The `ottla.balance*` keys.
     pub balance: BalanceConfig,
+    /// `cluster.id`, and the `ottla.bootstrap.*` keys.
+    pub bootstrap: BootstrapConfig,
     /// The `ottla.scrub.*` keys.
     pub scrub: ScrubConfig,
     /// The `ottla.http.*` keys.
@@ -227,6 +230,7 @@ impl BrokerConfig {
             transactions: transactions::read(&mut review),
             topic_defaults: Arc::new(topic_defaults::read(&values)),
             balance: balance::read(&mut review, roles),
+            bootstrap: bootstrap::read(&mut review),
             scrub: scrub::read(&mut review),
             http: http::read(&mut review, security.access.is_some()),
             security,

@@ -152,7 +152,6 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
         "sasl.oauthbearer.assertion.template.file", "sasl.oauthbearer.client.credentials.client.id",
         "sasl.oauthbearer.client.credentials.client.secret", "sasl.oauthbearer.scope",
     ]),
-    ("a cluster gives itself its id", &["cluster.id"]),
 ];
 
 /// Prefixes of open families: no key that begins so has an effect.

@@ -6,6 +6,8 @@
 //!   directories; `quorum`: joins the metadata quorum; `serving`: builds the services and serves the
 //!   listeners; `broker_parts`: starts what only a broker has; `entry`: brings the broker into
 //!   service
+//! - `bootstrap`: a new cluster's id, users and topics, and when the node is ready;
+//!   [`bootstrap_file`]: keeps the id and the users until the cluster has them
 //! - [`seams`]: access to disks, sockets, clocks and randomness; [`open_files`]: the limit on open
 //!   files
 //! - `service`: the service behind a listener; `dynamic_listeners`: listeners that open and close
@@ -14,6 +16,8 @@
 //!   replicas see it
 
 mod binding;
+mod bootstrap;
+pub mod bootstrap_file;
 mod broker_parts;
 pub(in crate::broker) mod controller_link;
 pub(in crate::broker) mod directories;

@@ -20,6 +20,7 @@ pub(super) async fn start_controller(
     config: &BrokerConfig,
     bound: &[Bound],
     directories: &Directories,
+    new_cluster_id: Option<String>,
     seams: &Seams,
 ) -> Result<Arc<Controller>, StartError> {
     let peers = bound.iter().find(|bound| bound.config.name == config.listeners.inter_broker);
@@ -41,6 +42,7 @@ pub(super) async fn start_controller(
             servers: config.bootstrap_servers.clone(),
             is_controller: config.is_controller,
             joins_voters: config.joins_voters,
+            cluster_id: new_cluster_id,
         },
         build: seams.build.clone(),
         directory: Arc::clone(&directories.metadata),

@@ -12,6 +12,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 use crate::broker::background::balancer::Balancer;
+use crate::broker::background::internal_topics::InternalTopics;
+use crate::broker::config::internal_replicas::InternalReplicas;
 use crate::broker::config::{BrokerConfig, LiveConfig, ignored};
 use crate::broker::health::{BrokerProbe, HealthProbe};
 use crate::broker::metrics::{self, MetricsProbe};
@@ -21,6 +23,8 @@ use crate::broker::security::entrances::{self, EntranceParts};
 use crate::broker::security::http_authenticator::HttpAuthenticator;
 use crate::broker::security::{Dialers, Entrances, Limits, Notices};
 use crate::broker::start::binding::{Bound, bind};
+use crate::broker::start::bootstrap::{self, Bootstrapping};
+use crate::broker::start::bootstrap_file::BootstrapFile;
 use crate::broker::start::broker_parts::Broker;
 use crate::broker::start::directories::{self, Directories};
 use crate::broker::start::open_files;
@@ -60,6 +64,7 @@ pub struct Server {
     clock: Arc<dyn Clock>,
     offload: Arc<dyn Offload>,
     failure: watch::Sender<Option<String>>,
+    ready: watch::Sender<bool>,
     tasks: JoinSet<()>,
 }
 
@@ -82,7 +87,9 @@ impl Server {
         let bound = bind(&config, &seams).await?;
         let config = Arc::new(config);
         let directories = directories::open(&config, &seams).await?;
-        let controller = start_controller(&config, &bound, &directories, &seams).await?;
+        let file = bootstrap::prepare(&config, &directories, &seams).await?;
+        let new_id = bootstrap::new_cluster_id(&config, &directories, file.as_ref());
+        let controller = start_controller(&config, &bound, &directories, new_id, &seams).await?;
         dialers.learn(&controller);
         let parts = EntranceParts {
             metadata: controller.metadata(),
@@ -124,6 +131,7 @@ impl Server {
             clock: Arc::clone(&seams.clock),
             offload: Arc::clone(&seams.offload),
             failure: watch::Sender::new(None),
+            ready: watch::Sender::new(false),
             tasks: JoinSet::new(),
             live: LiveConfig::new(Arc::clone(&config)),
             config,
@@ -135,6 +143,7 @@ impl Server {
         server.balance(&seams);
         server.serve(bound, &seams)?;
         server.watch_failures();
+        server.bootstrap(file, seams);
         Ok(server)
     }
 
@@ -154,27 +163,40 @@ impl Server {
         });
     }
 
-    /// Starts to balance and heal the cluster while this node is the active controller.
+    /// Starts to balance and heal the cluster, and to let its internal topics grow, while this node is the
+    /// active controller.
     fn balance(&mut self, seams: &Seams) {
         if !self.config.is_controller {
             return;
         }
-        let client = OwnClient::new(
-            "ottla-balancer",
-            (self.config.node_id, self.address_between_brokers().cloned()),
-            self.config.listeners.inter_broker.clone(),
-            self.controller.metadata(),
-            Arc::clone(&seams.network),
-            Arc::clone(&seams.clock),
-        );
+        let client = |name| {
+            OwnClient::new(
+                name,
+                (self.config.node_id, self.address_between_brokers().cloned()),
+                self.config.listeners.inter_broker.clone(),
+                self.controller.metadata(),
+                Arc::clone(&seams.network),
+                Arc::clone(&seams.clock),
+            )
+        };
+        let replicas = InternalReplicas::of(&self.config);
+        let internal_topics = (!replicas.are_all_set()).then(|| InternalTopics {
+            set: replicas.set,
+            controller: Arc::clone(&self.controller),
+            client: client("ottla-internal-topics"),
+            clock: Arc::clone(&seams.clock),
+        });
         let balancer = Balancer {
             live: self.live.clone(),
             controller: Arc::clone(&self.controller),
-            client,
+            client: client("ottla-balancer"),
             offload: Arc::clone(&seams.offload),
             clock: Arc::clone(&seams.clock),
         };
         self.tasks.spawn(balancer.run());
+        if let Some(internal_topics) = internal_topics {
+            self.tasks.spawn(internal_topics.run());
+        }
     }
 
     /// Starts the broker, if this node is one, and serves the listeners.
@@ -198,6 +220,21 @@ impl Server {
         self.limits = Some(limits);
         self.http_authenticator = http_authenticator;
         Ok(())
+    }
+
+    /// Starts to give the cluster its first users and topics.
+    fn bootstrap(&mut self, file: Option<BootstrapFile>, seams: Seams) {
+        let bootstrapping = Bootstrapping {
+            config: Arc::clone(&self.config),
+            file,
+            controller: Arc::clone(&self.controller),
+            broker: self.broker_state().zip(self.replicas().cloned()),
+            seams,
+            ready: self.ready.clone(),
+        };
+        self.tasks.spawn(async move {
+            bootstrapping.run().await;
+        });
     }
 
     /// Stops the node if any part of it fails for good.
@@ -228,6 +265,18 @@ impl Server {
     /// Returns the listeners by name, with their addresses.
     pub fn listeners(&self) -> &[(String, HostPort)] {
         &self.listeners
+    }
+
+    /// Completes once this node serves, and the users and topics of `ottla.bootstrap.*` exist. Topics
+    /// that lack brokers delay it by a few seconds at most. Never completes if the node stops before.
+    pub fn ready(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut ready = self.ready.subscribe();
+        async move {
+            let has_stopped = ready.wait_for(|is_ready| *is_ready).await.is_err();
+            if has_stopped {
+                std::future::pending::<()>().await;
+            }
+        }
     }
 
     /// Returns, with the reason, once the node cannot go on.

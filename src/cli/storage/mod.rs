@@ -1,13 +1,20 @@
 //! `storage`: works on a node's data directories, on its own machine.
 //!
+//! - `node`: the flags that name the node
+//! - `format`: what a new cluster begins with; `info`: whose the directories are
 //! - `backup`: one node's part of a cluster's backup, and why it takes a pause
 //! - `listing`: the files that belong into it; `file_copy`: copies what is new of one
 //! - `lock_holder`: whether the node is paused
 
 mod backup;
 mod file_copy;
+mod format;
+#[cfg(test)]
+mod format_tests;
+mod info;
 mod listing;
 mod lock_holder;
+mod node;
 #[cfg(test)]
 mod tests;
 
@@ -19,35 +26,42 @@ use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
 use crate::broker::BrokerConfig;
-use crate::cli::broker::load;
 use crate::cli::storage::backup::{Backup, Source};
+use crate::cli::storage::format::{FormatArgs, Formatted};
+use crate::cli::storage::info::Info;
+use crate::cli::storage::node::{NodeArgs, directories};
+use crate::cli::{features, kafka_name, one_line};
 use crate::log::{NewCluster, found_new_cluster};
 use crate::storage::FileDisk;
 use crate::types::Random;
 use crate::types::ids::{uuid_from_base64, uuid_to_base64};
 use crate::types::random::SystemRandom;
 
-/// Back up a node's data, or make a copied or restored cluster one of its own
+/// Format a node's directories, back them up, or make a copied or restored cluster one of its own
 #[derive(Debug, Clone, Args)]
 pub struct StorageArgs {
     #[command(subcommand)]
     action: Action,
+    /// Take the node's settings from the variables of Kafka's images; --config may be missing then
+    #[arg(long, global = true)]
+    kafka_environment: bool,
 }
 
 #[derive(Debug, Clone, Subcommand)]
 enum Action {
+    /// Choose a new cluster's id and first users; a node starts without this too
+    #[command(args_override_self = true)]
+    Format(FormatArgs),
+    /// Show whose this node's directories are
+    Info(NodeArgs),
     /// Copy this node's data into a folder; run it on every node, then again with --paused while all are paused
     ///
     /// A backup has to show all nodes at the same moment. Run this on every node while the cluster runs: that
     /// copies the records. Then pause all nodes (kill -STOP), run it on each with --paused, which copies only the
     /// rest, and let them go on (kill -CONT). docs/operations.md has a script, and the steps to restore.
     Backup {
-        /// The node's server.properties
-        #[arg(long, short = 'c', value_name = "FILE")]
-        config: PathBuf,
-        /// Replaces one key of that file; may be given several times
-        #[arg(long = "override", value_name = "KEY=VALUE")]
-        overrides: Vec<String>,
+        #[command(flatten)]
+        node: NodeArgs,
         /// The folder of the backup; this node's part goes into node-ID there
         #[arg(long, value_name = "DIR")]
         to: PathBuf,
@@ -56,32 +70,61 @@ enum Action {
         paused: bool,
     },
     /// Give this stopped node's directories another cluster id; run it on every node of the copy before any starts
+    ///
+    /// The node's server.properties must have the addresses that the copy is to have.
     NewCluster {
-        /// The node's server.properties, with the addresses that the copy is to have
-        #[arg(long, short = 'c', value_name = "FILE")]
-        config: PathBuf,
-        /// Replaces one key of that file; may be given several times
-        #[arg(long = "override", value_name = "KEY=VALUE")]
-        overrides: Vec<String>,
+        #[command(flatten)]
+        node: NodeArgs,
         /// The new id, the same on all nodes; otherwise it follows from the old one
         #[arg(long, short = 't', value_name = "ID")]
         cluster_id: Option<String>,
     },
     /// Print a random id for a cluster
     RandomUuid,
+    /// Show the features' levels that belong to a release of Kafka
+    VersionMapping {
+        /// The release, such as 4.4; otherwise the newest that is known
+        #[arg(long, short = 'r', value_name = "RELEASE")]
+        release_version: Option<String>,
+    },
+    /// Show which other features a level needs
+    FeatureDependencies {
+        /// A feature and its level, as metadata.version=33; may be given several times
+        #[arg(long, short = 'f', value_name = "FEATURE=LEVEL", required = true)]
+        feature: Vec<String>,
+    },
 }
 
 pub(super) async fn run(args: StorageArgs) -> anyhow::Result<ExitCode> {
     let mut out = std::io::stdout();
     match args.action {
-        Action::Backup { config, overrides, to, paused } => {
-            writeln!(out, "{}", back_up(&load(&config, &overrides)?, &to, paused)?)?;
+        Action::Format(format) => {
+            let formatted =
+                format_or_go_on(&format, args.kafka_environment, kafka_name::is_used())?;
+            formatted.notes.iter().for_each(|note| eprintln!("Note: {}", one_line(note)));
+            write!(out, "{}", formatted.output)?;
+        }
+        Action::Info(node) => {
+            let info = Info::of(&node.load(args.kafka_environment)?);
+            write!(out, "{}", info.text())?;
+            if !info.problems.is_empty() {
+                return Ok(ExitCode::FAILURE);
+            }
+        }
+        Action::VersionMapping { release_version } => {
+            write!(out, "{}", features::mapping(release_version.as_deref())?)?;
+        }
+        Action::FeatureDependencies { feature } => {
+            write!(out, "{}", features::dependencies(&feature)?)?;
+        }
+        Action::Backup { node, to, paused } => {
+            writeln!(out, "{}", back_up(&node.load(args.kafka_environment)?, &to, paused)?)?;
         }
         Action::RandomUuid => {
             let random: &dyn Random = &SystemRandom;
             writeln!(out, "{}", uuid_to_base64(random.uuid()))?;
         }
-        Action::NewCluster { config, overrides, cluster_id } => {
+        Action::NewCluster { node, cluster_id } => {
             if let Some(id) = &cluster_id
                 && let Err(error) = uuid_from_base64(id)
             {
@@ -89,13 +132,9 @@ pub(super) async fn run(args: StorageArgs) -> anyhow::Result<ExitCode> {
                     "--cluster-id {id}: {error}; `ottla storage random-uuid` prints one that fits"
                 );
             }
-            let config = load(&config, &overrides)?;
-            let mut paths = config.log_dirs.clone();
-            if !paths.contains(&config.metadata_log_dir) {
-                paths.push(config.metadata_log_dir.clone());
-            }
+            let config = node.load(args.kafka_environment)?;
             let NewCluster { from, to } =
-                found_new_cluster(&FileDisk, &paths, cluster_id.as_deref())
+                found_new_cluster(&FileDisk, &directories(&config), cluster_id.as_deref())
                     .context("nothing was changed")?;
             writeln!(
                 out,
@@ -107,6 +146,23 @@ pub(super) async fn run(args: StorageArgs) -> anyhow::Result<ExitCode> {
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Formats. Under Kafka's name a failure is only a note, as release 0.2.0 had none and the node starts
+/// all the same, unless users would be missing.
+fn format_or_go_on(
+    args: &FormatArgs,
+    has_kafka_environment: bool,
+    has_kafkas_name: bool,
+) -> anyhow::Result<Formatted> {
+    let config = args.node.load(has_kafka_environment);
+    match config.and_then(|config| args.format(&config, &FileDisk)) {
+        Err(error) if has_kafkas_name && !args.adds_users() => {
+            let note = format!("nothing is formatted, and a node starts without that: {error:#}");
+            Ok(Formatted { output: String::new(), notes: vec![note] })
+        }
+        formatted => formatted,
+    }
 }
 
 /// Returns what to tell the user.

@@ -1,7 +1,8 @@
 //! SASL: how users sign in.
 //!
 //! - [`mechanism`]: the mechanisms
-//! - [`plain`]: PLAIN; [`scram`]: SCRAM-SHA-256 and -512, with the stored form of passwords
+//! - [`plain`]: PLAIN; [`scram`]: SCRAM-SHA-256 and -512, with the stored form of passwords;
+//!   [`scram_user`]: a user as Kafka's `--add-scram` names one
 //! - [`server`]: the server's side of a sign-in; [`accounts`]: whom it lets in
 //! - [`client`]: the client's side; [`settings`]: what a client signs in with
 
@@ -10,6 +11,7 @@ pub mod client;
 pub mod mechanism;
 pub mod plain;
 pub mod scram;
+pub mod scram_user;
 pub mod server;
 pub mod settings;
 
