@@ -14,13 +14,14 @@ use tokio::net::unix::pipe;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::broker::config::misspelt;
+use crate::broker::config::{kafka_environment, misspelt};
 use crate::broker::health::Health;
 use crate::broker::logging::log_lines::{LogFormat, LogLines, WINDOW};
 use crate::broker::logging::loggers;
 use crate::broker::logging::loggers::DEFAULT_DIRECTIVES;
 use crate::broker::start::open_files;
 use crate::broker::{BrokerConfig, Loggers, Seams, Server};
+use crate::cli::container;
 use crate::http::server::BoundHttp;
 use crate::http::{HttpServer, Node};
 use crate::net::HostPort;
@@ -37,7 +38,7 @@ pub(super) const STOP_WITH_STDIN: &str = "stop-with-stdin";
 )]
 pub struct BrokerArgs {
     /// The server.properties file
-    #[arg(long, value_name = "FILE", required_unless_present = "file")]
+    #[arg(long, value_name = "FILE", required_unless_present_any = ["file", "kafka_environment"])]
     config: Option<PathBuf>,
     /// The server.properties file, as kafka-server-start.sh takes it
     #[arg(value_name = "FILE", conflicts_with = "config", hide = true)]
@@ -45,16 +46,26 @@ pub struct BrokerArgs {
     /// Replaces one key of the file; may be given several times
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<OsString>,
+    /// Take the place of Kafka's container: read the KAFKA_ variables and mounted files of the images of Apache,
+    /// Confluent and Bitnami, and fill in what a node by itself lacks
+    #[arg(long)]
+    kafka_environment: bool,
     /// Stop as on SIGTERM when stdin, a pipe, closes
     #[arg(long = STOP_WITH_STDIN, hide = true)]
     stop_with_stdin: bool,
 }
 
 pub(super) async fn run(args: BrokerArgs) -> anyhow::Result<ExitCode> {
-    let path = args.config.as_ref().or(args.file.as_ref()).context("--config is missing")?;
+    let path = args.config.as_deref().or(args.file.as_deref());
     // Nothing is logged before this: errors in the configuration are printed as the command's own.
-    let mut config = read(path, &args.overrides)?;
+    let mut config = match args.kafka_environment {
+        true => read_in_container(path, &args.overrides)?,
+        false => read(path.context("--config is missing")?, &args.overrides)?,
+    };
     let misread = config.use_misread_directories();
+    if args.kafka_environment {
+        container::check_writable(&config)?;
+    }
     let format = LogFormat::named(config.values.get("ottla.log.format").unwrap_or_default());
     let lines = LogLines::new(format, Arc::new(SystemClock::new()));
     let loggers = init_logging(&lines)?;
@@ -73,7 +84,7 @@ pub(super) async fn run(args: BrokerArgs) -> anyhow::Result<ExitCode> {
         let stdin = pipe_of_stdin()?;
         tokio::spawn(terminate_with(stdin));
     }
-    let ended = start(config, loggers).await;
+    let ended = start(config, loggers, args.kafka_environment).await;
     write_held(&lines, true);
     ended
 }
@@ -96,7 +107,12 @@ fn write_held(lines: &LogLines, all: bool) {
 
 /// Runs the node until a signal stops it cleanly or it fails for good. A second signal ends it at
 /// once.
-async fn start(config: BrokerConfig, loggers: Loggers) -> anyhow::Result<ExitCode> {
+async fn start(
+    config: BrokerConfig,
+    loggers: Loggers,
+    in_container: bool,
+) -> anyhow::Result<ExitCode> {
+    let node_id = config.node_id;
     let mut signals = Signals::new()?;
     open_files::raise_limit();
     let seams = Seams::of_this_machine().context("no thread for blocking work can be started")?;
@@ -120,6 +136,13 @@ async fn start(config: BrokerConfig, loggers: Loggers) -> anyhow::Result<ExitCod
     http.hand_over(Node::of(&server, clock)?);
     for address in consoles {
         tracing::info!("console at {scheme}://{address}");
+    }
+    if in_container {
+        let ready = server.ready();
+        tokio::spawn(async move {
+            ready.await;
+            container::announce_readiness(node_id);
+        });
     }
     let failure = tokio::select! {
         biased;
@@ -186,9 +209,30 @@ pub(super) fn load(path: &Path, overrides: &[impl AsRef<OsStr>]) -> anyhow::Resu
     Ok(config)
 }
 
+/// As [`load`], with the environment of Kafka's images.
+pub(super) fn load_in_container(
+    path: Option<&Path>,
+    overrides: &[impl AsRef<OsStr>],
+) -> anyhow::Result<BrokerConfig> {
+    let mut config = read_in_container(path, overrides)?;
+    config.use_misread_directories();
+    Ok(config)
+}
+
+fn read_in_container(
+    path: Option<&Path>,
+    overrides: &[impl AsRef<OsStr>],
+) -> anyhow::Result<BrokerConfig> {
+    let loaded = kafka_environment::load(&container::this_one(), path, &read_overrides(overrides)?);
+    loaded.map_err(|faults| WrongConfig(faults).into())
+}
+
+fn read_overrides(overrides: &[impl AsRef<OsStr>]) -> anyhow::Result<Vec<(String, String)>> {
+    overrides.iter().map(|pair| read_override(pair.as_ref())).collect()
+}
+
 fn read(path: &Path, overrides: &[impl AsRef<OsStr>]) -> anyhow::Result<BrokerConfig> {
-    let overrides = overrides.iter().map(|pair| read_override(pair.as_ref()));
-    let overrides = overrides.collect::<anyhow::Result<Vec<_>>>()?;
+    let overrides = read_overrides(overrides)?;
     let text = read_text(path).with_context(|| {
         format!("cannot read the configuration {}; cluster-configs/ has examples", path.display())
     })?;

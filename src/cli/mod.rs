@@ -7,7 +7,7 @@
 //!   [`storage`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
-//!   by Kafka's names
+//!   by Kafka's names; [`container`]: a node in the place of Kafka's container
 //! - [`perf`], [`date_format`], [`quorum_table`]: formatting of output only
 //!
 //! Output goes to stdout as Kafka prints it. An error is one line on stderr that begins with
@@ -26,6 +26,7 @@ mod console_consumer;
 mod console_producer;
 mod consumer_groups;
 mod consumer_perf;
+mod container;
 mod date_format;
 mod delegation_tokens;
 mod delete_records;
@@ -124,6 +125,7 @@ enum Command {
     Features(features::FeaturesArgs),
     #[command(alias = "kafka-cluster")]
     Cluster(cluster::ClusterArgs),
+    #[command(alias = "kafka-storage")]
     Storage(storage::StorageArgs),
     #[command(alias = "kafka-dump-log")]
     DumpLog(dump_log::DumpLogArgs),

@@ -161,9 +161,9 @@ def test_rust_confluent(network):
     env = {**ZOOKEEPER, "CLUSTER_ID": CLUSTER_ID, "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9093,BROKER://localhost:9092"}
     kafka = network.run(env=env, command=["/bin/bash", "-c", "\n".join([*start_zookeeper(), " && ".join(STEP_BY_STEP)])])
     kafka.wait_for_line("Creating new log file")
-    # Refused, as by Kafka 4. The module does not look at the result, so it works where the host's port is 9093, too.
-    change = "advertised.listeners=[PLAINTEXT://127.0.0.1:9093,BROKER://localhost:9092]"
+    change = "advertised.listeners=[PLAINTEXT://kafka:9093,BROKER://localhost:9092]"
     broker = ["--bootstrap-server", "0.0.0.0:9092", "--entity-type", "brokers", "--entity-name", "1"]
-    assert "Cannot update these configs dynamically" in kafka.refusal(["kafka-configs", "--alter", *broker, "--add-config", change])
+    assert "Completed updating" in kafka.exec(["kafka-configs", "--alter", *broker, "--add-config", change])
     kafka.wait_for_line("Checking need to trigger auto leader balancing")
-    round_trip(kafka, "127.0.0.1:9093")
+    # Another container would not find the broker at the address that it began with.
+    round_trip(network.client(), "kafka:9093")

@@ -66,6 +66,15 @@ impl ConfigError {
         self.faults.iter().map(|fault| fault.in_file(file)).collect()
     }
 
+    /// Returns each fault in one line, for a text that was put together: `sources` says where each of its lines came from.
+    pub(super) fn by_source(&self, sources: &[&str]) -> Vec<String> {
+        let line_of = |fault: &Fault| match fault.origin {
+            Some(Origin::File { line }) => sources.get(line - 1).map(|it| format!("{it}: {fault}")),
+            _ => None,
+        };
+        self.faults.iter().map(|it| line_of(it).unwrap_or_else(|| it.to_string())).collect()
+    }
+
     /// Returns each fault in one line.
     pub fn faults(&self) -> impl Iterator<Item = String> {
         self.faults.iter().map(Fault::to_string)

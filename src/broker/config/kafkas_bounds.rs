@@ -176,9 +176,14 @@ fn broker_keys_have_kafkas_update_modes() {
         mode != key.update_mode
     };
     let found = kafka_keys().filter(|key| key.owner == "broker").filter(differs);
-    // They name plug-ins.
-    let fixed = ["config.providers", "principal.builder.class", "ssl.engine.factory.class"];
-    assert_eq!(found.map(|key| key.name).collect::<Vec<_>>(), fixed);
+    // The first could change up to Kafka 3, and a module of Testcontainers relies on that. The others name plug-ins.
+    let differing = [
+        "advertised.listeners",
+        "config.providers",
+        "principal.builder.class",
+        "ssl.engine.factory.class",
+    ];
+    assert_eq!(found.map(|key| key.name).collect::<Vec<_>>(), differing);
 }
 
 #[test]

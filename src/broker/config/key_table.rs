@@ -5,7 +5,7 @@
 //! not repeated here: they are the synonyms that `topic_config` lists.
 
 use crate::broker::config::key::{ANY, Key, MAX_INT, MAX_LONG, MAX_SHORT, Update, key_table};
-use crate::topic_config::Kind::{Boolean, Double, Int, List, Long, Name, Text};
+use crate::topic_config::Kind::{Boolean, Double, Int, List, Long, Name, Secret, Text};
 
 /// Kafka takes an assignor by its name, or by its class.
 pub(super) const UNIFORM_ASSIGNOR: &str =
@@ -14,7 +14,7 @@ pub(super) const RANGE_ASSIGNOR: &str = "org.apache.kafka.coordinator.group.assi
 
 /// Every key that is used, sorted by name.
 pub static KEYS: &[Key] = key_table! {
-    "advertised.listeners" ANY, None, ReadOnly,
+    "advertised.listeners" ANY, None, PerBroker,
         "Where clients and other brokers reach the listeners, as NAME://host:port; the default is listeners.";
     "auto.create.topics.enable" Boolean, Some("true"), ReadOnly,
         "Whether a topic that a client asks for is created.";
@@ -28,6 +28,8 @@ pub static KEYS: &[Key] = key_table! {
         "The rack of this broker; replicas are spread over racks.";
     "broker.session.timeout.ms" Int(1, MAX_INT), Some("2000"), ReadOnly,
         "How long a silent broker is taken to be alive.";
+    "cluster.id" ANY, None, ReadOnly,
+        "The id that a new cluster takes, the same on all nodes; the default is a random one. A cluster that exists keeps its own.";
     "connections.max.idle.ms" Long(-1, MAX_LONG), Some("600000"), ReadOnly,
         "Connections that were idle for so long are closed; -1: never.";
     "controlled.shutdown.enable" Boolean, Some("true"), ReadOnly,
@@ -163,7 +165,7 @@ pub static KEYS: &[Key] = key_table! {
     "offsets.topic.num.partitions" Int(1, MAX_INT), Some("50"), ReadOnly,
         "How many partitions __consumer_offsets is made with.";
     "offsets.topic.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
-        "How many replicas __consumer_offsets is made with; fewer live brokers than that refuse groups.";
+        "How many replicas __consumer_offsets is made with; fewer brokers than that refuse groups. If not set: one for each broker, up to 3, also for those that join later.";
     "offsets.topic.segment.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
         "How long a segment of __consumer_offsets may be.";
     "ottla.balance" Text(&["automatic", "on-request", "off"]), None, ClusterWide,
@@ -174,6 +176,10 @@ pub static KEYS: &[Key] = key_table! {
         "How many bytes a second each broker sends, and how many it gets, for replicas that the cluster moves by itself.";
     "ottla.balance.heal.after.ms" Long(0, MAX_LONG), Some("1800000"), ClusterWide,
         "How long a broker must have been away before the cluster makes its replicas anew on others.";
+    "ottla.bootstrap.scram.users" Secret, None, ReadOnly,
+        "The users that a new cluster begins with, as SCRAM-SHA-256=[name=ada,password=secret], separated by commas. Counts only while the metadata directory is new.";
+    "ottla.bootstrap.topics" ANY, None, ReadOnly,
+        "Topics that are created at each start unless they exist, as name:partitions:replicas or name:partitions:replicas:compact, separated by commas.";
     "ottla.http.allow.anonymous" Boolean, Some("false"), ReadOnly,
         "Whether ottla.http.listeners may name addresses that other machines reach, although nobody has to sign in.";
     "ottla.http.host.names" ANY, Some(""), ReadOnly,
@@ -230,11 +236,11 @@ pub static KEYS: &[Key] = key_table! {
     "transaction.state.log.load.buffer.size" Int(1, MAX_INT), Some("5242880"), ReadOnly,
         "How many bytes of transactions are read at once when they are loaded.";
     "transaction.state.log.min.isr" Int(1, MAX_INT), Some("2"), ReadOnly,
-        "The min.insync.replicas that __transaction_state is made with.";
+        "The min.insync.replicas that __transaction_state is made with. If neither this nor the factor is set: 2 once the topic has 3 replicas.";
     "transaction.state.log.num.partitions" Int(1, MAX_INT), Some("50"), ReadOnly,
         "How many partitions __transaction_state is made with.";
     "transaction.state.log.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
-        "How many replicas __transaction_state is made with; fewer live brokers than that refuse transactions.";
+        "How many replicas __transaction_state is made with; fewer brokers than that refuse transactions. If not set: one for each broker, up to 3, also for those that join later.";
     "transaction.state.log.segment.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
         "How long a segment of __transaction_state may be.";
     "transactional.id.expiration.ms" Int(1, MAX_INT), Some("604800000"), ReadOnly,

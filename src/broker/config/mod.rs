@@ -9,9 +9,11 @@
 //!    set; `review`: checks them together; [`fault`]: what is wrong.
 //! 3. The typed parts, a file for each family of keys. `roles`, [`listeners`], `quorum`,
 //!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`transactions`],
-//!    `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`].
+//!    `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`],
+//!    [`bootstrap`].
 //! 4. The whole. `broker_config`: [`BrokerConfig`]; `misread_directories`: finds data that earlier
-//!    builds kept under a misread name.
+//!    builds kept under a misread name; [`internal_replicas`]: the replicas of new internal topics;
+//!    [`kafka_environment`]: makes it of the variables of Kafka's images.
 //! 5. Changes while the node runs. `precedence`: the order in which values win; [`live`]: the
 //!    present configuration.
 //!
@@ -24,6 +26,7 @@
 //! file.
 
 pub mod balance;
+pub mod bootstrap;
 mod broker_config;
 pub mod cleaner;
 mod connections;
@@ -31,6 +34,8 @@ pub mod fault;
 pub mod groups;
 pub mod http;
 pub mod ignored;
+pub mod internal_replicas;
+pub mod kafka_environment;
 mod key;
 mod key_table;
 pub mod keys;

@@ -57,7 +57,10 @@ impl DynamicListeners {
         }
         let mut has_changed = !gone.is_empty();
         for listener in wanted() {
-            if self.open.iter().any(|open| open.name == listener.name) {
+            if let Some(open) = self.open.iter_mut().find(|open| open.name == listener.name) {
+                if open.name != *inter_broker {
+                    has_changed |= advertise(open, listener);
+                }
                 continue;
             }
             match self.listen(listener.clone()).await {
@@ -92,15 +95,19 @@ impl DynamicListeners {
     }
 }
 
-/// True if an open listener is the one that is wanted. A port that was chosen when it was opened
-/// stays.
+/// True if an open listener is the one that is wanted, whatever address is advertised for it.
 fn is_same(open: &ListenerConfig, wanted: &ListenerConfig) -> bool {
-    let advertised = &open.advertised;
-    open.name == wanted.name
-        && open.bind == wanted.bind
-        && open.protocol == wanted.protocol
-        && advertised.host == wanted.advertised.host
-        && (advertised.port == wanted.advertised.port || wanted.advertised.port == 0)
+    open.name == wanted.name && open.bind == wanted.bind && open.protocol == wanted.protocol
+}
+
+/// Gives an open listener the advertised address that is wanted. A port that was chosen when it was
+/// opened stays. Returns true if the address has changed.
+fn advertise(open: &mut ListenerConfig, wanted: &ListenerConfig) -> bool {
+    let mut address = wanted.advertised.clone();
+    if address.port == 0 {
+        address.port = open.advertised.port;
+    }
+    std::mem::replace(&mut open.advertised, address) != open.advertised
 }
 
 /// Returns a listener's endpoint for the cluster's metadata.

@@ -362,7 +362,19 @@ async fn dynamic_listener_is_served_while_it_is_configured() {
     };
     let there = tokio::time::timeout(patience, is_known).await.expect("waited for the listener");
 
-    let done = set_own(&connection, &[("listeners", 1, None)]).await;
+    // Another advertised address leaves the connections open.
+    let elsewhere = "PLAINTEXT://1:9092,OTHER://outside:32768";
+    let done = set_own(&connection, &[("advertised.listeners", 0, Some(elsewhere))]).await;
+    assert_eq!(done, [(0, String::new())]);
+    let is_advertised = async {
+        while there.call(&MetadataRequest::default()).await.unwrap().brokers[0].port != 32_768 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(patience, is_advertised).await.expect("waited for the new address");
+
+    let done =
+        set_own(&connection, &[("listeners", 1, None), ("advertised.listeners", 1, None)]).await;
     assert_eq!(done, [(0, String::new())]);
     let is_gone = async {
         while there.call(&MetadataRequest::default()).await.is_ok() || connect().await.is_ok() {

@@ -1,6 +1,7 @@
 //! - `world`: a fixed image, and a whole node in memory
 //! - `responses`: what handlers respond from an image
 //! - `coordinators`: waits for the coordinators of groups and transactions
+//! - `bootstrap`: what a new cluster begins with, and when a node is ready
 //! - `configs`: changes of the configuration while a node runs
 //! - `dialogues`: requests over the network
 //! - `disks`: a node with two disks, of which one fails
@@ -11,10 +12,12 @@
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
 //!   them in every version; `successes`: the requests that succeed only after others
 //! - `searching`: a search finds the same, wherever it is interrupted
+//! - `takeovers`: the first requests to a coordinator that was just named
 //! - `transactions`: transactions from their clients' side
 //! - `scrubbing`: the verification of segments, at intervals and on demand
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod bootstrap;
 mod configs;
 pub(crate) mod coordinators;
 mod deleting;
@@ -29,6 +32,7 @@ mod rights;
 mod scrubbing;
 mod searching;
 mod successes;
+mod takeovers;
 mod transactions;
 mod versions;
 pub(crate) mod world;
