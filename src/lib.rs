@@ -9,6 +9,7 @@
 //! - [`coordinator`]: what is coordinated for clients, in partitions of internal topics
 //! - [`replication`]: the replicas of this node: leader, follower, high watermark, ISR
 //! - [`controller`]: the metadata quorum, the decision loop, which brokers live
+//! - [`kraft`]: Apache Kafka's own metadata files, read into an image and written from one
 //! - [`metadata`]: what the whole cluster agrees on: image, records, placement, election
 //! - [`log`]: one partition's log and the data directory that holds it
 //! - [`client`]: a Kafka client for the tools and the console
@@ -28,6 +29,7 @@ pub mod client;
 pub mod controller;
 pub mod coordinator;
 pub mod http;
+pub mod kraft;
 pub mod log;
 pub mod metadata;
 pub mod meters;

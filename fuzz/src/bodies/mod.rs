@@ -1,6 +1,7 @@
 //! One function a target: whatever the bytes are, it returns. Where something can be read, it also
 //! asserts what must hold of it.
 
+mod kraft;
 mod protocol;
 mod records;
 mod schemas;
@@ -27,6 +28,7 @@ const TARGETS: &[Target] = &[
     Target { name: "catalog", body: stored::catalog, seeds: stored::catalog_seeds },
     Target { name: "raft", body: stored::raft, seeds: stored::raft_seeds },
     Target { name: "metadata", body: stored::metadata, seeds: stored::metadata_seeds },
+    Target { name: "kraft", body: kraft::kraft, seeds: kraft::kraft_seeds },
     Target { name: "groups", body: stored::groups, seeds: stored::group_seeds },
     Target { name: "peers", body: stored::peers, seeds: stored::peer_seeds },
     Target { name: "schemas", body: schemas::schemas, seeds: schemas::schema_seeds },

@@ -93,7 +93,7 @@ impl Contents {
                 let (key, payload) = transactions::text(record);
                 (Some(key), payload.into_iter().collect())
             }
-            Self::Metadata => (None, metadata::lines(batch)),
+            Self::Metadata => (None, metadata::lines(batch, record)),
         };
         let mut text = key.map(|key| format!(" key: {key}")).unwrap_or_default();
         for payload in payloads {

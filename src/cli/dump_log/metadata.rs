@@ -1,17 +1,23 @@
 //! The entries of the metadata log and its snapshots, as text.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::path::Path;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
 
 use crate::controller::raft::{entry, snapshot};
+use crate::kraft;
 use crate::metadata::MetadataRecord;
-use crate::record::Batch;
+use crate::record::{Batch, BatchHeader, HEADER_BYTES, Record};
 
-/// The records in an entry of the metadata log, as text.
-pub(super) fn lines(batch: &Batch) -> Vec<String> {
+/// The records in an entry of the metadata log, as text; or one record of Kafka's metadata log.
+pub(super) fn lines(batch: &Batch, stored: &Record) -> Vec<String> {
+    // Ottla's entries have a key, and Kafka's records have none.
+    let kafkas = stored.value.clone().filter(|_| stored.key.is_none()).and_then(kraft::record_text);
+    if let Some(text) = kafkas {
+        return vec![text];
+    }
     let entry = match entry::decode(batch) {
         Ok(entry) => entry,
         Err(error) => return vec![format!("cannot be read: {error}")],
@@ -28,6 +34,14 @@ fn record(bytes: Bytes) -> String {
         Ok(record) => format!("{record:?}"),
         Err(error) => format!("cannot be read: {error}"),
     }
+}
+
+/// Where a snapshot ends, if it is Kafka's: that consists of batches, as a segment does.
+pub(super) fn kafkas_snapshot(path: &Path) -> Option<kraft::Position> {
+    let mut head = [0; HEADER_BYTES];
+    std::fs::File::open(path).ok()?.read_exact(&mut head).ok()?;
+    BatchHeader::parse(&head).ok().filter(|header| header.base_offset.0 == 0)?;
+    kraft::snapshot_position(path.file_name()?.to_str()?)
 }
 
 /// Prints a snapshot of the metadata: its end offset, its epoch and its records.

@@ -10,7 +10,7 @@
 //! | `N.index`, `N.timeindex`   | the segment's index                                     |
 //! | `N.snapshot`, `N.txnindex` | the log's producers, its aborted transactions           |
 //! | `leader-epoch-checkpoint`  | the log's leader epochs                                 |
-//! | `N-E.checkpoint`           | a snapshot of the metadata                              |
+//! | `N-E.checkpoint`           | a snapshot of the metadata, Ottla's or Kafka's          |
 //! | a partition's directory    | all of the above, segment by segment                    |
 //! | a data directory           | the catalog's data on each log in it                    |
 //!
@@ -142,9 +142,19 @@ fn dump(
         Target::Fact { directory, fact } => {
             facts::dump(path, &directory, fact, args, out, complaints)?;
         }
-        Target::Snapshot => metadata::dump_snapshot(path, out)?,
+        Target::Snapshot => match metadata::kafkas_snapshot(path) {
+            Some(position) => {
+                writeln!(out, "Snapshot end offset: {}, epoch: {}", position.end, position.epoch)?;
+                segment::dump_batches(path, args, out, complaints)?;
+            }
+            None => metadata::dump_snapshot(path, out)?,
+        },
         Target::Log => dump_log(path, args, out, complaints)?,
-        Target::DataDirectory => facts::dump_all(path, out)?,
+        Target::DataDirectory => {
+            // Of Kafka's directory it is said there that it has no catalog.
+            let root = crate::broker::takeover::own_root(&crate::storage::FileDisk, path);
+            facts::dump_all(root.as_deref().unwrap_or(path), out)?;
+        }
         Target::Unknown => complaints.push(format!("Ignoring unknown file {}", path.display())),
     }
     Ok(())

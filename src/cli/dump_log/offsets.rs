@@ -58,6 +58,9 @@ pub(super) fn text(record: &Record) -> (String, Option<String>) {
     let kind = number(&key);
     let version = record.value.as_ref().map(number);
     match decode_record(key, record.value.clone()) {
+        Ok(None | Some(GroupRecord::Foreign { .. })) => {
+            (format!("Unknown record type {kind} at offset {}, skipping.", record.offset), None)
+        }
         Ok(Some(decoded)) => {
             let (key, data) = fields(&decoded, version.unwrap_or(0), true);
             let key = json!({ "type": kind.to_string(), "data": key });
@@ -68,9 +71,6 @@ pub(super) fn text(record: &Record) -> (String, Option<String>) {
                 None => "<DELETE>".to_owned(),
             };
             (key.to_string(), Some(value))
-        }
-        Ok(None) => {
-            (format!("Unknown record type {kind} at offset {}, skipping.", record.offset), None)
         }
         Err(error) => (format!("Error at offset {}, skipping. {error}", record.offset), None),
     }
@@ -86,8 +86,10 @@ fn fields(record: &GroupRecord, version: i16, opens_members: bool) -> (Value, Va
             }),
             value.as_ref().map_or(Value::Null, |value| offset(value, version)),
         ),
-        // Markers have no record of their own.
-        GroupRecord::TransactionEnded(_) => (Value::Null, Value::Null),
+        // Markers have no record of their own, and the values of foreign records are not read.
+        GroupRecord::TransactionEnded(_) | GroupRecord::Foreign { .. } => {
+            (Value::Null, Value::Null)
+        }
         GroupRecord::Classic { group, value } => (
             json!({ "group": &**group }),
             value.as_ref().map_or(Value::Null, |value| classic(value, version, opens_members)),

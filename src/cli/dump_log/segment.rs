@@ -7,6 +7,7 @@ use std::path::Path;
 use bytes::Bytes;
 
 use crate::cli::dump_log::DumpLogArgs;
+use crate::kraft;
 use crate::log::inspect::{DamagedBytes, InspectedBatch, Piece, SegmentReader};
 use crate::record::{
     Batch, BatchHeader, ControlType, EndTransactionMarker, Header, Record, RecordError,
@@ -26,6 +27,15 @@ pub(super) fn dump(
     complaints: &mut Vec<String>,
 ) -> anyhow::Result<()> {
     writeln!(out, "Log starting offset: {base_offset}")?;
+    dump_batches(path, args, out, complaints)
+}
+
+pub(super) fn dump_batches(
+    path: &Path,
+    args: &DumpLogArgs,
+    out: &mut impl Write,
+    complaints: &mut Vec<String>,
+) -> anyhow::Result<()> {
     let mut reader = SegmentReader::open(&FileDisk, path)?.finding_at_most(args.max_message_size);
     if let Some(bytes) = args.max_bytes {
         reader = reader.within(bytes);
@@ -164,7 +174,10 @@ fn control(record: &Record) -> Result<String, RecordError> {
             if marker.committed { "COMMIT" } else { "ABORT" },
             marker.coordinator_epoch
         ),
-        None => format!(" controlType: {:?}", ControlType::of(record)?),
+        None => match kraft::control_text(record) {
+            Some(text) => format!(" {text}"),
+            None => format!(" controlType: {:?}", ControlType::of(record)?),
+        },
     })
 }
 

@@ -56,6 +56,17 @@ fn batch_at(base_offset: i64) -> Vec<u8> {
 }
 
 #[test]
+fn kafkas_metadata_is_printed_as_by_kafka() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/kraft/fixtures/4.4");
+    let path = folder.join("00000000000000000205-0000000002.checkpoint");
+    let (lines, _) = dumped(&path, "--cluster-metadata-decoder");
+    assert_eq!(lines[1], "Snapshot end offset: 205, epoch: 2");
+    assert!(lines[4].ends_with(r#"[] KRaftVersion {"version":0,"kRaftVersion":1}"#), "{lines:?}");
+    let payload = r#" payload: {"type":"FEATURE_LEVEL_RECORD","version":0,"data":{"name":"meta"#;
+    assert!(lines[7].contains(payload), "{lines:?}");
+}
+
+#[test]
 fn segment_dump_matches_kafka_dump_log() {
     let bytes = batch_at(5);
     let crc = BatchHeader::parse(&bytes).unwrap().crc;
