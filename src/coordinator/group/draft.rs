@@ -1,6 +1,6 @@
 //! A decision that is being made. It leaves the machine unchanged, but later steps see its changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::coordinator::group::command::{Effect, GroupResponse};
@@ -24,6 +24,8 @@ pub(super) struct Draft<'a> {
     pub machine: &'a GroupMachine,
     pub now: Now,
     groups: BTreeMap<GroupId, Option<Arc<Group>>>,
+    /// The ids whose foreign groups this decision deletes.
+    replaced: BTreeSet<GroupId>,
     /// The approximate size of the records, without the values of consumer groups.
     bytes: usize,
     decision: Decision<GroupRecord, Note, (RequestId, GroupResponse), Effect>,
@@ -32,7 +34,7 @@ pub(super) struct Draft<'a> {
 impl<'a> Draft<'a> {
     pub fn new(machine: &'a GroupMachine, now: Now) -> Self {
         let (groups, decision) = (BTreeMap::new(), Decision::default());
-        Self { machine, now, groups, bytes: 0, decision }
+        Self { machine, now, groups, replaced: BTreeSet::new(), bytes: 0, decision }
     }
 
     pub fn config(&self) -> &'a GroupConfig {
@@ -75,6 +77,15 @@ impl<'a> Draft<'a> {
 
     /// Adds a record to the decision.
     pub fn record(&mut self, record: GroupRecord) {
+        let foreign = &self.machine.foreign;
+        if let Some(id) = record.part_of()
+            && foreign.has(id)
+            && self.replaced.insert(id.clone())
+        {
+            for tombstone in foreign.tombstones(id) {
+                self.record(tombstone);
+            }
+        }
         self.bytes += record.size_bytes();
         self.decision.records.push(record);
     }

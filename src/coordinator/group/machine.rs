@@ -132,6 +132,7 @@ impl Machine for GroupMachine {
                     }
                 }
             }
+            GroupRecord::Foreign { group, key, exists } => self.foreign.apply(group, key, *exists),
             GroupRecord::Classic { group, value } => {
                 classic::apply(&mut self.groups, group, value.as_ref());
                 self.keep_for_offsets(group);

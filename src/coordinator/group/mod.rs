@@ -8,6 +8,7 @@
 //!   command; `draft`: a decision that is being made
 //! - `classic`: groups whose members assign the partitions among themselves
 //! - `consumer`: groups whose partitions the broker assigns (KIP-848); `assignor`: its assignors
+//! - `foreign`: the share and streams groups that Kafka left in the log
 //! - `offsets`: committed offsets and their expiry
 //! - `admin`: listing, describing and deleting groups; `snapshot`: groups that are described outside
 //!   their shard; `estimate`: the sizes of responses about groups
@@ -23,6 +24,7 @@ mod consumer;
 mod draft;
 mod encoding;
 mod estimate;
+mod foreign;
 pub mod ids;
 mod machine;
 mod offsets;

@@ -69,12 +69,35 @@ pub enum GroupRecord {
         /// The matching topics.
         value: Option<ConsumerGroupRegularExpressionValue>,
     },
+    /// A record that only Kafka uses. Its value is not read, and only tombstones are written.
+    Foreign { group: GroupId, key: ForeignKey, exists: bool },
+}
+
+/// The key of a record that only Kafka uses, without the group's id.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ForeignKey {
+    pub kind: i16,
+    pub member: Option<MemberId>,
 }
 
 /// The size of a record without its names: its frame in a batch, and small values.
 const FRAME_BYTES: usize = 64;
 
 impl GroupRecord {
+    /// The classic or consumer group that the record is a part of. Offsets are no part of a group.
+    pub(super) fn part_of(&self) -> Option<&GroupId> {
+        match self {
+            Self::Offset { .. } | Self::TransactionEnded(_) | Self::Foreign { .. } => None,
+            Self::Classic { group, .. }
+            | Self::Consumer { group, .. }
+            | Self::Member { group, .. }
+            | Self::TargetEpoch { group, .. }
+            | Self::Target { group, .. }
+            | Self::Current { group, .. }
+            | Self::Regex { group, .. } => Some(group),
+        }
+    }
+
     /// The approximate size in the log. Counts the values of classic groups only: removing members
     /// and groups of the consumer protocol writes tombstones.
     pub(super) fn size_bytes(&self) -> usize {
@@ -95,6 +118,9 @@ impl GroupRecord {
                 | Self::Target { group, member, .. }
                 | Self::Current { group, member, .. } => group.len() + member.len(),
                 Self::Regex { group, regex, .. } => group.len() + regex.len(),
+                Self::Foreign { group, key, .. } => {
+                    group.len() + key.member.as_ref().map_or(0, |member| member.len())
+                }
             }
     }
 }

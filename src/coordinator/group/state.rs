@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::coordinator::group::classic::group::ClassicGroup;
 use crate::coordinator::group::config::GroupConfig;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
+use crate::coordinator::group::foreign::ForeignGroups;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::offsets::pending::PendingOffsets;
 use crate::coordinator::group::offsets::store::Offsets;
@@ -55,6 +56,7 @@ pub struct GroupMachine {
     /// The version of the image in which a topic was last created or deleted.
     pub(super) names_version: u64,
     pub(super) groups: BTreeMap<GroupId, Arc<Group>>,
+    pub(super) foreign: ForeignGroups,
     pub(super) offsets: Offsets,
     /// The offsets in open transactions.
     pub(super) pending: PendingOffsets,
@@ -72,6 +74,7 @@ impl GroupMachine {
             image: Arc::default(),
             names_version: 0,
             groups: BTreeMap::new(),
+            foreign: ForeignGroups::default(),
             offsets: Offsets::default(),
             pending: PendingOffsets::default(),
             expiry_due: None,

@@ -30,6 +30,7 @@ fn subject(record: &GroupRecord) -> Option<(&GroupId, bool)> {
     match record {
         GroupRecord::Offset { .. }
         | GroupRecord::TransactionEnded(_)
+        | GroupRecord::Foreign { .. }
         | GroupRecord::Classic { .. } => None,
         GroupRecord::Consumer { group, value } => Some((group, value.is_none())),
         GroupRecord::Member { group, value, .. } => Some((group, value.is_none())),

@@ -8,13 +8,14 @@
 //! | 0, 1  | group, topic, partition | `OffsetCommitValue` 0-4                   | 4, or 1 |
 //! | 2     | group                   | `GroupMetadataValue` 0-4                  | 3       |
 //! | 3     | group                   | `ConsumerGroupMetadataValue` 0            | 0       |
-//! | 4     | group                   | partition metadata of Kafka 4.0: skipped  | -       |
+//! | 4     | group                   | partition metadata of Kafka 4.0: the key  | tombstones |
 //! | 5     | group, member           | `ConsumerGroupMemberMetadataValue` 0      | 0       |
 //! | 6     | group                   | `ConsumerGroupTargetAssignmentMetadataValue` 0 | 0  |
 //! | 7     | group, member           | `ConsumerGroupTargetAssignmentMemberValue` 0   | 0  |
 //! | 8     | group, member           | `ConsumerGroupCurrentMemberAssignmentValue` 0  | 0  |
 //! | 16    | group, expression       | `ConsumerGroupRegularExpressionValue` 0   | 0       |
-//! | other | share and streams groups | skipped                                  | -       |
+//! | 10-15, 17-23 | share and streams groups | the keys of groups and members    | tombstones |
+//! | other | -                       | skipped                                   | -       |
 //!
 //! As in Kafka, bytes after a message's last field are ignored.
 //!
@@ -28,8 +29,9 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
+use crate::coordinator::group::foreign;
 use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::record::GroupRecord;
+use crate::coordinator::group::record::{ForeignKey, GroupRecord};
 use crate::coordinator::group::stored::{GroupMetadataValue, OffsetCommitValue};
 use crate::message;
 use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
@@ -100,6 +102,10 @@ pub fn encode(record: &GroupRecord) -> (Bytes, Option<Bytes>) {
         GroupRecord::Regex { group, regex, value } => {
             (named_key(CONSUMER_GROUP_REGEX, group, regex), value.as_ref().map(value_bytes))
         }
+        GroupRecord::Foreign { group, key, .. } => match &key.member {
+            Some(member) => (named_key(key.kind, group, member), None),
+            None => (group_key(key.kind, group), None),
+        },
     }
 }
 
@@ -134,9 +140,22 @@ pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<GroupRecord>, D
         | CONSUMER_GROUP_TARGET_MEMBER
         | CONSUMER_GROUP_CURRENT_MEMBER
         | CONSUMER_GROUP_REGEX => return read_named(kind, &mut key, value).map(Some),
-        _ => return Ok(None),
+        _ => return Ok(read_foreign(kind, &mut key, value.is_some())),
     };
     Ok(Some(record))
+}
+
+/// Nothing that is served depends on these records, so one that cannot be read is skipped.
+fn read_foreign(kind: i16, key: &mut Reader, exists: bool) -> Option<GroupRecord> {
+    let (group, member) = if foreign::is_member(kind) {
+        let NamedKey { group, name } = NamedKey::decode(key, 0).ok()?;
+        (GroupId::from(&*group), Some(MemberId::from(&*name)))
+    } else if foreign::is_group(kind) {
+        (read_group(key).ok()?, None)
+    } else {
+        return None;
+    };
+    Some(GroupRecord::Foreign { group, key: ForeignKey { kind, member }, exists })
 }
 
 fn read_named(

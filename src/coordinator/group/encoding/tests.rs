@@ -205,6 +205,7 @@ fn taken_back(record: &GroupRecord) -> GroupRecord {
         GroupRecord::Target { value, .. } => *value = None,
         GroupRecord::Current { value, .. } => *value = None,
         GroupRecord::Regex { value, .. } => *value = None,
+        GroupRecord::Foreign { exists, .. } => *exists = false,
         GroupRecord::TransactionEnded(_) => {}
     }
     record
