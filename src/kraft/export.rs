@@ -241,8 +241,10 @@ impl Export {
                 entity_type: entity_type.into(),
                 entity_name: part.name().map(Str::from),
             });
+            let mut parts: Vec<EntityData> = parts.collect();
+            parts.sort_by(|one, other| one.entity_type.as_str().cmp(other.entity_type.as_str()));
             self.add(KafkaRecord::ClientQuota(ClientQuotaRecord {
-                entity: parts.collect(),
+                entity: parts,
                 key: quantity.name().into(),
                 value: limit.0,
                 remove: false,

@@ -33,10 +33,20 @@ plain! {
     u16: value => *value;
     i32: value => *value;
     i64: value => *value;
-    f64: value => *value;
     Str: value => value.as_str();
     Uuid: value => uuid_to_base64(*value);
     Bytes: value => STANDARD.encode(value);
+}
+
+impl Json for f64 {
+    /// As in Java, very large and very small numbers have an exponent.
+    fn json(&self, _: i16) -> String {
+        if !self.is_normal() || (1e-3..1e7).contains(&self.abs()) {
+            return Value::from(*self).to_string();
+        }
+        let text = format!("{self:E}");
+        if text.contains('.') { text } else { text.replace('E', ".0E") }
+    }
 }
 
 impl<T: Json> Json for Option<T> {

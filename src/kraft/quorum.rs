@@ -108,7 +108,9 @@ macro_rules! types {
                 let (name, json) = match self {
                     $(Self::$variant(it) => (stringify!($variant), it.json(it.version)),)*
                 };
-                format!("{name} {json}")
+                // Kafka's tool has a colon behind this one alone.
+                let colon = if matches!(self, Self::LeaderChange(_)) { ":" } else { "" };
+                format!("{name}{colon} {json}")
             }
         }
     };

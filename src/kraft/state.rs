@@ -363,7 +363,7 @@ fn credential(record: &UserScramCredentialRecord) -> ScramCredential {
         salt: record.salt.to_vec(),
         stored_key: record.stored_key.to_vec(),
         server_key: record.server_key.to_vec(),
-        iterations: record.iterations.unsigned_abs(),
+        iterations: record.iterations.max(0).unsigned_abs(),
     }
 }
 

@@ -141,9 +141,9 @@ fn kafkas_folders_are_read_to_their_ends() {
         assert_eq!(level_name(found.features["metadata.version"]), level);
         assert_eq!(level_of(release), Some(found.features["metadata.version"]));
         assert_eq!(found.image.topic("orders").unwrap().partitions.len(), 3);
-        assert_eq!(found.image.topic("prices").unwrap().configs["min.compaction.lag.ms"], "0");
+        assert_eq!(found.image.topic("prices").unwrap().configs["cleanup.policy"], "compact");
         assert!(found.image.topic("deleted").is_none());
-        assert!(!found.image.access.acls.is_empty() && !found.image.access.quotas.is_empty());
+        assert_eq!((found.image.access.acls.len(), found.image.access.quotas.len()), (4, 5));
         assert!(found.image.next_broker_epoch().0 > position.end.0);
         assert_eq!(found.left_behind.is_empty(), release != "4.4", "{:?}", found.left_behind);
     }
@@ -184,6 +184,7 @@ fn records_are_printed_as_by_kafka_and_encoded_to_the_same_bytes() {
         for line in std::str::from_utf8(&folder["printed.json"]).unwrap().lines() {
             assert!(printed.contains(line), "{release}: {line}");
         }
+        assert!(printed.iter().any(|text| text.contains(r#""value":5.0E8"#)), "{release}");
     }
 }
 
