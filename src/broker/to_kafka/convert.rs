@@ -1,0 +1,182 @@
+//! The second step: gives a prepared node the snapshot that all reports lead to, and puts Kafka's files in the
+//! place of Ottla's.
+
+use std::path::Path;
+
+use crate::broker::config::BrokerConfig;
+use crate::broker::start::seams::Seams;
+use crate::broker::takeover;
+use crate::broker::to_kafka::agreement::{Agreement, Options, Outcome, agree};
+use crate::broker::to_kafka::error::ToKafkaError;
+use crate::broker::to_kafka::prepare::{cancel, prepare};
+use crate::broker::to_kafka::progress::{self, Progress, SNAPSHOT_ID};
+use crate::broker::to_kafka::report::Report;
+use crate::log::MetaProperties;
+use crate::log::to_kafka::{Barrier, Staging, foreign_folders, switch};
+use crate::storage::Disk;
+use crate::types::DirectoryId;
+
+/// Prepares and converts all nodes of a cluster.
+///
+/// # Errors
+/// One of them cannot go to Kafka: then all are as before. Or a disk failed: the same call completes it.
+pub async fn convert_all(
+    nodes: &[(BrokerConfig, Seams)],
+    options: &Options,
+) -> Result<Outcome, ToKafkaError> {
+    let mut fresh = Vec::new();
+    for (config, seams) in nodes {
+        if Progress::of(config, &*seams.disk)? == Progress::NotBegun {
+            fresh.push((config, seams));
+        }
+    }
+    let agreement = match prepare_all(nodes, options).await {
+        Ok(agreement) => agreement,
+        Err(error) => {
+            for (config, seams) in fresh {
+                // If this fails too, the node's next start says how to go on.
+                let _ = cancel(config, seams).await;
+            }
+            return Err(error);
+        }
+    };
+    let mut outcome = agreement.outcome.clone();
+    for (config, seams) in nodes {
+        outcome.notes.extend(convert_one(config, seams, &agreement)?);
+    }
+    Ok(outcome)
+}
+
+async fn prepare_all(
+    nodes: &[(BrokerConfig, Seams)],
+    options: &Options,
+) -> Result<Agreement, ToKafkaError> {
+    let mut reports = Vec::new();
+    for (config, seams) in nodes {
+        reports.push(prepare(config, seams).await?);
+    }
+    let agreement = agree(&reports, options)?;
+    for (config, seams) in nodes {
+        refuse_other_snapshot(config, &*seams.disk, &agreement)?;
+    }
+    Ok(agreement)
+}
+
+/// Converts a prepared node. `reports` are those of all nodes, with its own.
+///
+/// # Errors
+/// The reports do not suffice: then nothing has changed. Or a disk failed: the same call completes it.
+pub async fn convert(
+    config: &BrokerConfig,
+    seams: &Seams,
+    reports: &[Report],
+    options: &Options,
+) -> Result<Outcome, ToKafkaError> {
+    let disk = &*seams.disk;
+    if Progress::of(config, disk)? == Progress::NotBegun {
+        return Err(ToKafkaError::NotPrepared(config.node_id));
+    }
+    if !reports.contains(&progress::own_report(config, disk)?) {
+        return Err(ToKafkaError::OwnReportMissing(config.node_id));
+    }
+    let agreement = agree(reports, options)?;
+    let mut outcome = agreement.outcome.clone();
+    outcome.notes.extend(convert_one(config, seams, &agreement)?);
+    Ok(outcome)
+}
+
+fn refuse_other_snapshot(
+    config: &BrokerConfig,
+    disk: &dyn Disk,
+    agreement: &Agreement,
+) -> Result<(), ToKafkaError> {
+    if let Progress::Switching | Progress::Converted = Progress::of(config, disk)? {
+        let done = progress::read(config, disk, SNAPSHOT_ID)?;
+        let (done, now) = (String::from_utf8_lossy(&done).into_owned(), &agreement.outcome.id);
+        if done != *now {
+            return Err(ToKafkaError::OtherSnapshot {
+                node: config.node_id,
+                done,
+                now: now.clone(),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Does what is left to do on one node. Returns what people still have to do there.
+fn convert_one(
+    config: &BrokerConfig,
+    seams: &Seams,
+    agreement: &Agreement,
+) -> Result<Vec<String>, ToKafkaError> {
+    let disk = &*seams.disk;
+    let _lock = progress::lock(config, disk)?;
+    refuse_other_snapshot(config, disk, agreement)?;
+    let report = progress::own_report(config, disk)?;
+    let paths = takeover::directories(config);
+    if paths.len() != report.directories.len() {
+        return Err(ToKafkaError::OtherDirectories(config.node_id));
+    }
+    match Progress::of(config, disk)? {
+        Progress::NotBegun => return Err(ToKafkaError::NotPrepared(config.node_id)),
+        Progress::Prepared => commit(config, seams, &report, agreement)?,
+        Progress::Switching | Progress::Converted => {}
+    }
+    let mut notes = Vec::new();
+    for (path, reported) in paths.iter().zip(&report.directories) {
+        switch(disk, path, &takeover::nested_root(path))?;
+        // A disk that is not mounted has nothing left to do either.
+        if *path != config.metadata_log_dir && directory_id(disk, path)? != Some(reported.id) {
+            return Err(ToKafkaError::OtherDirectories(config.node_id));
+        }
+        if reported.is_for_logs && config.is_broker {
+            notes.extend(foreign_folders(disk, path)?.into_iter().map(|name| {
+                let folder = path.join(name);
+                format!("Move {} elsewhere: Kafka does not start beside it.", folder.display())
+            }));
+        }
+    }
+    Barrier::remove(disk, &config.metadata_log_dir)?;
+    Ok(notes)
+}
+
+/// Completes Kafka's files in all directories, and only then passes the point of no return.
+fn commit(
+    config: &BrokerConfig,
+    seams: &Seams,
+    report: &Report,
+    agreement: &Agreement,
+) -> Result<(), ToKafkaError> {
+    let (disk, node_id) = (&*seams.disk, config.node_id);
+    let broker_epoch = agreement.image.broker(node_id).map(|broker| broker.broker_epoch);
+    let mut stagings = Vec::new();
+    for (path, reported) in takeover::directories(config).iter().zip(&report.directories) {
+        let nested = takeover::nested_root(path);
+        let root = if Staging::of(&seams.disk, &nested).exists() { nested } else { path.clone() };
+        let staging = Staging::of(&seams.disk, &root);
+        // The barrier makes the file of the metadata directory unreadable. Its report lies there.
+        let is_same =
+            *path == config.metadata_log_dir || directory_id(disk, &root)? == Some(reported.id);
+        if !staging.exists() || !is_same {
+            return Err(ToKafkaError::OtherDirectories(node_id));
+        }
+        let cluster_id = Some(report.cluster_id.clone());
+        let meta = MetaProperties {
+            node_id,
+            cluster_id,
+            former_cluster_id: None,
+            directory_id: reported.id,
+        };
+        staging.complete(&meta, broker_epoch)?;
+        stagings.push(staging);
+    }
+    let metadata = stagings.first().ok_or(ToKafkaError::OtherDirectories(node_id))?;
+    metadata.put_snapshot(&agreement.snapshot.file_name, &agreement.snapshot.bytes)?;
+    progress::write(config, disk, SNAPSHOT_ID, agreement.outcome.id.as_bytes())?;
+    Ok(metadata.commit(&config.metadata_log_dir)?)
+}
+
+fn directory_id(disk: &dyn Disk, path: &Path) -> Result<Option<DirectoryId>, ToKafkaError> {
+    Ok(MetaProperties::read(disk, path)?.map(|meta| meta.directory_id))
+}

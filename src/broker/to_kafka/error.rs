@@ -1,0 +1,103 @@
+//! The reasons why a node cannot go to Kafka, each with its mend.
+
+use std::path::PathBuf;
+
+use crate::broker::start::start_error::StartError;
+use crate::broker::takeover::error::TakeoverError;
+use crate::controller::stopped::StoppedError;
+use crate::kraft::KraftError;
+use crate::log::to_kafka::StageError;
+use crate::log::{OpenError, StorageError};
+use crate::storage::OffloadError;
+use crate::types::{DirectoryId, NodeId, TopicPartition};
+
+#[derive(Debug, thiserror::Error)]
+pub enum ToKafkaError {
+    #[error(
+        "{0} was prepared for Kafka, and its logs must stay as its report says: go on with \
+         `ottla storage to-kafka`, or stay with Ottla by `ottla storage to-kafka --cancel`"
+    )]
+    Prepared(PathBuf),
+    #[error("{0} is half way to Kafka: run the same `ottla storage to-kafka` again to complete it")]
+    Switching(PathBuf),
+    #[error(
+        "{0} is Kafka's already. If the rest of its cluster runs Ottla, start Ottla on this node once, \
+         or go on --without it"
+    )]
+    Kafkas(PathBuf),
+    #[error(
+        "{0} has no data of a cluster: mount its disk, or name only directories that the node has used"
+    )]
+    Unused(PathBuf),
+    #[error("{0} is in use: stop the node, and wait for any other `ottla storage to-kafka` to end")]
+    InUse(PathBuf),
+    #[error(
+        "{log} lies in two directories of node {node}, and Kafka refuses that: remove the older"
+    )]
+    TwoLogs { node: NodeId, log: TopicPartition },
+    #[error("node {0} has written no report: run this with --write-report on every node first")]
+    NotPrepared(NodeId),
+    #[error("the report that node {0} wrote last is not among those given: add it with --report")]
+    OwnReportMissing(NodeId),
+    #[error(
+        "the directories of node {0} are not those that its report was written for: use the same \
+         configuration, with all disks mounted"
+    )]
+    OtherDirectories(NodeId),
+    #[error(
+        "node {node} was converted with the snapshot {done}, and these reports and flags give {now}: \
+         use the same on all nodes"
+    )]
+    OtherSnapshot { node: NodeId, done: String, now: String },
+    #[error("the report of node {node} cannot be used: {reason}")]
+    BadReport { node: NodeId, reason: String },
+    #[error("node {0} is named twice: name each node once")]
+    Twice(NodeId),
+    #[error(
+        "node {0} belongs to cluster {1}, node {2} to cluster {3}: name the nodes of one cluster"
+    )]
+    TwoClusters(NodeId, String, NodeId, String),
+    #[error(
+        "none of these nodes has the metadata of a cluster that Ottla has formed: name its controllers \
+         too; after a takeover that never came into service, use `ottla takeover --discard`"
+    )]
+    NoMetadata,
+    #[error(
+        "the cluster has more nodes: {0}. Name each with --config, or with its --report; name one that is \
+         lost for good with --without"
+    )]
+    Missing(String),
+    #[error("node {0} is no member of the cluster: leave it out")]
+    NoMember(NodeId),
+    #[error(
+        "the voters are {voters}, and no majority of them is here, so committed metadata may be missing: \
+         add more of them, or run `ottla metadata-quorum --unsafe-recover` on the best one first"
+    )]
+    NoMajority { voters: String },
+    #[error(
+        "node {0} has committed metadata that node {1} lacks, whose log seems newer: one of their reports \
+         is of an earlier time; write them again"
+    )]
+    Contradiction(NodeId, NodeId),
+    #[error(
+        "{log} lies only in directory {directory} of node {node}, which its configuration does not name: \
+         name it again or, if that disk is lost, start Ottla once without it"
+    )]
+    DirectoryMissing { log: TopicPartition, node: NodeId, directory: DirectoryId },
+    #[error(transparent)]
+    Snapshot(#[from] KraftError),
+    #[error(transparent)]
+    Takeover(#[from] TakeoverError),
+    #[error(transparent)]
+    Directory(#[from] StartError),
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error(transparent)]
+    Metadata(#[from] StoppedError),
+    #[error(transparent)]
+    Stage(#[from] StageError),
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Offload(#[from] OffloadError),
+}

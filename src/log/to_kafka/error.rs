@@ -1,0 +1,22 @@
+//! The reasons why a directory cannot be prepared for Kafka.
+
+use std::path::PathBuf;
+
+use crate::log::error::{ReadError, StorageError};
+use crate::types::TopicPartition;
+
+#[derive(Debug, thiserror::Error)]
+pub enum StageError {
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// Kafka would cut the log at the damage, and say so only in its own log.
+    #[error(
+        "{log} cannot be read: {error}; start Ottla, which mends it from another replica, or delete \
+         the records up to the damage with `ottla delete-records`"
+    )]
+    Unreadable { log: TopicPartition, error: ReadError },
+    #[error("{0} was moving to a directory that log.dirs does not name: name that directory again")]
+    Moving(TopicPartition),
+    #[error("{0} is no log of this cluster, and has folders in it: move it elsewhere")]
+    ForeignFolder(PathBuf),
+}
