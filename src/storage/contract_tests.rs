@@ -50,6 +50,17 @@ fn disk_contract(disk: &dyn Disk, root: &Path) {
     assert_eq!(disk.lock(&root.join(".lock")).unwrap_err().kind(), ErrorKind::WouldBlock);
     drop(lock);
     disk.lock(&root.join(".lock")).unwrap();
+    let (copy, link) = (root.join("copy"), root.join("link"));
+    disk.hard_link(&moved.join("file"), &copy).unwrap();
+    disk.hard_link(&copy, &link).unwrap();
+    disk.copy_file(&link, &copy, 2).unwrap();
+    assert_eq!(disk.read(&copy).unwrap(), b"ne");
+    assert_eq!(
+        disk.read(&link).unwrap(),
+        b"new",
+        "a copy does not go into the file that it replaces"
+    );
+    assert_eq!(disk.copy_file(&link, &copy, 4).unwrap_err().kind(), ErrorKind::UnexpectedEof);
     disk.remove_file(&moved.join("file")).unwrap();
     disk.remove_dir_all(&moved).unwrap();
     disk.sync_dir(root).unwrap();

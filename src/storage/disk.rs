@@ -8,6 +8,11 @@ use std::sync::Arc;
 
 use rustix::io::Errno;
 
+use crate::types::TimestampMs;
+
+/// Bytes that are read and written at once by a disk that has no faster way to copy.
+const COPIED_AT_A_TIME: u64 = 1 << 20;
+
 /// The way to open a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OpenMode {
@@ -88,6 +93,13 @@ pub trait Disk: Send + Sync + Debug {
     /// Locks the file `path`, which it creates if necessary; `WouldBlock` if another process holds
     /// the lock.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>>;
+    /// Like [`Disk::lock`], with the kind of lock that Java takes (fcntl), which `lock` does not meet on
+    /// Linux. It keeps out only other processes, and ends if this one closes any handle of the file.
+    fn lock_as_java(&self, path: &Path) -> io::Result<Box<dyn DirLock>>;
+    /// Gives a file the further name `to`, which must be free.
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()>;
+    /// Returns the time of a file's last change, if the disk knows it.
+    fn modified(&self, path: &Path) -> io::Result<Option<TimestampMs>>;
     /// Returns the space on the file system of `path`.
     fn space(&self, path: &Path) -> io::Result<Space>;
 
@@ -98,6 +110,24 @@ pub trait Disk: Send + Sync + Debug {
     /// open.
     fn keep_open(&self, files: usize) {
         let _ = files;
+    }
+
+    /// Copies the first `size_bytes` of a file into a new one, and syncs its content. A file at `to` loses
+    /// its name and keeps its content.
+    fn copy_file(&self, from: &Path, to: &Path, size_bytes: u64) -> io::Result<()> {
+        let source = self.open(from, OpenMode::Read)?;
+        if self.exists(to) {
+            self.remove_file(to)?;
+        }
+        let copy = self.open(to, OpenMode::Create)?;
+        let mut position = 0;
+        while position < size_bytes {
+            let length = (size_bytes - position).min(COPIED_AT_A_TIME);
+            let wanted = usize::try_from(length).map_err(io::Error::other)?;
+            copy.write_at(&[IoSlice::new(&source.read_vec_at(wanted, position)?)], position)?;
+            position += length;
+        }
+        copy.sync_data()
     }
 
     /// Reads a whole file.
@@ -136,6 +166,8 @@ pub trait Disk: Send + Sync + Debug {
 /// An open file, usable from many threads at once.
 pub trait DiskFile: Send + Sync + Debug {
     fn size_bytes(&self) -> io::Result<u64>;
+    /// The number of its names. A disk in memory counts a file without a name as having one.
+    fn links(&self) -> io::Result<u64>;
     /// Reads at a position and returns the number of bytes; 0 at or after the end of the file.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
     /// Writes all of `parts`, one after the other, with a single system call if possible.
@@ -170,6 +202,11 @@ pub trait DiskFile: Send + Sync + Debug {
     /// for it.
     fn is_open(&self) -> bool {
         true
+    }
+
+    /// Makes the copy now that a file from [`super::open_unshared`] would make before its first change.
+    fn unshare(&self) -> io::Result<()> {
+        Ok(())
     }
 
     /// Opens the file again for its next use, which reports any failure.

@@ -1,7 +1,7 @@
 //! The file system of the machine.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, IoSlice};
+use std::io::{self, IoSlice, Read};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Arc;
@@ -9,12 +9,13 @@ use std::time::UNIX_EPOCH;
 
 #[cfg(target_os = "linux")]
 use rustix::fs::{Advice, FallocateFlags, fadvise};
-use rustix::fs::{FlockOperation, flock, statvfs};
+use rustix::fs::{AtFlags, CWD, FlockOperation, fcntl_lock, flock, linkat, statvfs};
 use rustix::io::Errno;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, parent};
 #[cfg(target_os = "linux")]
 use super::mountings::mounting;
+use crate::types::TimestampMs;
 
 /// The maximum number of parts in one system call (Linux's IOV_MAX).
 const MAX_PARTS: usize = 1024;
@@ -119,6 +120,42 @@ impl Disk for FileDisk {
         Ok(Box::new(HeldLock { _file: file }))
     }
 
+    fn lock_as_java(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
+        let file =
+            OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
+        match fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
+            Ok(()) => Ok(Box::new(HeldLock { _file: file })),
+            // POSIX allows either for a lock that is held.
+            Err(Errno::AGAIN | Errno::ACCESS) => Err(io::ErrorKind::WouldBlock.into()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Follows a symbolic link: a second name of that would not count among those of the file.
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        Ok(linkat(CWD, from, CWD, to, AtFlags::SYMLINK_FOLLOW)?)
+    }
+
+    /// On Linux the kernel copies, and file systems that can share blocks only do that.
+    fn copy_file(&self, from: &Path, to: &Path, size_bytes: u64) -> io::Result<()> {
+        let source = File::open(from)?;
+        match fs::remove_file(to) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Ok(()) | Err(_) => {}
+        }
+        let mut copy = File::create_new(to)?;
+        if io::copy(&mut source.take(size_bytes), &mut copy)? < size_bytes {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        copy.sync_data()
+    }
+
+    fn modified(&self, path: &Path) -> io::Result<Option<TimestampMs>> {
+        let modified = fs::metadata(path)?.modified().ok();
+        let since = modified.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+        Ok(since.and_then(|since| i64::try_from(since.as_millis()).ok()).map(TimestampMs))
+    }
+
     fn origin(&self, path: &Path) -> io::Result<Origin> {
         let metadata = fs::metadata(path)?;
         // Not every file system stores the time of creation.
@@ -139,6 +176,10 @@ impl Disk for FileDisk {
 impl DiskFile for OpenFile {
     fn size_bytes(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
+    }
+
+    fn links(&self) -> io::Result<u64> {
+        Ok(self.0.metadata()?.nlink())
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {

@@ -5,6 +5,7 @@
 //!
 //! - `disk`: the traits [`Disk`], [`DiskFile`], [`DirLock`]
 //! - `file_disk`: the file system
+//! - `linked_file`: a file with other names, which is copied before it is changed
 //! - `mountings`: tells one mount of a file system from the next
 //! - `memory_disk`: a disk in memory that loses unsynced data in a crash
 //! - `bounded_disk`: a disk with a limit on open files
@@ -27,6 +28,7 @@ mod countdown;
 mod disk;
 mod file_disk;
 mod large_batch;
+mod linked_file;
 mod memory_catalog;
 mod memory_disk;
 mod mounted_disks;
@@ -46,6 +48,7 @@ pub use catalog::{
 pub use config_providers::{ConfigProviders, is_about_providers};
 pub use disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, is_short_of_files};
 pub use file_disk::FileDisk;
+pub use linked_file::open_unshared;
 pub use memory_catalog::MemoryCatalog;
 pub use memory_disk::{DeviceWait, MemoryDisk, Operation};
 pub use mounted_disks::MountedDisks;

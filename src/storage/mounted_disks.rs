@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space};
+use crate::types::TimestampMs;
 
 /// Disks by their mount paths. Paths outside of all mounts do not exist. Nothing can be renamed
 /// from one disk to another.
@@ -70,6 +71,22 @@ impl Disk for MountedDisks {
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
         self.of(path)?.lock(path)
+    }
+
+    fn lock_as_java(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
+        self.of(path)?.lock_as_java(path)
+    }
+
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let disk = self.of(from)?;
+        if !std::ptr::addr_eq(disk, self.of(to)?) {
+            return Err(io::ErrorKind::CrossesDevices.into());
+        }
+        disk.hard_link(from, to)
+    }
+
+    fn modified(&self, path: &Path) -> io::Result<Option<TimestampMs>> {
+        self.of(path)?.modified(path)
     }
 
     fn origin(&self, path: &Path) -> io::Result<Origin> {

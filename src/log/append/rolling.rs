@@ -60,7 +60,7 @@ impl Log {
         base_offset: Offset,
     ) -> Result<Arc<Segment>, AppendError> {
         let config = self.config.load();
-        let fresh = Segment::open(&*self.shared.disk, &self.path, base_offset)
+        let fresh = Segment::open(&self.shared.disk, &self.path, base_offset)
             .map_err(|error| self.poison_unless_full(error))?;
         fresh.cut_file_unsynced().map_err(|error| self.poison_unless_full(error))?;
         if config.preallocate {

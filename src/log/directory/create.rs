@@ -116,7 +116,7 @@ impl LogDirectory {
         }
         disk.create_dir(&path).map_err(StorageError::io("make", &path))?;
         write_partition_metadata(disk, &path, topic_id)?;
-        let segment = Arc::new(Segment::open(disk, &path, Offset::ZERO)?);
+        let segment = Arc::new(Segment::open(&self.shared.disk, &path, Offset::ZERO)?);
         if config.preallocate {
             segment.allocate(config.segment_bytes);
         }

@@ -116,7 +116,7 @@ impl<'a> Recovery<'a> {
         let last_stored = self.stored.segments.last_key_value().map(|(&base, _)| base);
         let mut missing = self.missing(&bases).into_iter().peekable();
         for (index, &base) in bases.iter().enumerate() {
-            let segment = Segment::open(&*self.shared.disk, &self.path, base)?;
+            let segment = Segment::open(&self.shared.disk, &self.path, base)?;
             let ends_below_start = bases.get(index + 1).is_some_and(|&next| next <= self.log_start);
             if ends_below_start {
                 // A crash interrupted its removal, which was decided.
@@ -174,7 +174,7 @@ impl<'a> Recovery<'a> {
         let strangers: Vec<Offset> = bases.iter().copied().filter(is_stranger).collect();
         bases.retain(|base| !strangers.contains(base));
         for base in strangers {
-            let segment = Segment::open(&*self.shared.disk, &self.path, base)?;
+            let segment = Segment::open(&self.shared.disk, &self.path, base)?;
             if base < self.log_start {
                 self.shared.discard_file(segment.path(), Duration::ZERO)?;
             } else {
@@ -275,8 +275,10 @@ impl<'a> Recovery<'a> {
                 stored_bytes,
                 Offset(entry.next_offset),
                 TimestampMs(entry.first_timestamp),
-                SegmentIndex::from_marks(marks, max_timestamp, position),
+                SegmentIndex::from_marks(marks, max_timestamp, position)
+                    .loose(entry.has_loose_marks()),
             );
+            segment.set_modified(TimestampMs(entry.modified));
         }
         self.segments.push(Arc::clone(&segment));
         if is_short {
@@ -353,12 +355,14 @@ impl<'a> Recovery<'a> {
         }
         self.note_outcome(log.catalog_lost);
         if self.segments.is_empty() {
-            let fresh = Segment::open(&*self.shared.disk, &self.path, self.log_start)?;
+            let fresh = Segment::open(&self.shared.disk, &self.path, self.log_start)?;
             self.segments.push(Arc::new(fresh));
         }
         for sealed in self.segments.iter().rev().skip(1) {
             sealed.seal();
         }
+        // Otherwise the first append would have to copy it, on an async worker.
+        self.segments.last().map_or(Ok(()), |active| active.unshare())?;
         let log_end = self.log_end();
         self.tail.epochs.drop_beyond(log_end);
         self.tail.epochs.truncate_start(self.log_start);
@@ -490,7 +494,7 @@ fn forget_what_is_gone(
     let gone: Vec<(Offset, usize)> = stored
         .iter()
         .filter(|(base, _)| !kept.contains(base))
-        .map(|(&base, entry)| (base, usize::try_from(entry.marks).unwrap_or(0)))
+        .map(|(&base, entry)| (base, entry.mark_count()))
         .collect();
     if gone.is_empty() && !log.recovery().lost_below_recovery_point {
         return Ok(());

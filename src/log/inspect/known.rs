@@ -31,7 +31,7 @@ pub struct KnownSegment {
     pub next_offset: Offset,
     /// The largest timestamp in it; [`TimestampMs::NONE`] if it was empty.
     pub max_timestamp: TimestampMs,
-    /// The marks of its index.
+    /// The marks of its index; none while they are still those from Kafka's indexes, which are not exact.
     pub marks: Vec<IndexEntry>,
 }
 
@@ -73,7 +73,11 @@ fn known(id: TopicIdPartition, mut log: StoredLog) -> KnownLog {
             size_bytes: u64::try_from(entry.size_bytes).unwrap_or(0),
             next_offset: Offset(entry.next_offset),
             max_timestamp: TimestampMs(entry.max_timestamp),
-            marks: log.marks.remove(&base_offset).unwrap_or_default(),
+            marks: log
+                .marks
+                .remove(&base_offset)
+                .filter(|_| !entry.has_loose_marks())
+                .unwrap_or_default(),
         })
         .collect();
     let progress = log.progress.map(|progress| KnownProgress {

@@ -4,6 +4,8 @@
 //! each other. Offsets may be missing, since the log may have been compacted once. They must not go
 //! back, and a batch that claims too high an offset overlaps the one behind it.
 //!
+//! A sound segment whose index was made from Kafka's gets the exact one by the way.
+//!
 //! A verification takes steps as large as the caller wants, so that it can be slow and paused. It
 //! holds no lock, and has no result for a segment that was removed or cut meanwhile.
 
@@ -14,9 +16,10 @@ use bytes::Bytes;
 
 use crate::log::integrity::finding::Finding;
 use crate::log::known::epochs::EpochHistory;
-use crate::log::known::index::IndexEntry;
+use crate::log::known::index::{IndexEntry, SegmentIndex};
 use crate::log::partition_log::Log;
 use crate::log::segment::Segment;
+use crate::log::stored;
 use crate::record::{BatchHeader, CRC_FROM, HEADER_BYTES};
 use crate::storage::Offload;
 use crate::types::Offset;
@@ -43,6 +46,8 @@ pub struct SegmentCheck {
     /// The offset after the last of them.
     next_offset: Offset,
     marks: Vec<IndexEntry>,
+    /// The index of the batches so far, if the segment's own is loose.
+    exact: Option<SegmentIndex>,
     epochs: EpochHistory,
     /// Number of batches that do not begin where the previous one ends, as after a compaction.
     gaps: u64,
@@ -89,6 +94,7 @@ impl Log {
         Some(SegmentCheck {
             log: Arc::clone(self),
             marks: segment.with_index(|index| index.marks(point.size_bytes)),
+            exact: segment.with_index(SegmentIndex::is_loose).then(SegmentIndex::default),
             is_sealed: !Arc::ptr_eq(&self.active(), &segment),
             segment,
             size_bytes: point.size_bytes,
@@ -127,6 +133,7 @@ impl SegmentCheck {
             }
             if self.is_done() {
                 self.check_end();
+                self.keep_exact_index();
                 self.leave();
             }
         }
@@ -306,6 +313,9 @@ impl SegmentCheck {
     }
 
     fn pass(&mut self, header: &BatchHeader) {
+        if let Some(exact) = &mut self.exact {
+            exact.note(header.base_offset, self.position, header.max_timestamp);
+        }
         self.gaps += u64::from(header.base_offset > self.expected);
         self.passed = Some(Passed {
             position: self.position,
@@ -358,12 +368,36 @@ impl SegmentCheck {
             .copied()
             .collect();
         for mark in marks {
-            let sound = self.sound_batch(mark.position);
-            if sound.is_ok_and(|header| header.base_offset == mark.offset) {
-                return (mark.position, mark.offset);
+            let lowest = if self.exact.is_some() { from.plus(1) } else { mark.offset };
+            if let Ok(header) = self.sound_batch(mark.position)
+                && (lowest..=mark.offset).contains(&header.base_offset)
+            {
+                return (mark.position, header.base_offset);
             }
         }
         (self.size_bytes, self.next_offset)
+    }
+
+    /// Replaces a loose index. If the log is being trimmed just now, that is left to the next verification.
+    fn keep_exact_index(&mut self) {
+        let Some(mut exact) = self.exact.take() else { return };
+        let Some(_trimming) = self.log.trimming.try_lock() else { return };
+        let (log, segment) = (&self.log, &self.segment);
+        let is_settled = self.is_sealed && !segment.is_unstored() && log.check_open().is_ok();
+        if !self.findings.is_empty()
+            || !is_settled
+            || log.cuts.load(Ordering::Acquire) != self.cuts
+            || !self.is_current()
+        {
+            return;
+        }
+        exact.seal();
+        segment.replace_index(exact);
+        let point = segment.point();
+        match log.shared.gate.lazily(|batch| stored::put_segment(batch, log, &point)) {
+            Ok(()) => segment.note_stored(&point),
+            Err(error) => drop(log.poison_always(error.into())),
+        }
     }
 
     /// Frees the memory of what was read only for this verification.

@@ -28,6 +28,7 @@ pub struct SegmentIndex {
     next_entry_position: u64,
     max_timestamp: TimestampMs,
     max_timestamp_position: u64,
+    is_loose: bool,
 }
 
 impl Default for SegmentIndex {
@@ -47,7 +48,25 @@ impl SegmentIndex {
         let next_entry_position = entries
             .last()
             .map_or(DENSE_INTERVAL_BYTES, |last| last.position + DENSE_INTERVAL_BYTES);
-        Self { entries, next_entry_position, max_timestamp, max_timestamp_position }
+        Self {
+            entries,
+            next_entry_position,
+            max_timestamp,
+            max_timestamp_position,
+            is_loose: false,
+        }
+    }
+
+    /// Notes whether the index is [loose](Self::is_loose).
+    #[must_use]
+    pub fn loose(self, is_loose: bool) -> Self {
+        Self { is_loose, ..self }
+    }
+
+    /// True if it is made from Kafka's indexes. They name a batch by its last offset or that of a later one,
+    /// so the offsets and timestamps of the entries may be too high. A search then begins earlier than it must.
+    pub fn is_loose(&self) -> bool {
+        self.is_loose
     }
 
     /// Notes a batch that was appended at `position`.

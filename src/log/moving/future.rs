@@ -66,7 +66,7 @@ impl LogDirectory {
         let disk = &*self.shared.disk;
         disk.create_dir_all(&path).map_err(StorageError::io("make", &path))?;
         write_partition_metadata(disk, &path, topic_id)?;
-        let segment = Arc::new(Segment::open(disk, &path, start)?);
+        let segment = Arc::new(Segment::open(&self.shared.disk, &path, start)?);
         let name = topic_partition.clone();
         let parts = LogParts {
             log_start: start,

@@ -17,7 +17,7 @@ use crate::log::error::{ReadError, StorageError};
 use crate::log::known::index::SegmentIndex;
 use crate::log::known::read_ends::ReadEnds;
 use crate::record::{Batch, BatchHeader};
-use crate::storage::{Disk, DiskFile, OpenMode};
+use crate::storage::{Disk, DiskFile, open_unshared};
 use crate::types::{Offset, TimestampMs};
 
 /// Bytes that are read and written at once when a segment's end is rewritten.
@@ -44,6 +44,8 @@ pub const LOG_SUFFIX: &str = ".log";
 pub const DELETED_SUFFIX: &str = ".deleted";
 /// The ending that is added to the name of a file that is being written to replace segments.
 pub const CLEANED_SUFFIX: &str = ".cleaned";
+/// The ending of a linked segment's copy while that is written. Recovery removes it, as it ends like that.
+const COPY_SUFFIX: &str = ".copy.cleaned";
 /// The ending that is added to the name of a file that is about to replace segments.
 pub const SWAP_SUFFIX: &str = ".swap";
 
@@ -102,6 +104,8 @@ pub struct Segment {
     /// Time since which nothing was written, as far as is known; -1 while the segment is written
     /// to.
     idle_since: AtomicI64,
+    /// The time of its file when it was taken over from Kafka; -1 otherwise.
+    modified: AtomicI64,
     /// True if room was reserved behind its end.
     is_allocated: AtomicBool,
     is_sealed: AtomicBool,
@@ -117,14 +121,16 @@ pub struct Segment {
 }
 
 impl Segment {
-    /// Opens the file, which may not exist yet, with nothing published.
+    /// Opens the file, which may not exist yet, with nothing published. A file that has other names too, as
+    /// Kafka's segments have after a takeover, is copied before it is changed.
     pub fn open(
-        disk: &dyn Disk,
+        disk: &Arc<dyn Disk>,
         directory: &Path,
         base_offset: Offset,
     ) -> Result<Self, StorageError> {
         let path = directory.join(file_name(base_offset));
-        let file = disk.open(&path, OpenMode::Create).map_err(StorageError::io("open", &path))?;
+        let file =
+            open_unshared(disk, &path, COPY_SUFFIX).map_err(StorageError::io("open", &path))?;
         Ok(Self::over(file, path, base_offset))
     }
 
@@ -142,6 +148,7 @@ impl Segment {
             verified_bytes: AtomicU64::new(0),
             first_timestamp: AtomicI64::new(TimestampMs::NONE.0),
             idle_since: AtomicI64::new(TimestampMs::NONE.0),
+            modified: AtomicI64::new(TimestampMs::NONE.0),
             is_allocated: AtomicBool::new(false),
             is_sealed: AtomicBool::new(false),
             has_missed: AtomicBool::new(false),
@@ -188,12 +195,36 @@ impl Segment {
     }
 
     /// The time by which retention judges a sealed segment: its largest timestamp. If its records
-    /// have no timestamps, it is when the segment was sealed or, if that is later, opened.
+    /// have no timestamps, it is when the segment was sealed or, if that is later, opened;
+    /// for one of Kafka's, the time of its file.
     pub fn newest(&self) -> TimestampMs {
         match self.max_timestamp() {
+            TimestampMs::NONE if self.modified() != TimestampMs::NONE => self.modified(),
             TimestampMs::NONE => TimestampMs(self.idle_since.load(Ordering::Acquire)),
             newest => newest,
         }
+    }
+
+    /// The time of its file, if it is sealed as Kafka left it; otherwise [`TimestampMs::NONE`].
+    pub(crate) fn modified(&self) -> TimestampMs {
+        TimestampMs(self.modified.load(Ordering::Acquire))
+    }
+
+    pub(crate) fn set_modified(&self, modified: TimestampMs) {
+        self.modified.store(modified.0, Ordering::Release);
+    }
+
+    /// Readies a sealed segment for changes. That takes a copy if its file has other names.
+    pub(crate) fn unshare(&self) -> Result<(), StorageError> {
+        self.file.unshare().map_err(StorageError::io("copy", &self.path))?;
+        self.set_modified(TimestampMs::NONE);
+        Ok(())
+    }
+
+    /// Puts another index of the same batches in the place of its own. The catalog has none of its marks.
+    pub(crate) fn replace_index(&self, index: SegmentIndex) {
+        *self.index.write() = index;
+        self.stored_marks.store(0, Ordering::Release);
     }
 
     /// Notes that nothing has been written to the segment since `now`.
@@ -394,8 +425,15 @@ impl Segment {
         self.stored_bytes.store(u64::MAX, Ordering::Release);
         self.next_offset.store(next_offset.0, Ordering::Release);
         let mut index = self.with_index(Clone::clone);
-        let resume_at = index.truncate(size_bytes);
-        self.note_batches(&mut index, resume_at, size_bytes)?;
+        let mut exact = SegmentIndex::default();
+        // A loose index does not know the largest timestamp before the cut. Damage is no reason not to cut.
+        if index.is_loose() && self.note_batches(&mut exact, 0, size_bytes).is_ok() {
+            index = exact;
+            self.stored_marks.store(0, Ordering::Release);
+        } else {
+            let resume_at = index.truncate(size_bytes);
+            self.note_batches(&mut index, resume_at, size_bytes)?;
+        }
         if size_bytes == 0 {
             self.first_timestamp.store(TimestampMs::NONE.0, Ordering::Release);
         }
@@ -517,7 +555,7 @@ mod tests {
     use super::*;
     use crate::log::tests::world::batch_at;
     use crate::record::batches;
-    use crate::storage::MemoryDisk;
+    use crate::storage::{MemoryDisk, OpenMode};
     use crate::types::LeaderEpoch;
 
     /// A file whose segment is cut to nothing while it is being synced.
@@ -530,6 +568,10 @@ mod tests {
     impl DiskFile for CutMeanwhile {
         fn size_bytes(&self) -> io::Result<u64> {
             self.file.size_bytes()
+        }
+
+        fn links(&self) -> io::Result<u64> {
+            self.file.links()
         }
 
         fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {

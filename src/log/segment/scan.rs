@@ -54,11 +54,15 @@ impl Segment {
     /// Iterates over the published batches, from the one that holds `offset`, or the first after
     /// it.
     pub fn headers_from(&self, offset: Offset, mode: ReadMode) -> Headers<'_> {
-        let entry = self.with_index(|index| index.entry_before(offset));
+        let (entry, is_loose) =
+            self.with_index(|index| (index.entry_before(offset), index.is_loose()));
         let (position, floor) =
             entry.map_or((0, self.base_offset), |entry| (entry.position, entry.offset));
         let mut headers =
             Headers { mode, ..Headers::new(self, position, self.size_bytes()) }.not_before(floor);
+        if is_loose && entry.is_some() {
+            headers.check_loose_mark();
+        }
         headers.skip_to(offset);
         headers
     }
@@ -123,8 +127,25 @@ impl<'a> Headers<'a> {
         Self { window_bytes: HEADER_BYTES as u64, ..Self::new(segment, position, end) }
     }
 
+    /// Checks a position and a floor that are a loose mark, and goes to the segment's start if they are
+    /// wrong. Kafka's index has no checksum, and a search that began too late would miss records.
+    fn check_loose_mark(&mut self) {
+        let at_most = std::mem::replace(&mut self.floor, self.segment.base_offset());
+        if self.position >= self.end {
+            return;
+        }
+        match self.parse() {
+            Ok(located) if located.header.base_offset <= at_most => {}
+            Err(ReadError::WouldBlock) => self.failed = Some(ReadError::WouldBlock),
+            Ok(_) | Err(_) => self.position = 0,
+        }
+    }
+
     /// Skips the batches that end before `offset`.
     pub fn skip_to(&mut self, offset: Offset) {
+        if self.failed.is_some() {
+            return;
+        }
         let mut passed = None;
         while self.position < self.end {
             match self.parse() {

@@ -87,6 +87,11 @@ crate::message! {
         max_timestamp_position: i64 [0..];
         /// Number of marks in its index.
         marks: i32 [0..];
+        /// Their number if they are made from Kafka's indexes. `marks` is 0 then: release 0.2.0 would take
+        /// them for exact ones.
+        loose_marks: i32 [0.., tag 0] = -1;
+        /// The time of its file, if Kafka wrote it and its records have no timestamps.
+        modified: i64 [0.., tag 1] = -1;
     }
 
     /// A mark of a segment's index.
@@ -252,6 +257,17 @@ crate::message! {
         /// each is 0 if unknown ([`crate::storage::Origin`]).
         mounting: i64 [0.., tag 0];
         born: i64 [0.., tag 1];
+    }
+}
+
+impl SegmentEntry {
+    pub(crate) fn has_loose_marks(&self) -> bool {
+        self.loose_marks >= 0
+    }
+
+    /// The number of its marks, of either kind.
+    pub(crate) fn mark_count(&self) -> usize {
+        usize::try_from(self.marks.max(self.loose_marks)).unwrap_or(0)
     }
 }
 

@@ -85,7 +85,11 @@ fn log_prefix(topic_id: TopicId, partition: PartitionId) -> Vec<u8> {
 }
 
 fn key(log: &Log, kind: u8, rest: &[&[u8]]) -> Vec<u8> {
-    let mut key = log_prefix(log.topic_id, log.topic_partition.partition);
+    key_of(log.topic_id_partition(), kind, rest)
+}
+
+fn key_of(id: TopicIdPartition, kind: u8, rest: &[&[u8]]) -> Vec<u8> {
+    let mut key = log_prefix(id.topic_id, id.partition);
     key.push(kind);
     for part in rest {
         key.extend_from_slice(part);
@@ -97,16 +101,51 @@ fn chunk_number(chunk: usize) -> [u8; 4] {
     u32::try_from(chunk).unwrap_or(u32::MAX).to_be_bytes()
 }
 
+/// Puts a log that the catalog does not know, and that is not open. It has no swaps and no incidents yet.
+pub(crate) fn put_log(batch: &mut CatalogBatch, id: TopicIdPartition, log: &StoredLog) {
+    if let Some(name) = &log.topic_partition {
+        put_identity_of(batch, id, &name.topic, log.owner.as_ref());
+    }
+    if let Some(progress) = &log.progress {
+        batch.put(key_of(id, b'p', &[]), to_bytes(progress));
+    }
+    put_epochs_of(batch, id, &log.epochs);
+    for (base, entry) in &log.segments {
+        batch.put(key_of(id, b's', &[&base.0.to_be_bytes()]), to_bytes(entry));
+    }
+    for (&base, marks) in &log.marks {
+        put_marks(batch, id, base, marks, 0);
+    }
+    for (&producer, state) in &log.producers {
+        put_producer_of(batch, id, producer, Some(state));
+    }
+    for aborted in &log.aborted {
+        put_aborted_of(batch, id, aborted);
+    }
+    if let Some(compacted) = log.compacted {
+        put_compacted(batch, id, compacted);
+    }
+}
+
 pub(crate) fn put_identity(batch: &mut CatalogBatch, log: &Log) {
-    let owner = log.owner();
+    let topic = &log.topic_partition.topic;
+    put_identity_of(batch, log.topic_id_partition(), topic, log.owner().as_ref());
+}
+
+fn put_identity_of(
+    batch: &mut CatalogBatch,
+    id: TopicIdPartition,
+    topic: &TopicName,
+    owner: Option<&LogOwner>,
+) {
     let identity = Identity {
-        cluster_id: owner.as_ref().map(|owner| (&*owner.cluster_id).into()),
+        cluster_id: owner.map(|owner| (&*owner.cluster_id).into()),
         metadata_offset: owner.map_or(-1, |owner| owner.metadata_offset.0),
-        topic: log.topic_partition.topic.as_str().into(),
-        partition: log.topic_partition.partition.0,
-        topic_id: log.topic_id.0,
+        topic: topic.as_str().into(),
+        partition: id.partition.0,
+        topic_id: id.topic_id.0,
     };
-    batch.put(key(log, b'i', &[]), to_bytes(&identity));
+    batch.put(key_of(id, b'i', &[]), to_bytes(&identity));
 }
 
 /// Puts the progress, with the current high watermark and log start. `recovery_point` must be on
@@ -132,8 +171,11 @@ pub(crate) fn put_progress(
 
 /// Puts the current leader epochs. A value that is not full is the last one.
 pub(crate) fn put_epochs(batch: &mut CatalogBatch, log: &Log) {
-    let epochs = log.epochs.read();
-    let mut chunks: Vec<&[EpochStart]> = epochs.entries().chunks(EPOCHS_PER_VALUE).collect();
+    put_epochs_of(batch, log.topic_id_partition(), log.epochs.read().entries());
+}
+
+fn put_epochs_of(batch: &mut CatalogBatch, id: TopicIdPartition, epochs: &[EpochStart]) {
+    let mut chunks: Vec<&[EpochStart]> = epochs.chunks(EPOCHS_PER_VALUE).collect();
     if chunks.is_empty() {
         chunks.push(&[]);
     }
@@ -142,29 +184,50 @@ pub(crate) fn put_epochs(batch: &mut CatalogBatch, log: &Log) {
             .iter()
             .map(|entry| EpochEntry { epoch: entry.epoch.0, start_offset: entry.start_offset.0 })
             .collect();
-        batch.put(key(log, b'e', &[&chunk_number(number)]), to_bytes(&Epochs { entries }));
+        batch.put(key_of(id, b'e', &[&chunk_number(number)]), to_bytes(&Epochs { entries }));
     }
-    batch.delete(key(log, b'e', &[&chunk_number(chunks.len())]));
+    batch.delete(key_of(id, b'e', &[&chunk_number(chunks.len())]));
 }
 
 /// Puts a segment as it was at `point`, and those of its marks that the catalog does not have.
 pub(crate) fn put_segment(batch: &mut CatalogBatch, log: &Log, point: &SegmentPoint) {
     let segment = &point.segment;
-    let marks = segment.with_index(|index| index.marks(point.size_bytes));
+    let (marks, is_loose) =
+        segment.with_index(|index| (index.marks(point.size_bytes), index.is_loose()));
+    let count = i32::try_from(marks.len()).unwrap_or(i32::MAX);
     let entry = SegmentEntry {
         size_bytes: i64::try_from(point.size_bytes).unwrap_or(i64::MAX),
         next_offset: point.next_offset.0,
         first_timestamp: point.first_timestamp.0,
         max_timestamp: point.max_timestamp.0,
         max_timestamp_position: i64::try_from(point.max_timestamp_position).unwrap_or(i64::MAX),
-        marks: i32::try_from(marks.len()).unwrap_or(i32::MAX),
+        marks: if is_loose { 0 } else { count },
+        loose_marks: if is_loose { count } else { -1 },
+        modified: segment.modified().0,
     };
     let base = segment.base_offset().0.to_be_bytes();
     batch.put(key(log, b's', &[&base]), to_bytes(&entry));
-    if marks.len() <= segment.stored_marks() {
+    put_marks(
+        batch,
+        log.topic_id_partition(),
+        segment.base_offset(),
+        &marks,
+        segment.stored_marks(),
+    );
+}
+
+/// Puts the marks of a segment, of which the catalog has the first `stored`.
+fn put_marks(
+    batch: &mut CatalogBatch,
+    id: TopicIdPartition,
+    base: Offset,
+    marks: &[IndexEntry],
+    stored: usize,
+) {
+    if marks.len() <= stored {
         return;
     }
-    let complete = segment.stored_marks() / MARKS_PER_VALUE;
+    let (base, complete) = (base.0.to_be_bytes(), stored / MARKS_PER_VALUE);
     for (number, chunk) in marks.chunks(MARKS_PER_VALUE).enumerate().skip(complete) {
         let entries = chunk
             .iter()
@@ -174,7 +237,7 @@ pub(crate) fn put_segment(batch: &mut CatalogBatch, log: &Log, point: &SegmentPo
                 timestamp_before: mark.timestamp_before.0,
             })
             .collect();
-        let key = key(log, b'x', &[&base, &chunk_number(number)]);
+        let key = key_of(id, b'x', &[&base, &chunk_number(number)]);
         batch.put(key, to_bytes(&Marks { entries }));
     }
 }
@@ -200,7 +263,16 @@ pub(crate) fn put_producer(
     id: ProducerId,
     state: Option<&ProducerState>,
 ) {
-    let key = key(log, b'q', &[&id.0.to_be_bytes()]);
+    put_producer_of(batch, log.topic_id_partition(), id, state);
+}
+
+fn put_producer_of(
+    batch: &mut CatalogBatch,
+    id: TopicIdPartition,
+    producer: ProducerId,
+    state: Option<&ProducerState>,
+) {
+    let key = key_of(id, b'q', &[&producer.0.to_be_bytes()]);
     let Some(state) = state else {
         batch.delete(key);
         return;
@@ -237,13 +309,17 @@ pub(crate) fn put_all_producers(batch: &mut CatalogBatch, log: &Log, writer: &mu
 }
 
 pub(crate) fn put_aborted(batch: &mut CatalogBatch, log: &Log, aborted: &AbortedTransaction) {
+    put_aborted_of(batch, log.topic_id_partition(), aborted);
+}
+
+fn put_aborted_of(batch: &mut CatalogBatch, id: TopicIdPartition, aborted: &AbortedTransaction) {
     let entry = AbortedEntry {
         producer_id: aborted.producer_id.0,
         first_offset: aborted.first_offset.0,
         last_offset: aborted.last_offset.0,
         last_stable_offset: aborted.last_stable_offset.0,
     };
-    batch.put(key(log, b't', &[&aborted.last_offset.0.to_be_bytes()]), to_bytes(&entry));
+    batch.put(key_of(id, b't', &[&aborted.last_offset.0.to_be_bytes()]), to_bytes(&entry));
 }
 
 /// Deletes an aborted transaction that lies outside the log's range.
@@ -394,7 +470,7 @@ fn load_into(
         marks.retain(|base, _| segments.contains_key(base));
         for (base, segment) in segments.iter() {
             let known = marks.entry(*base).or_default();
-            known.truncate(usize::try_from(segment.marks).unwrap_or(0));
+            known.truncate(segment.mark_count());
         }
     }
     Ok(unreadable)

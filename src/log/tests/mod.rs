@@ -28,7 +28,7 @@
 mod aborted;
 mod appending;
 mod brought_along;
-mod compacting;
+pub(super) mod compacting;
 mod compaction_model;
 mod concurrent;
 mod creating;

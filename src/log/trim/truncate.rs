@@ -36,6 +36,7 @@ impl Log {
     /// As [`Log::truncate_to`], on the caller's thread.
     pub fn truncate_to_blocking(&self, offset: Offset) -> Result<(), TruncateError> {
         let trimming = self.trimming.lock();
+        self.unshare_segment_of(offset)?;
         let mut writer = self.writer.lock();
         self.check_open()?;
         let log_end = self.log_end_offset();
@@ -56,6 +57,17 @@ impl Log {
         self.page_in_aborted(&trimming)?;
         tracing::info!(log = %self.topic_partition, from = %log_end, to = %cut.log_end, "truncating");
         self.cut(&mut writer, &cut).inspect_err(|error| self.poison_because(&error.to_string()))
+    }
+
+    /// Copies the segment that a cut at `offset` would change, if it is still Kafka's too. This comes first: it
+    /// takes long, and without room for it the log stays as it is.
+    fn unshare_segment_of(&self, offset: Offset) -> Result<(), StorageError> {
+        self.check_open()?;
+        let segments = self.segments.load_full();
+        let holding = segments.iter().rfind(|segment| segment.base_offset() <= offset);
+        let holding = holding.filter(|_| offset >= self.log_start_offset());
+        let unshared = holding.map_or(Ok(()), |segment| segment.unshare());
+        unshared.map_err(|error| self.poison_unless_full(error))
     }
 
     fn find_cut(&self, offset: Offset) -> Result<Cut, ReadError> {
@@ -304,7 +316,7 @@ impl Log {
         for segment in removed.iter().rev() {
             self.discard_segment(segment)?;
         }
-        let fresh = Arc::new(Segment::open(&*self.shared.disk, &self.path, offset)?);
+        let fresh = Arc::new(Segment::open(&self.shared.disk, &self.path, offset)?);
         if offset < log_start {
             // Below the recovery point, recovery ignores segments that the catalog does not know.
             let point = fresh.point();

@@ -222,6 +222,10 @@ impl DiskFile for BoundedFile {
         self.in_use()?.file()?.size_bytes()
     }
 
+    fn links(&self) -> io::Result<u64> {
+        self.in_use()?.file()?.links()
+    }
+
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         self.in_use()?.file()?.read_at(buffer, position)
     }

@@ -26,6 +26,7 @@ use std::sync::Arc;
 use parking_lot::RwLockWriteGuard;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, is_short_of_files};
+use crate::types::TimestampMs;
 use file::{BoundedFile, FileSlot};
 use names::Names;
 use open_files::OpenFiles;
@@ -161,6 +162,25 @@ impl Disk for BoundedDisk {
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
         self.files.with_room(|| self.files.disk.lock(path))
+    }
+
+    fn lock_as_java(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
+        self.files.with_room(|| self.files.disk.lock_as_java(path))
+    }
+
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.files.disk.hard_link(from, to)
+    }
+
+    fn copy_file(&self, from: &Path, to: &Path, size_bytes: u64) -> io::Result<()> {
+        if self.exists(to) {
+            self.remove_file(to)?;
+        }
+        self.files.with_room(|| self.files.disk.copy_file(from, to, size_bytes))
+    }
+
+    fn modified(&self, path: &Path) -> io::Result<Option<TimestampMs>> {
+        self.files.disk.modified(path)
     }
 
     fn origin(&self, path: &Path) -> io::Result<Origin> {

@@ -1,6 +1,7 @@
 //! The content of one file: the current one, and the one after a power failure.
 
 use super::seeded::Seeded;
+use crate::types::TimestampMs;
 
 /// The size of a sector, which a device writes completely or not at all.
 const SECTOR_BYTES: u64 = 512;
@@ -14,6 +15,8 @@ pub struct FileContent {
     pub allocated_bytes: u64,
     /// The page cache has the bytes from this position on.
     pub cached_from: u64,
+    /// The time of the last change, if a test has set one.
+    pub modified: Option<TimestampMs>,
     /// The content at the last sync.
     durable: Vec<u8>,
     /// The changes since then, in order.

@@ -18,6 +18,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::countdown::falls_due;
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space};
+use crate::types::TimestampMs;
 use file_content::FileContent;
 pub(super) use seeded::Seeded;
 use tree::{Node, NodeId, Tree};
@@ -51,6 +52,13 @@ pub enum DeviceWait {
     Sync,
 }
 
+/// The two kinds of locks, which do not meet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LockKind {
+    Flock,
+    Fcntl,
+}
+
 type OnWait = dyn Fn(DeviceWait, &Path) + Send + Sync;
 
 /// See [`MemoryDisk::on_device_wait`].
@@ -75,7 +83,7 @@ pub struct MemoryDisk {
 struct State {
     tree: Tree,
     files: BTreeMap<NodeId, FileContent>,
-    locks: BTreeSet<PathBuf>,
+    locks: BTreeSet<(LockKind, PathBuf)>,
     life: u64,
     /// Incremented by each power failure.
     mounting: u64,
@@ -197,6 +205,16 @@ impl MemoryDisk {
         }
     }
 
+    /// Sets the time of a file's last change. This disk has no clock, so no change sets it.
+    pub fn set_modified(&self, path: &Path, modified: TimestampMs) {
+        let mut state = self.state.lock();
+        if let Ok(Node::File(id)) = state.tree.find(path)
+            && let Some(content) = state.files.get_mut(&id)
+        {
+            content.modified = Some(modified);
+        }
+    }
+
     /// The number of calls so far that could fail. With it a test can make each of them fail in
     /// turn.
     pub fn operations(&self) -> u64 {
@@ -246,6 +264,15 @@ impl MemoryDisk {
             Ok(Node::File(id)) => state.files.get(&id).map_or(0, |it| it.allocated_bytes),
             Ok(Node::Directory(_)) | Err(_) => 0,
         }
+    }
+
+    fn take_lock(&self, kind: LockKind, path: &Path) -> io::Result<Box<dyn DirLock>> {
+        self.open(path, OpenMode::Create)?;
+        let held = (kind, path.to_owned());
+        if !self.begin()?.locks.insert(held.clone()) {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        Ok(Box::new(MemoryLock { disk: self.clone(), held }))
     }
 
     fn next_life(&self, state: &mut State) -> MemoryDisk {
@@ -416,11 +443,29 @@ impl Disk for MemoryDisk {
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
-        self.open(path, OpenMode::Create)?;
-        if !self.begin()?.locks.insert(path.to_owned()) {
-            return Err(io::ErrorKind::WouldBlock.into());
+        self.take_lock(LockKind::Flock, path)
+    }
+
+    fn lock_as_java(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
+        self.take_lock(LockKind::Fcntl, path)
+    }
+
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let mut state = self.begin()?;
+        state.change()?;
+        state.grow()?;
+        match state.tree.find(from)? {
+            Node::File(id) => state.tree.link(id, to),
+            Node::Directory(_) => Err(io::ErrorKind::PermissionDenied.into()),
         }
-        Ok(Box::new(MemoryLock { disk: self.clone(), path: path.to_owned() }))
+    }
+
+    fn modified(&self, path: &Path) -> io::Result<Option<TimestampMs>> {
+        let state = self.begin()?;
+        match state.tree.find(path)? {
+            Node::File(id) => Ok(state.files.get(&id).and_then(|content| content.modified)),
+            Node::Directory(_) => Ok(None),
+        }
     }
 
     fn origin(&self, path: &Path) -> io::Result<Origin> {
@@ -442,7 +487,7 @@ impl Disk for MemoryDisk {
 #[derive(Debug)]
 struct MemoryLock {
     disk: MemoryDisk,
-    path: PathBuf,
+    held: (LockKind, PathBuf),
 }
 
 impl DirLock for MemoryLock {}
@@ -451,7 +496,7 @@ impl Drop for MemoryLock {
     fn drop(&mut self) {
         let mut state = self.disk.state.lock();
         if state.life == self.disk.life {
-            state.locks.remove(&self.path);
+            state.locks.remove(&self.held);
         }
     }
 }
@@ -497,6 +542,10 @@ impl DiskFile for MemoryFile {
     fn size_bytes(&self) -> io::Result<u64> {
         let state = self.begin()?;
         Ok(state.files.get(&self.id).map_or(0, |content| content.current.len() as u64))
+    }
+
+    fn links(&self) -> io::Result<u64> {
+        Ok(self.state.lock().tree.links(self.id))
     }
 
     fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {

@@ -1,6 +1,6 @@
 //! The names on a disk: the current ones, and the ones after a power failure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Component, Path};
 
@@ -31,6 +31,8 @@ pub struct Tree {
     durable: Directories,
     unsynced: Vec<Change>,
     last_id: NodeId,
+    /// The files that have ever had a second name.
+    linked: BTreeSet<NodeId>,
     /// True if upper and lower case are the same in names, as on macOS.
     pub ignores_case: bool,
 }
@@ -88,6 +90,35 @@ impl Tree {
         let id = self.new_id();
         self.change(Change::Link { directory, name, node: Node::File(id) });
         Ok(id)
+    }
+
+    /// Gives a file one more name, which must be free.
+    pub fn link(&mut self, file: NodeId, path: &Path) -> io::Result<()> {
+        if self.find(path).is_ok() {
+            return Err(io::ErrorKind::AlreadyExists.into());
+        }
+        let (directory, name) = self.place(path)?;
+        self.linked.insert(file);
+        self.change(Change::Link { directory, name, node: Node::File(file) });
+        Ok(())
+    }
+
+    /// Counts the names of a file; at least 1.
+    pub fn links(&self, file: NodeId) -> u64 {
+        if !self.linked.contains(&file) {
+            return 1;
+        }
+        // Removed directories keep their entries, so the search begins at the root.
+        let (mut links, mut waiting, mut seen) = (0, vec![ROOT], BTreeSet::new());
+        while let Some(directory) = waiting.pop() {
+            for (_, node) in self.names(directory) {
+                match *node {
+                    Node::File(id) => links += u64::from(id == file),
+                    Node::Directory(id) => waiting.extend(seen.insert(id).then_some(id)),
+                }
+            }
+        }
+        links.max(1)
     }
 
     /// Creates a directory and its missing parents, durable at once.
