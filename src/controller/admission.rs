@@ -6,16 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::controller::formation::{Candidate, Formation, FormationError};
-use crate::controller::peer::message::{JoinRequest, JoinResponse, PeerRequest, PeerResponse};
+use crate::controller::peer::message::{
+    FormQuery, JoinRequest, JoinResponse, PeerRequest, PeerResponse, TakeoverState,
+};
 use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::controller::raft::contacts::Contacts;
+use crate::controller::raft::founding::{found, has_only_first_snapshot};
 use crate::controller::raft::types::{MemberNode, Raft, address, leads};
 use crate::controller::seeds::Seeds;
+use crate::controller::takeover::{Gathered, Gathering, Greatest, KafkaSource, first_image};
 use crate::log::LogDirectory;
 use crate::net::transport::HostPort;
 use crate::storage::{Offload, offload};
 use crate::types::ids::uuid_to_base64;
-use crate::types::{DirectoryId, Random, watch};
+use crate::types::{DirectoryId, Offset, Random, watch};
 
 /// Pause between two requests to join.
 const JOIN_PAUSE: Duration = Duration::from_millis(200);
@@ -50,6 +54,9 @@ pub enum AdmissionError {
     /// The cluster's id could not be stored durably.
     #[error("the cluster id cannot be stored: {0}")]
     Binding(String),
+    /// Kafka's metadata does not fit together.
+    #[error("Kafka's metadata cannot be taken over: {0}")]
+    Takeover(String),
     /// The raft node does not run.
     #[error("the metadata log cannot be used: {0}")]
     Raft(String),
@@ -73,6 +80,8 @@ pub struct Admission {
     pub new_cluster_id: Option<String>,
     /// The source of a new cluster's id otherwise.
     pub random: Arc<dyn Random>,
+    /// The metadata that Kafka has left on this node's disks.
+    pub kafka: Arc<KafkaSource>,
     /// Set to true once this node may take part in the quorum.
     pub place_is_ours: watch::Sender<bool>,
 }
@@ -82,6 +91,14 @@ impl Admission {
     pub async fn run(&self) -> Result<(), AdmissionError> {
         self.take_place().await?;
         if !self.is_initialised().await? {
+            if let Some(log) = self.kafka.log().filter(|_| self.seeds.addresses().len() > 1) {
+                tracing::info!(
+                    "this node has Kafka's metadata up to {}. The cluster begins once all listed \
+                     controllers run. One that is lost can be started with empty directories, or struck \
+                     from the list on every node, as long as most of Kafka's voters bring theirs",
+                    log.position
+                );
+            }
             let voters = match self.seeds.voters() {
                 [] => self.meet().await?,
                 listed => listed.to_vec(),
@@ -155,11 +172,36 @@ impl Admission {
         };
         let fresh_id =
             || self.new_cluster_id.clone().unwrap_or_else(|| uuid_to_base64(self.random.uuid()));
-        let Formation::Agreed { cluster_id, members } = candidate.agree(fresh_id).await? else {
-            return Ok(());
+        let mut round = 0;
+        // Each round begins with the agreement: a controller may have come back on other directories.
+        let (cluster_id, members, kafka) = loop {
+            let agreed = candidate.agree(fresh_id).await?;
+            let Formation::Agreed { cluster_id, mut members } = agreed else { return Ok(()) };
+            let voters = candidate.voters.clone();
+            let gathering = Gathering {
+                peers: &self.peers,
+                own: &self.kafka,
+                offload: &*self.offload,
+                query: FormQuery { voters, cluster_id: Some(cluster_id.clone()) },
+                members: &mut members,
+            };
+            match gathering.run().await {
+                Ok(Gathered::Formed) => return Ok(()),
+                Ok(Gathered::Nothing) => break (cluster_id, members, None),
+                Ok(Gathered::Greatest(kafka)) => break (cluster_id, members, Some(kafka)),
+                Err(why) if round % EXPLAIN_EVERY == 0 => {
+                    tracing::warn!("the cluster is not formed yet: {why}");
+                }
+                Err(_) => {}
+            }
+            round += 1;
+            tokio::time::sleep(JOIN_PAUSE).await;
         };
         bind(&self.directory, &*self.offload, &self.peers, &cluster_id).await?;
         candidate.bind(&cluster_id).await;
+        if let Some(kafka) = kafka {
+            return self.take_over(cluster_id, members, *kafka).await;
+        }
         tracing::info!(%cluster_id, "forming a new cluster of {} voters", members.len());
         match self.raft.initialize(members).await {
             Ok(()) => Ok(()),
@@ -167,6 +209,28 @@ impl Admission {
             Err(error) if error.api_error().is_some() => Ok(()),
             Err(error) => Err(AdmissionError::Raft(error.to_string())),
         }
+    }
+
+    /// Founds the group on Kafka's metadata. Its log goes on where Kafka's ends.
+    async fn take_over(
+        &self,
+        cluster_id: String,
+        members: BTreeMap<DirectoryId, MemberNode>,
+        Greatest { node_id, position, image }: Greatest,
+    ) -> Result<(), AdmissionError> {
+        tracing::info!(
+            %cluster_id,
+            "forming a cluster of {} voters with Kafka's metadata: controller {node_id} has the \
+             greatest log, up to {position}, with {} topics",
+            members.len(),
+            image.topics.len()
+        );
+        let job = move || first_image(&image, &cluster_id, position.end.max(Offset::ZERO));
+        let first = offload(&*self.offload, job)
+            .await
+            .map_err(|error| AdmissionError::Takeover(error.to_string()))?
+            .map_err(|error| AdmissionError::Takeover(error.to_string()))?;
+        found(&self.raft, &*self.offload, members, first).await.map_err(AdmissionError::Raft)
     }
 
     async fn join(&self) -> Result<(), AdmissionError> {
@@ -221,6 +285,9 @@ impl Admission {
         client: &PeerClient,
         request: &PeerRequest,
     ) -> Result<PeerResponse, PeerError> {
+        if let Some(objection) = self.check_takeover(client).await? {
+            return Ok(PeerResponse::Join(objection));
+        }
         let own = self.raft.metrics().borrow().clone();
         if let Some(last_index) = own.last_log_index.filter(|_| !self.is_controller) {
             let response = client.call(&PeerRequest::DescribeQuorum, JOIN_PATIENCE).await?;
@@ -241,6 +308,39 @@ impl Admission {
             }
         }
         client.call(request, JOIN_PATIENCE).await
+    }
+
+    /// Returns what stands in for the peer's answer if this node, which has come from Kafka, must not
+    /// ask it to join.
+    async fn check_takeover(&self, client: &PeerClient) -> Result<Option<JoinResponse>, PeerError> {
+        let refused = |reason: &str| Some(JoinResponse::Refused { reason: reason.to_owned() });
+        if has_only_first_snapshot(&self.raft.metrics().borrow()) {
+            // Raft would take this node's snapshot for the beginning of the leader's log.
+            let response = client.call(&PeerRequest::DescribeQuorum, JOIN_PATIENCE).await?;
+            let PeerResponse::DescribeQuorum(Ok(quorum)) = response else {
+                return Ok(Some(JoinResponse::NotLeader));
+            };
+            let mut members = quorum.voters.iter().chain(&quorum.observers);
+            if !members.any(|member| member.directory_id == self.directory.directory_id()) {
+                return Ok(refused(
+                    "it has begun a takeover that the other controllers did without it. Run `ottla \
+                     takeover --discard` on this node alone, and start it again",
+                ));
+            }
+        } else if self.kafka.metadata().is_some() {
+            let response = client.call(&PeerRequest::DescribeTakeover, JOIN_PATIENCE).await?;
+            let PeerResponse::Takeover(TakeoverState { is_taken_over: Some(is_so), .. }) = response
+            else {
+                return Ok(Some(JoinResponse::NotLeader));
+            };
+            if !is_so {
+                return Ok(refused(
+                    "its controllers have formed it without Kafka's metadata, so it knows none of this \
+                     node's topics. Start them on the directories that Kafka's controllers used",
+                ));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns where the leader is, by what another node knows: it may have become a voter after this

@@ -27,6 +27,7 @@ use crate::controller::raft::types::{MemberNode, Metrics, Raft, address};
 use crate::controller::reach::Standing;
 use crate::controller::seeds::Seeds;
 use crate::controller::suspects::Suspects;
+use crate::controller::takeover::KafkaSource;
 use crate::controller::tally::Tally;
 use crate::controller::vouching::Vouching;
 use crate::log::LogDirectory;
@@ -74,6 +75,7 @@ pub struct Controller {
     pub(super) itself: MemberNode,
     pub(super) own_address: HostPort,
     pub(super) seeds: Arc<Seeds>,
+    pub(super) kafka: Arc<KafkaSource>,
     pub(super) directory: Arc<LogDirectory>,
     pub(super) raft: Raft,
     pub(super) leadership: Arc<ControllerLeadership>,

@@ -16,6 +16,7 @@
 //!   cannot reach gives way
 //! - [`admission`], [`formation`]: a node becomes a member, and a cluster is formed; `seeds`: the
 //!   controllers that the configuration names
+//! - `takeover`: a cluster begins with Kafka's metadata; `kafka_metadata`: what a node has of that
 //! - [`membership`]: the members that the leader accepts, and changes of the voters;
 //!   [`voter_notices`]: those changes in the timeline
 //! - [`clocks`]: whether this node's clock agrees with the active controller's
@@ -23,6 +24,7 @@
 //! - [`quorum_info`]: the quorum as DescribeQuorum shows it
 //! - [`tally`]: the counts of leader and ISR changes, by cause
 //! - [`unsafe_recovery`]: the recovery from a lost majority, which may lose data
+//! - [`stopped`]: the metadata on the disk of a stopped node
 //! - [`raft`]: all code that uses openraft: store, state machine, network
 //! - `test_support`, `test_network`: for tests, clusters in one process and a network that can be cut
 
@@ -35,6 +37,7 @@ pub mod decision;
 pub mod formation;
 pub mod handle;
 mod heartbeat;
+mod kafka_metadata;
 pub mod leadership;
 pub mod lifecycle;
 pub mod liveness;
@@ -51,8 +54,10 @@ mod resigning;
 mod seeds;
 mod service;
 mod start;
+pub mod stopped;
 mod suspects;
 mod suspicion;
+mod takeover;
 pub mod tally;
 #[cfg(test)]
 pub(crate) mod test_network;
@@ -66,6 +71,7 @@ pub mod vouching;
 mod witnesses;
 
 pub use handle::{Controller, Submitter};
+pub use kafka_metadata::{KafkaMetadata, KafkaPosition, KafkaVoter};
 pub use lifecycle::{BrokerLifecycle, BrokerState, LifecycleOptions};
 pub use peer::Build;
 pub use peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, QuorumChange};
@@ -74,4 +80,5 @@ pub use raft::types::MemberNode;
 pub use seeds::Bootstrap;
 pub use start::{
     ControllerOptions, Environment, METADATA_TOPIC, METADATA_TOPIC_ID, RaftTimings, StartError,
+    has_metadata,
 };

@@ -2,7 +2,9 @@
 //! finds the quorum before it is a member.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use crate::controller::kafka_metadata::KafkaMetadata;
 use crate::controller::raft::types::{MemberNode, address};
 use crate::net::transport::HostPort;
 use crate::types::NodeId;
@@ -18,6 +20,8 @@ pub struct Bootstrap {
     pub joins_voters: bool,
     /// The id of a cluster that this node forms; none for a random one.
     pub cluster_id: Option<String>,
+    /// The metadata on this node's disks, if Kafka used them last.
+    pub kafka: Option<Arc<KafkaMetadata>>,
 }
 
 /// Voters with their ids, or addresses alone.

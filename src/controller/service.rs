@@ -9,9 +9,10 @@ use uuid::Uuid;
 
 use crate::controller::handle::Controller;
 use crate::controller::machine::Command;
+use crate::controller::peer::build::TAKEOVER;
 use crate::controller::peer::frame::{Hello, Introduction};
 use crate::controller::peer::message::{
-    FormQuery, FormResponse, PeerRequest, PeerResponse, Submission,
+    FormQuery, FormResponse, PeerRequest, PeerResponse, Submission, TakeoverState,
 };
 use crate::controller::peer::presence::{PeerSession, Taken};
 use crate::controller::peer::{Build, Kind, PeerService, Welcome, serve_peer};
@@ -63,6 +64,14 @@ impl PeerService for ControllerService {
         let ours = controller.peers.builds.this();
         let version = ours.agree(us, (hello.node_id, &them.build), levels)?;
         self.check(hello)?;
+        // It would take this node for an empty one, and form a cluster without topics.
+        let may_form = hello.kind == Kind::Requests && version < TAKEOVER;
+        if may_form && controller.peers.is_controller && controller.kafka.metadata().is_some() {
+            return Err(format!(
+                "node {us} brings Kafka's metadata, which Ottla {} cannot take over: upgrade node {}",
+                them.build.release, hello.node_id
+            ));
+        }
         let session = self.session(hello, them)?;
         controller.peers.builds.note(hello.directory_id, &them.build, them.is_controller);
         Ok(Welcome { node_id: us, directory_id: controller.directory_id(), version, session })
@@ -194,6 +203,14 @@ impl Controller {
             }
             PeerRequest::WhoLeads => {
                 PeerResponse::Leader(self.leader_node(&self.raft.metrics().borrow()))
+            }
+            PeerRequest::DescribeTakeover => {
+                let (kafka_log, image) = (self.kafka.log(), self.metadata.image());
+                let is_taken_over = image.cluster_id.is_some().then_some(image.is_taken_over);
+                PeerResponse::Takeover(TakeoverState { kafka_log, is_taken_over })
+            }
+            PeerRequest::FetchKafkaMetadata { from } => {
+                PeerResponse::KafkaMetadata(self.kafka.piece(from, &*self.offload).await)
             }
             PeerRequest::ChangeQuorum { change, remaining_ms } => {
                 let patience = Duration::from_millis(remaining_ms);

@@ -1,7 +1,9 @@
 //! Creates a controller: opens the store, starts raft, and starts the tasks that live as long as
 //! the controller.
 
+use std::io;
 use std::panic::AssertUnwindSafe;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -31,10 +33,11 @@ use crate::controller::raft::log_store::{LogStore, LogStoreError};
 use crate::controller::raft::network::PeerNetwork;
 use crate::controller::raft::pace::Pace;
 use crate::controller::raft::seams::{RaftSeams, within};
-use crate::controller::raft::snapshot::{SnapshotDirectory, SnapshotError};
+use crate::controller::raft::snapshot::{self, SnapshotDirectory, SnapshotError};
 use crate::controller::raft::state_machine::StateMachine;
 use crate::controller::raft::types::{MemberNode, Raft, address, has_to_resign, leads};
 use crate::controller::seeds::{Bootstrap, Seeds};
+use crate::controller::takeover::KafkaSource;
 use crate::controller::tally::Tally;
 use crate::controller::voter_notices::VoterNotices;
 use crate::controller::vouching::Vouching;
@@ -48,7 +51,7 @@ use crate::types::{Clock, IncarnationId, NodeId, Random, TopicId, TopicPartition
 pub use crate::log::METADATA_TOPIC;
 
 /// The metadata topic's id, as in Kafka.
-pub const METADATA_TOPIC_ID: TopicId = TopicId(uuid::Uuid::from_u128(1));
+pub const METADATA_TOPIC_ID: TopicId = crate::log::METADATA_TOPIC_ID;
 
 /// Interval at which the decision loop is asked to do what is due.
 const TICK_COMMAND: Duration = Duration::from_secs(1);
@@ -198,7 +201,7 @@ impl Controller {
     /// Opens the store and starts raft and its tasks. Returns at once; forming or joining the
     /// cluster goes on in the background.
     pub async fn start(
-        options: ControllerOptions,
+        mut options: ControllerOptions,
         environment: Environment,
     ) -> Result<Arc<Controller>, StartError> {
         let seeds = Seeds::new(options.voters.clone(), options.bootstrap.servers.clone());
@@ -212,6 +215,11 @@ impl Controller {
             port: options.port,
         });
         let directory = Arc::clone(&options.directory);
+        let kafka = options.bootstrap.kafka.take();
+        // A voter of Kafka's dynamic quorum gets its vote also if the cluster has begun without it.
+        let own = Some(directory.directory_id());
+        options.bootstrap.joins_voters |=
+            kafka.iter().flat_map(|kafka| &kafka.voters).any(|voter| voter.directory_id == own);
         let log = metadata_log(&directory, &*environment.offload).await?;
         let (store, state_machine) = open_store(log, &environment).await?;
         let published = state_machine.published();
@@ -265,6 +273,7 @@ impl Controller {
             own_address: address(&itself),
             itself,
             seeds: Arc::new(seeds),
+            kafka: Arc::new(KafkaSource::new(kafka)),
             membership: Membership::new(
                 options.membership,
                 Arc::clone(&clock),
@@ -310,6 +319,7 @@ impl Controller {
             contacts: Arc::clone(&self.contacts),
             offload: Arc::clone(&self.offload),
             new_cluster_id: bootstrap.cluster_id,
+            kafka: Arc::clone(&self.kafka),
             random,
             place_is_ours: self.place_is_ours.clone(),
         };
@@ -461,6 +471,7 @@ impl Controller {
                     || of_leader.as_deref().is_none_or(|of_leader| of_leader == &**id)
             };
             if let Some(cluster_id) = cluster_id.filter(|id| !is_former(id) && matches_leader(id)) {
+                controller.kafka.release();
                 match controller.bind(&cluster_id).await {
                     Ok(()) => return,
                     Err(error) => return controller.fail(error.to_string()),
@@ -604,6 +615,12 @@ impl Controller {
         tracing::error!("{reason}");
         self.failed.send_replace(Some(reason));
     }
+}
+
+/// True if a node that was taken over from Kafka has its cluster's metadata, and needs Kafka's no
+/// more. The log of such a cluster begins with a snapshot. Blocking.
+pub fn has_metadata(disk: &dyn Disk, metadata_directory: &Path) -> io::Result<bool> {
+    snapshot::is_any_in(disk, &metadata_directory.join(format!("{METADATA_TOPIC}-0")))
 }
 
 pub(super) async fn metadata_log(

@@ -18,7 +18,7 @@ use crate::controller::start::{Environment, metadata_log};
 use crate::controller::test_network::{NodeNetwork, Switch};
 use crate::controller::{
     Bootstrap, BrokerHeartbeatRequest, BrokerLifecycle, Controller, ControllerOptions,
-    LifecycleOptions, MemberNode, RaftTimings, Submitter,
+    KafkaMetadata, LifecycleOptions, MemberNode, RaftTimings, Submitter,
 };
 use crate::log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError};
 use crate::metadata::{Endpoint, Image, MetadataSource, SecurityProtocol};
@@ -180,6 +180,8 @@ pub struct Cluster {
     pub liveness: LivenessOptions,
     /// For nodes that find the quorum without a list of voters.
     pub bootstrap: Bootstrap,
+    /// The metadata that Kafka has left on nodes' disks.
+    pub kafka: BTreeMap<i32, Arc<KafkaMetadata>>,
     pub switch: Arc<Switch>,
     /// The builds of nodes that do not run today's.
     pub builds: BTreeMap<i32, Build>,
@@ -206,6 +208,7 @@ impl Cluster {
             membership: MembershipOptions::default(),
             liveness: LivenessOptions::default(),
             bootstrap: Bootstrap::default(),
+            kafka: BTreeMap::new(),
             switch: Arc::default(),
             builds: BTreeMap::new(),
             clocks: BTreeMap::new(),
@@ -256,7 +259,10 @@ impl Cluster {
             host,
             port,
             voters: self.voters.clone(),
-            bootstrap: self.bootstrap.clone(),
+            bootstrap: Bootstrap {
+                kafka: self.kafka.get(&name).cloned(),
+                ..self.bootstrap.clone()
+            },
             directory: Arc::clone(&node.directory),
             build: self.builds.get(&id).cloned().unwrap_or_else(Build::this),
             decisions: Options { node_id: NodeId(id), ..Options::default() },
@@ -286,6 +292,14 @@ impl Cluster {
         let running = self.running.remove(&id).expect("a running node");
         running.controller.shutdown().await;
         let node = self.nodes[&id].killed();
+        self.nodes.insert(id, node);
+    }
+
+    /// Cuts a node's power; its disk keeps what the seed says of unsynced writes.
+    pub async fn lose_power(&mut self, id: i32, seed: u64) {
+        let node = self.nodes[&id].crashed(seed);
+        let running = self.running.remove(&id).expect("a running node");
+        running.controller.shutdown().await;
         self.nodes.insert(id, node);
     }
 

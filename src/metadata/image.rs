@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use imbl::{OrdMap, OrdSet};
 use uuid::Uuid;
 
 use crate::metadata::done_commands::DoneCommands;
@@ -15,8 +15,8 @@ use crate::metadata::features::{
 };
 use crate::metadata::timeline::{Observed, Occasion, Timeline};
 use crate::metadata::{
-    Access, Balancing, BrokerRegistration, ConfigMap, ConfigResource, DoneCommand, MetadataRecord,
-    Partition, Topic,
+    Access, Balancing, BrokerRegistration, Cause, ConfigMap, ConfigResource, DoneCommand,
+    MetadataRecord, Partition, Topic,
 };
 use crate::types::{
     BrokerEpoch, DirectoryId, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName,
@@ -31,6 +31,10 @@ pub struct Image {
     pub(super) next_broker_epoch: BrokerEpoch,
     /// The id that the cluster was formed with; none before that.
     pub cluster_id: Option<Arc<str>>,
+    /// True if the cluster began with Kafka's metadata.
+    pub is_taken_over: bool,
+    /// The partitions that have had no leader since then. No set is empty.
+    pub(super) never_led: OrdMap<TopicId, OrdSet<PartitionId>>,
     /// The registered brokers, including fenced ones.
     pub brokers: OrdMap<NodeId, Arc<BrokerRegistration>>,
     pub topics: OrdMap<TopicName, Arc<Topic>>,
@@ -87,6 +91,8 @@ impl Default for Image {
             offset: Offset::UNKNOWN,
             next_broker_epoch: BrokerEpoch(1),
             cluster_id: None,
+            is_taken_over: false,
+            never_led: OrdMap::new(),
             brokers: OrdMap::new(),
             topics: OrdMap::new(),
             topic_names: OrdMap::new(),
@@ -212,6 +218,16 @@ impl Image {
         })
     }
 
+    /// True if the partition was taken over from Kafka, and has had no leader since.
+    pub fn awaits_first_leader(&self, topic_id: TopicId, partition: PartitionId) -> bool {
+        self.never_led.get(&topic_id).is_some_and(|partitions| partitions.contains(&partition))
+    }
+
+    /// True if that is so for any partition of the topic.
+    pub fn awaits_first_leaders(&self, topic_id: TopicId) -> bool {
+        self.never_led.contains_key(&topic_id)
+    }
+
     /// True if there is a topic that did not exist in `earlier`.
     pub fn has_new_topics(&self, earlier: &Image) -> bool {
         let mut changes = earlier.topic_names.diff(&self.topic_names);
@@ -288,18 +304,25 @@ impl Image {
             MetadataRecord::ClusterFormed { cluster_id } => {
                 self.cluster_id = Some(Arc::from(cluster_id.as_str()));
             }
+            MetadataRecord::TakenOver => self.is_taken_over = true,
             MetadataRecord::Broker { registration, cause: _ } => self.put_broker(registration)?,
             MetadataRecord::BrokerRemoved { node_id, broker_epoch: _ } => {
                 self.brokers.remove(node_id).ok_or(ApplyError::UnknownBroker(*node_id))?;
             }
             MetadataRecord::Topic { name, topic_id } => self.put_topic(name, *topic_id)?,
-            MetadataRecord::Partition { topic_id, partition, state, cause: _ } => {
+            MetadataRecord::Partition { topic_id, partition, state, cause } => {
                 self.put_partition(*topic_id, *partition, state)?;
+                if !state.is_lost() {
+                    self.note_led(*topic_id, *partition);
+                } else if *cause == Cause::Created {
+                    self.never_led.entry(*topic_id).or_default().insert(*partition);
+                }
             }
             MetadataRecord::TopicRemoved { topic_id } => {
                 let name =
                     self.topic_names.remove(topic_id).ok_or(ApplyError::UnknownTopic(*topic_id))?;
                 self.topics.remove(&name);
+                self.never_led.remove(topic_id);
             }
             MetadataRecord::Config { resource, key, value } => {
                 self.put_config(resource, key, value.as_deref())?;
@@ -393,6 +416,14 @@ impl Image {
         }
         Arc::make_mut(topic).partitions.insert(partition, state.clone());
         Ok(())
+    }
+
+    fn note_led(&mut self, id: TopicId, partition: PartitionId) {
+        let Some(waiting) = self.never_led.get_mut(&id) else { return };
+        waiting.remove(&partition);
+        if waiting.is_empty() {
+            self.never_led.remove(&id);
+        }
     }
 
     fn put_config(

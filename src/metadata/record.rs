@@ -31,6 +31,8 @@ pub enum MetadataRecord {
         /// Kafka's `cluster.id`.
         cluster_id: String,
     },
+    /// The cluster began with Kafka's metadata. Only snapshots have this record.
+    TakenOver,
     /// A broker registered, or its registration changed.
     Broker {
         /// The new registration.
@@ -49,7 +51,8 @@ pub enum MetadataRecord {
         name: TopicName,
         topic_id: TopicId,
     },
-    /// A partition was created or changed.
+    /// A partition was created or changed. One that is created without ISR and ELR was taken over from
+    /// Kafka, and awaits its first leader.
     Partition {
         topic_id: TopicId,
         partition: PartitionId,
@@ -102,6 +105,7 @@ impl MetadataRecord {
             Self::Broker { cause, .. } | Self::Partition { cause, .. } => cause.since_level(),
             Self::SnapshotHeader { .. }
             | Self::ClusterFormed { .. }
+            | Self::TakenOver
             | Self::BrokerRemoved { .. }
             | Self::Topic { .. }
             | Self::TopicRemoved { .. }

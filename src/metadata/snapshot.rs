@@ -17,6 +17,7 @@ impl Image {
         records.extend(self.cluster_id.iter().map(|cluster_id| MetadataRecord::ClusterFormed {
             cluster_id: cluster_id.to_string(),
         }));
+        records.extend(self.is_taken_over.then_some(MetadataRecord::TakenOver));
         records.extend(
             self.features
                 .iter()
@@ -36,7 +37,9 @@ impl Image {
             records.extend(topic.configs.iter().map(|(key, value)| config(&resource, key, value)));
             records.extend(topic.partitions.iter().map(|(&partition, state)| {
                 let (topic_id, state) = (topic.id, Arc::clone(state));
-                MetadataRecord::Partition { topic_id, partition, state, cause: Cause::Snapshot }
+                let is_waiting = self.awaits_first_leader(topic_id, partition);
+                let cause = if is_waiting { Cause::Created } else { Cause::Snapshot };
+                MetadataRecord::Partition { topic_id, partition, state, cause }
             }));
         }
         records.push(MetadataRecord::ProducerIds {

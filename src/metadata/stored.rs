@@ -40,7 +40,7 @@ impl MetadataRecord {
             Self::TopicRemoved { .. } => 7,
             Self::Config { .. } => 8,
             Self::ProducerIds { .. } => 9,
-            Self::Feature { .. } | Self::CommandDone(_) => 10,
+            Self::Feature { .. } | Self::CommandDone(_) | Self::TakenOver => 10,
             Self::Access(AccessRecord::Acl { .. }) => 11,
             Self::Access(AccessRecord::Scram { .. }) => 12,
             Self::Access(AccessRecord::Quota { .. }) => 13,
@@ -102,12 +102,15 @@ impl MetadataRecord {
             }
             .encode(w, 0),
             Self::Feature { name, level } => {
-                StoredFeature { name: text(name), level: *level, done: None }.encode(w, 0)
+                StoredFeature { name: text(name), level: *level, ..Default::default() }.encode(w, 0)
+            }
+            Self::TakenOver => {
+                StoredFeature { is_taken_over: true, ..Default::default() }.encode(w, 0)
             }
             Self::CommandDone(done) => {
                 let results = done.results.iter().map(|code| *code as i16).collect();
                 let done = Some(StoredCommandDone { id: done.id, results });
-                StoredFeature { name: text(""), level: 0, done }.encode(w, 0)
+                StoredFeature { done, ..Default::default() }.encode(w, 0)
             }
             Self::Access(record) => stored_access::store(record, w),
             Self::Balancing(balancing) => stored_balancing::store(balancing, w),
@@ -191,6 +194,7 @@ fn read_body(kind: u32, r: &mut Reader) -> Result<MetadataRecord, RecordError> {
             let stored = StoredFeature::decode(r, 0)?;
             match stored.done {
                 Some(done) => load_done(done),
+                None if stored.is_taken_over => MetadataRecord::TakenOver,
                 None => MetadataRecord::Feature {
                     name: stored.name.as_str().to_owned(),
                     level: stored.level,

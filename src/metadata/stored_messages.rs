@@ -120,12 +120,13 @@ crate::message! {
         results: Vec<i16> [0..];
     }
 
-    /// Type 10: a feature's level. It also stores that a command was carried out: then name and
-    /// level are empty, which changes nothing for nodes of release 0.1.0.
+    /// Type 10: a feature's level. It also stores that a command was carried out, and that the
+    /// cluster was taken over: then name and level are empty, which changes nothing for earlier releases.
     pub message StoredFeature (flexible 0) {
         name: Str [0..];
         level: i16 [0..];
         done: Option<StoredCommandDone> [0.., tag 0];
+        is_taken_over: bool [0.., tag 1];
     }
 
     /// Type 11: an access rule was added or removed. The numbers are Kafka's.

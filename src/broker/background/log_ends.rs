@@ -1,13 +1,14 @@
 //! Tells the controller where this broker's logs of lost partitions end. A partition is lost when
 //! it has neither ISR nor ELR. Its next leader is the replica with the most complete log, once
 //! every member of the last ISR and ELR has reported. A broker without the log reports an empty
-//! one, unless it was in sync: then there should be a log.
+//! one, unless it was in sync: then there should be a log. After a takeover from Kafka
+//! this is how all partitions get their first leaders.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::controller::lifecycle::BrokerLifecycle;
-use crate::controller::machine::{Command, LogEnd, Reply, awaits_log_end};
+use crate::controller::machine::{Command, LogEnd, Reply, awaited_brokers, awaits_log_end};
 use crate::controller::{Controller, Submitter};
 use crate::log::LogDirectory;
 use crate::metadata::{Image, MetadataSource};
@@ -15,6 +16,12 @@ use crate::types::{BrokerEpoch, Clock, LeaderEpoch, NodeId, Offset, TopicPartiti
 
 /// The controller's time to answer, and the pause before the next try.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The most logs in one report, so that it stays far below the size of a frame.
+const LOGS_IN_REPORT: usize = 10_000;
+
+/// Interval at which a broker says whom the partitions of a takeover still wait for.
+const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
 
 /// Reports the log ends of lost partitions.
 pub(crate) struct LogEndReports {
@@ -31,6 +38,7 @@ impl LogEndReports {
     /// Reports this broker's lost partitions until they are recovered.
     pub async fn run(self) {
         let mut versions = self.metadata.subscribe();
+        let mut explained = self.clock.monotonic();
         loop {
             versions.borrow_and_update();
             let logs = self.awaited(&self.metadata.image());
@@ -41,11 +49,29 @@ impl LogEndReports {
                 continue;
             }
             if let Some(broker_epoch) = self.lifecycle.broker_epoch() {
-                self.report(broker_epoch, logs).await;
+                for logs in logs.chunks(LOGS_IN_REPORT) {
+                    self.report(broker_epoch, logs.to_vec()).await;
+                }
+            }
+            if self.clock.monotonic().since(explained) >= EXPLAIN_EVERY {
+                explained = self.clock.monotonic();
+                self.explain();
             }
             // The controller keeps reports only in memory, so they are repeated while a partition
             // stays lost.
             let _ = tokio::time::timeout(PATIENCE, versions.changed()).await;
+        }
+    }
+
+    fn explain(&self) {
+        let awaited = awaited_brokers(&self.metadata.image());
+        for (node, partitions) in awaited.iter().filter(|(node, _)| **node != self.node_id) {
+            tracing::warn!(
+                "{partitions} partitions from Kafka have no leader until broker {node} runs: its logs may \
+                 be the longest. If it is lost, `ottla cluster unregister --id {node}` goes on without \
+                 it; partitions that only it had in sync then need `ottla leader-election \
+                 --election-type unclean`"
+            );
         }
     }
 

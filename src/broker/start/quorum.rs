@@ -12,7 +12,7 @@ use crate::controller::liveness::LivenessOptions;
 use crate::controller::machine;
 use crate::controller::membership::MembershipOptions;
 use crate::controller::{
-    Bootstrap, Controller, ControllerOptions, Environment, MemberNode, RaftTimings,
+    Bootstrap, Controller, ControllerOptions, Environment, KafkaMetadata, MemberNode, RaftTimings,
 };
 use crate::net::HostPort;
 
@@ -21,6 +21,7 @@ pub(super) async fn start_controller(
     bound: &[Bound],
     directories: &Directories,
     new_cluster_id: Option<String>,
+    kafka: Option<KafkaMetadata>,
     seams: &Seams,
 ) -> Result<Arc<Controller>, StartError> {
     let peers = bound.iter().find(|bound| bound.config.name == config.listeners.inter_broker);
@@ -43,6 +44,7 @@ pub(super) async fn start_controller(
             is_controller: config.is_controller,
             joins_voters: config.joins_voters,
             cluster_id: new_cluster_id,
+            kafka: kafka.map(Arc::new),
         },
         build: seams.build.clone(),
         directory: Arc::clone(&directories.metadata),

@@ -129,7 +129,7 @@ pub(super) fn leave_isr(
         isr: partition.isr.iter().copied().filter(|&member| member != node).collect(),
         unclean: if unclean { &[node] } else { &[] },
         min_isr: min_isr(situation, topic, partition),
-        search: search(situation, topic),
+        search: search(situation, topic, partition),
         may_lead: &|other| {
             other != node && election::is_active_replica(situation.image, partition, other)
         },
@@ -160,7 +160,7 @@ pub(super) fn elect_leaderless(
             isr: partition.isr.clone(),
             unclean: &[],
             min_isr: min_isr(situation, topic, partition),
-            search: search(situation, topic),
+            search: search(situation, topic, partition),
             may_lead: &|node| may_lead(partition, node),
         };
         let Some(outcome) = election::change(partition, &change) else { continue };
@@ -180,8 +180,10 @@ pub(super) fn min_isr(situation: &Situation<'_>, topic: &Topic, partition: &Part
     election::effective_min_isr(configured, partition.factor())
 }
 
-fn search(situation: &Situation<'_>, topic: &Topic) -> Search {
-    if Settings::of(situation, topic).unclean_leader_election() {
+fn search(situation: &Situation<'_>, topic: &Topic, partition: &Partition) -> Search {
+    // Rule `takeover`: the first broker that happens to start must not cut the logs of all others.
+    let is_starting = partition.is_lost() && situation.image.awaits_first_leaders(topic.id);
+    if !is_starting && Settings::of(situation, topic).unclean_leader_election() {
         Search::Unclean
     } else {
         Search::Any

@@ -16,6 +16,7 @@
 //! - `once`: clients' commands are carried out once, however often they are sent
 //! - `elect_leaders`: elections on request, and the return of preferred leaders
 //! - `tick`: work that is due as time passes; recovery of lost partitions
+//! - `first_leaders`: the first leaders of partitions that were taken over from Kafka
 //! - `decision`: the consequences of a command; `draft`: a decision under construction; `settings`: the settings that elections depend on
 
 mod access;
@@ -31,6 +32,7 @@ mod draft;
 mod elect_leaders;
 mod features;
 mod fencing;
+mod first_leaders;
 mod once;
 mod reassign;
 mod replicas;
@@ -60,6 +62,7 @@ pub use command::{
 };
 pub use decision::{Decision, MAX_PARTITION_CHANGES};
 pub use directories::is_dispensable;
+pub use first_leaders::awaited_brokers;
 pub use once::decide_once;
 pub use reply::{
     AlteredConfig, AlteredPartition, ControllerRefusal, CreatedPartitions, CreatedTopic,

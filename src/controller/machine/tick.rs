@@ -6,7 +6,7 @@ use crate::controller::machine::draft::{Draft, elect_leaderless};
 use crate::controller::machine::fencing::current;
 use crate::controller::machine::{
     Decision, LogEnd, LogEnds, MAX_PARTITION_CHANGES, Note, Reply, ReportedLogEnd, Situation,
-    alter_configs, elect_leaders, reassign, replicas, tokens,
+    alter_configs, elect_leaders, first_leaders, reassign, replicas, tokens,
 };
 use crate::metadata::{Cause, MetadataRecord, Partition, Topic, election};
 use crate::types::{BrokerEpoch, ErrorCode, NodeId, PartitionId};
@@ -121,6 +121,12 @@ fn recover(
     (topic, index, partition): (&Topic, PartitionId, &Partition),
     ends: &LogEnds,
 ) {
+    if situation.image.awaits_first_leader(topic.id, index) {
+        if let Some((next, cause)) = first_leaders::elect(situation, topic, partition, ends) {
+            draft.push_partition(topic, index, next, cause);
+        }
+        return;
+    }
     let (mut best, mut is_heard) = (None, false);
     for &node in &partition.replicas {
         let Some(broker) = situation.image.broker(node) else { continue };

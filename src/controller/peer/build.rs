@@ -40,10 +40,14 @@ pub const VERSIONS: &[Version] = &[
                   change; the quorum tells each member's release; voters bear witness for brokers; clients' \
                   commands are carried out once",
     },
+    Version { number: TAKEOVER, release: None, brought: "a cluster begins with Kafka's metadata" },
 ];
 
 /// The only version of release 0.1.0, whose nodes say nothing about their build.
 pub const FIRST: u16 = 5;
+
+/// The first version in which nodes tell each other of Kafka's metadata.
+pub const TAKEOVER: u16 = 7;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -197,7 +201,8 @@ mod tests {
     #[test]
     fn two_nodes_speak_the_newest_version_that_both_know() {
         for (ours, theirs, agreed) in [
-            (Build::this(), Build::this(), 6),
+            (Build::this(), Build::this(), 7),
+            (Build::this(), speaks(5, 6), 6),
             (Build::this(), Build::first_release(), 5),
             (Build::first_release(), Build::this(), 5),
             (speaks(5, 6), speaks(6, 9), 6),

@@ -4,7 +4,7 @@
 use std::io;
 
 use crate::controller::machine::Command;
-use crate::controller::peer::build::FIRST;
+use crate::controller::peer::build::{FIRST, TAKEOVER};
 use crate::controller::peer::frame::{self, frame};
 use crate::controller::peer::message::{PeerRequest, PeerResponse, Submission};
 use crate::controller::peer::version5;
@@ -28,6 +28,7 @@ pub fn since(request: &PeerRequest) -> u16 {
         | PeerRequest::Disown(_)
         | PeerRequest::ChangeQuorum { .. }
         | PeerRequest::WhoLeads => 6,
+        PeerRequest::DescribeTakeover | PeerRequest::FetchKafkaMetadata { .. } => TAKEOVER,
     }
 }
 

@@ -6,6 +6,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 
+use bytes::Bytes;
 use openraft::error::{InstallSnapshotError, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
@@ -14,6 +15,7 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::controller::kafka_metadata::{KafkaPosition, KafkaVoter};
 use crate::controller::machine::{Command, ControllerRefusal, Reply};
 use crate::controller::quorum_info::QuorumInfo;
 use crate::controller::raft::types::{MemberNode, TypeConfig};
@@ -47,7 +49,7 @@ pub enum PeerRequest {
     /// Asks for the leader's view of the quorum.
     DescribeQuorum,
     /// A command for the active controller that is carried out once, however often it arrives.
-    /// Since version 6, like all that follow.
+    /// Since version 6, like the next four.
     SubmitOnce(Uuid, Submission),
     /// A node asks a voter to vouch that it is alive.
     Vouch(Vouch),
@@ -61,6 +63,13 @@ pub enum PeerRequest {
     },
     /// A node that is not a member yet asks who leads the quorum.
     WhoLeads,
+    /// Asks what the node has of Kafka's metadata. Since version 7, like all that follow.
+    DescribeTakeover,
+    /// The controller that forms the cluster asks for a piece of Kafka's metadata.
+    FetchKafkaMetadata {
+        /// The number of bytes that it has.
+        from: u64,
+    },
 }
 
 /// The answer to the [`PeerRequest`] of the same name.
@@ -89,6 +98,35 @@ pub enum PeerResponse {
     ChangeQuorum(Result<(), ControllerRefusal>),
     /// The leader, if the answering node knows one.
     Leader(Option<MemberNode>),
+    Takeover(TakeoverState),
+    /// The piece, or the reason why there is none.
+    KafkaMetadata(Result<KafkaPiece, String>),
+}
+
+/// What a node has of Kafka's metadata.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TakeoverState {
+    /// The log that it has come with. None as well once it has its cluster's metadata.
+    pub kafka_log: Option<KafkaLog>,
+    /// True if its cluster began with Kafka's metadata; none if it knows no cluster yet.
+    pub is_taken_over: Option<bool>,
+}
+
+/// A node's copy of Kafka's metadata log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KafkaLog {
+    pub position: KafkaPosition,
+    /// The voters by this log; empty if it names none.
+    pub voters: Vec<KafkaVoter>,
+}
+
+/// A piece of Kafka's metadata. All pieces together are a snapshot, with its CRC.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KafkaPiece {
+    /// The end of the log that it is made from.
+    pub position: KafkaPosition,
+    pub bytes: Bytes,
+    pub is_last: bool,
 }
 
 /// A node's request for a witness.

@@ -69,7 +69,9 @@ impl From<PeerResponse> for Response {
             PeerResponse::Vouched(_)
             | PeerResponse::Disowned(_)
             | PeerResponse::ChangeQuorum(_)
-            | PeerResponse::Leader(_) => Response::Pong,
+            | PeerResponse::Leader(_)
+            | PeerResponse::Takeover(_)
+            | PeerResponse::KafkaMetadata(_) => Response::Pong,
         }
     }
 }

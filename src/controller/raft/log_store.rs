@@ -15,7 +15,7 @@ use crate::controller::raft::entry::{self, EntryError};
 use crate::controller::raft::quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};
 use crate::controller::raft::state_machine::Covered;
 use crate::controller::raft::types::{
-    Entry, LogId, StorageError, StorageIoError, TypeConfig, Vote,
+    Entry, LogId, StorageError, StorageIoError, TypeConfig, Vote, founding_vote,
 };
 use crate::log::{AppendError, IncidentKind, Log, ReadError, TruncateError};
 use crate::record::batches;
@@ -419,6 +419,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         let vote = *vote;
+        // After a crash before the first snapshot is stored, this would pass for a group that is formed.
+        if vote == founding_vote() {
+            return Ok(());
+        }
         self.change(move |state| state.vote = Some(vote))
             .await
             .map_err(|error| StorageIoError::write_vote(any(&error)).into())

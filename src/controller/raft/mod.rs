@@ -10,10 +10,12 @@
 //! - [`stored`]: the on-disk data, as versioned messages
 //! - [`network`]: requests to the other members; [`contacts`]: when they last answered
 //! - [`lease`]: tells when a leader is cut off
+//! - [`founding`]: a group that begins with a snapshot
 //! - [`unsafe_recovery`]: makes a survivor of a lost majority the only voter
 
 pub mod contacts;
 pub mod entry;
+pub mod founding;
 pub mod instant;
 pub mod lease;
 pub mod log_store;

@@ -168,6 +168,15 @@ impl SnapshotDirectory {
     }
 }
 
+/// True if there is a snapshot in `directory`, which need not exist. Blocking.
+pub fn is_any_in(disk: &dyn Disk, directory: &Path) -> io::Result<bool> {
+    match disk.list(directory) {
+        Ok(entries) => Ok(entries.iter().any(|entry| entry.name.ends_with(EXTENSION))),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
 /// Returns the file's name, as in Kafka: the end offset, then the epoch, both padded so that the
 /// names sort in that order.
 fn file_name(meta: &SnapshotMeta) -> String {
@@ -176,7 +185,8 @@ fn file_name(meta: &SnapshotMeta) -> String {
     format!("{end:020}-{term:010}{EXTENSION}")
 }
 
-fn encode(meta: &SnapshotMeta, image: &Image) -> Result<Bytes, SnapshotError> {
+/// Returns the bytes of a snapshot's file.
+pub fn encode(meta: &SnapshotMeta, image: &Image) -> Result<Bytes, SnapshotError> {
     let mut bytes = Vec::with_capacity(4096);
     bytes.extend_from_slice(&MAGIC);
     bytes.extend_from_slice(&SnapshotHeader::VERSION.to_be_bytes());
@@ -203,7 +213,8 @@ fn check_crc(bytes: &[u8]) -> Result<usize, SnapshotError> {
     Ok(content.len())
 }
 
-fn decode(bytes: &Bytes) -> Result<(SnapshotMeta, Image), SnapshotError> {
+/// Checks and reads the bytes of a snapshot's file.
+pub fn decode(bytes: &Bytes) -> Result<(SnapshotMeta, Image), SnapshotError> {
     let (meta, records) = inspect(bytes)?;
     let mut image = Image::default();
     for record in records {

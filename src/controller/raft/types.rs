@@ -119,6 +119,12 @@ pub fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(openraft::CommittedLeaderId::new(term, DirectoryId::ZERO), index)
 }
 
+/// The vote with which a group's first snapshot is installed: openraft takes snapshots only from a leader.
+/// It names no node, and is less than every vote that is ever given.
+pub fn founding_vote() -> Vote {
+    Vote::new_committed(0, DirectoryId::ZERO)
+}
+
 /// openraft's own tests name their nodes by number.
 #[cfg(test)]
 impl From<u64> for DirectoryId {

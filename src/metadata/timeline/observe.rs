@@ -105,6 +105,7 @@ impl Observed {
             }
             MetadataRecord::SnapshotHeader { .. }
             | MetadataRecord::ClusterFormed { .. }
+            | MetadataRecord::TakenOver
             | MetadataRecord::ProducerIds { .. }
             | MetadataRecord::CommandDone(_) => {}
             MetadataRecord::Balancing(balancing) => {

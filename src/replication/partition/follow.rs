@@ -250,6 +250,15 @@ impl Partition {
             return;
         }
         tracing::debug!(partition = %self.topic_partition, ?cut, "truncates as follower");
+        let (Cut::To(offset) | Cut::FullyAndStartAt(offset)) = cut;
+        let high_watermark = self.log().high_watermark();
+        if offset < high_watermark {
+            // After an unclean election, or a takeover that went on without this broker.
+            tracing::warn!(
+                partition = %self.topic_partition,
+                "the leader lacks the committed records from {offset} up to {high_watermark}: they are lost"
+            );
+        }
         let made = match cut {
             Cut::To(offset) => self.log().truncate_to(offset).await,
             Cut::FullyAndStartAt(offset) => self.log().truncate_fully_and_start_at(offset).await,

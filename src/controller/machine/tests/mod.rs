@@ -3,6 +3,7 @@
 //!
 //! - `rules`: the replication rules, by name
 //! - `recovery`: lost partitions; preferred leaders; elections on request
+//! - `first_leaders`: partitions that were taken over from Kafka
 //! - `topics`: topics are created, extended and deleted
 //! - `configs`: configuration changes
 //! - `directories`: data directories fail and come back; the placement of replicas
@@ -18,6 +19,7 @@ mod balancing;
 mod configs;
 mod directories;
 mod features;
+mod first_leaders;
 mod random;
 mod reassign;
 mod recovery;
