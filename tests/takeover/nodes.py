@@ -1,0 +1,299 @@
+"""Nodes whose files and disks are run by Apache Kafka or by Ottla in turn, and the Java program that uses them."""
+
+import base64
+import http.client
+import json
+import os
+import re
+import select
+import shutil
+import socket
+import subprocess
+import time
+import uuid
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+CACHE = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent.parent / "target")).resolve() / "takeover"
+RELEASES = {"3.3": "3.3.2", "3.9": "3.9.2", "4.4": "4.4.0", "zookeeper": "3.9.2"}
+# These JVMs live for seconds: starting cheaply counts for more than running fast.
+JAVA = ["java", "-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.showDateTime=true"]
+KAFKA_IS_READY = re.compile(r"Kafka Server started|\[KafkaServer id=\d+\] started")
+CHILDREN: list[subprocess.Popen] = []
+
+
+def spawn(command: list, **options) -> subprocess.Popen:
+    CHILDREN.append(subprocess.Popen(command, **options))
+    return CHILDREN[-1]
+
+
+def kill_children() -> None:
+    while CHILDREN:
+        child = CHILDREN.pop()
+        child.kill()
+        child.wait()
+
+
+def wait_for(what: str, is_done, seconds: int = 180) -> None:
+    limit = time.monotonic() + seconds
+    while not is_done():
+        assert time.monotonic() < limit, f"waited {seconds} s for {what}"
+        time.sleep(0.02)
+
+
+def jars(version: str, artifact: str = "kafka_2.13") -> str:
+    folder = CACHE / "jars" / f"{artifact}-{RELEASES[version]}"
+    if not folder.exists():
+        options = [f"-Dkafka.artifact={artifact}", f"-Dkafka.version={RELEASES[version]}", "-DincludeScope=runtime", f"-DoutputDirectory={folder}.part"]
+        subprocess.run(["mvn", "--quiet", "--batch-mode", "--file", HERE / "pom.xml", "dependency:copy-dependencies", *options], check=True)
+        Path(f"{folder}.part").rename(folder)
+    return f"{folder}/*"
+
+
+def ottla(*arguments, check: bool = True, env: dict | None = None) -> subprocess.CompletedProcess:
+    """Runs one of Ottla's commands to its end. Both of its outputs are in `stdout`."""
+    command = [os.environ["OTTLA"], *arguments]
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=180, env=env)
+    assert not check or done.returncode == 0, f"ottla {' '.join(map(str, arguments))} ended with {done.returncode}:\n{done.stdout}"
+    return done
+
+
+def free_ports(count: int) -> list[int]:
+    """Below the ports that the system gives to connections, so that none is taken while its node is stopped."""
+    ports = []
+    for port in range(20000 + uuid.uuid4().int % 10000, 32000):
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        ports.append(port)
+        if len(ports) == count:
+            return ports
+    raise AssertionError(f"found no {count} free ports")
+
+
+def new_id() -> str:
+    return "A" + base64.urlsafe_b64encode(uuid.uuid4().bytes).decode()[1:22]
+
+
+@dataclass
+class Shape:
+    version: str
+    roles: tuple = ("broker,controller",)
+    disks: int = 1
+    is_dynamic: bool = False
+
+
+class Node:
+    def __init__(self, folder: Path, number: int, roles: str, ports: list[int]):
+        self.folder, self.id, self.roles = folder / f"node{number}", number, roles
+        self.plain, self.sasl, self.controller = (f"127.0.0.1:{port}" for port in ports)
+        self.config = self.folder / "server.properties"
+        self.process = self.log = self.http_port = None
+
+    def disks(self) -> list[Path]:
+        return sorted(self.folder.glob("disk*"))
+
+    def run(self, name: str, command: list, env: dict | None = None) -> None:
+        self.log = self.folder / f"{len(list(self.folder.glob('*.out'))):02}-{name}.out"
+        with open(self.log, "w") as log:
+            self.process = spawn(command, stdout=log, stderr=log, cwd=self.folder, env=env)
+
+    def run_kafka(self, version: str, java: list = JAVA) -> None:
+        self.http_port = None
+        self.run("kafka", [*java, "-cp", jars(version), "kafka.Kafka", self.config])
+
+    def run_ottla(self, env: dict | None = None) -> None:
+        self.run("ottla", [os.environ["OTTLA"], *self.broker_command()], env)
+
+    def broker_command(self) -> list:
+        """Kafka's file as it is. Only the console moves, since several nodes share this machine."""
+        [self.http_port] = free_ports(1)
+        return ["broker", "--config", self.config, "--override", f"ottla.http.listeners=http://127.0.0.1:{self.http_port}"]
+
+    def output(self) -> str:
+        return self.log.read_text(errors="replace")
+
+    def is_ready(self) -> bool:
+        assert self.process.poll() is None, f"node {self.id} ended with {self.process.returncode}; {self.log}:\n{self.output()[-3000:]}"
+        return self.serves()
+
+    def serves(self) -> bool:
+        if self.http_port is None:
+            return bool(KAFKA_IS_READY.search(self.output()))
+        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=30)
+        try:
+            connection.request("GET", "/readyz")
+            return connection.getresponse().status == 200
+        except (OSError, http.client.HTTPException):
+            return False
+        finally:
+            connection.close()
+
+    def stop(self) -> None:
+        self.process.terminate()
+        self.process.wait(180)
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+class Cluster:
+    def __init__(self, folder: Path, shape: Shape, ports: list[int] | None = None):
+        self.folder, self.shape = folder, shape
+        self.ports = ports or free_ports(3 * len(shape.roles))
+        self.nodes = [Node(folder, i + 1, roles, self.ports[3 * i : 3 * i + 3]) for i, roles in enumerate(shape.roles)]
+        self.brokers = [node for node in self.nodes if "broker" in node.roles]
+        self.voters = [node for node in self.nodes if "controller" in node.roles]
+        self.replicas = min(3, len(self.brokers))
+        for node in self.nodes:
+            node.folder.mkdir(parents=True, exist_ok=True)
+            node.config.write_text("".join(f"{key}={value}\n" for key, value in self.settings(node).items()))
+        (folder / "cluster.json").write_text(json.dumps({"shape": asdict(shape), "ports": self.ports}))
+
+    @staticmethod
+    def copy(source: Path, folder: Path) -> "Cluster":
+        """A stopped cluster in another place. A dynamic quorum keeps its ports, which stand in its metadata."""
+        shutil.rmtree(folder, ignore_errors=True)
+        subprocess.run(["cp", "-a", source, folder], check=True)
+        stored = json.loads((folder / "cluster.json").read_text())
+        shape = Shape(**stored["shape"])
+        return Cluster(folder, shape, stored["ports"] if shape.is_dynamic else None)
+
+    def settings(self, node: Node) -> dict:
+        listeners = [f"PLAINTEXT://{node.plain}", f"SASL_PLAINTEXT://{node.sasl}"] if node in self.brokers else []
+        settings = {
+            "log.dirs": ",".join(str(node.folder / f"disk{i + 1}") for i in range(self.shape.disks if listeners else 1)),
+            "offsets.topic.num.partitions": 2,
+            "offsets.topic.replication.factor": self.replicas,
+            "transaction.state.log.num.partitions": 2,
+            "transaction.state.log.replication.factor": self.replicas,
+            "transaction.state.log.min.isr": min(2, self.replicas),
+            "transaction.max.timeout.ms": 2000000000,
+            "min.insync.replicas": min(2, self.replicas),
+            "auto.create.topics.enable": "false",
+            "group.initial.rebalance.delay.ms": 0,
+            "log.cleaner.backoff.ms": 500,
+            "log.cleaner.dedupe.buffer.size": 4000000,
+            "log.initial.task.delay.ms": 1000,
+            "log.flush.offset.checkpoint.interval.ms": 2000,
+            "log.flush.start.offset.checkpoint.interval.ms": 2000,
+            "log.index.size.max.bytes": 65536,
+        }
+        if self.shape.version == "zookeeper":
+            return settings | {"broker.id": node.id, "listeners": listeners[0], "zookeeper.connect": node.controller}
+        settings |= {
+            "node.id": node.id,
+            "process.roles": node.roles,
+            "listeners": ",".join(listeners + [f"CONTROLLER://{node.controller}"] * (node in self.voters)),
+            "controller.listener.names": "CONTROLLER",
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            "metadata.log.max.record.bytes.between.snapshots": 4096,
+            "metadata.log.segment.ms": 10000,
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:ANONYMOUS",
+            "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512",
+        }
+        for mechanism in ("scram-sha-256", "scram-sha-512"):
+            settings[f"listener.name.sasl_plaintext.{mechanism}.sasl.jaas.config"] = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+        if self.shape.is_dynamic:
+            settings["controller.quorum.bootstrap.servers"] = ",".join(voter.controller for voter in self.voters)
+        else:
+            settings["controller.quorum.voters"] = ",".join(f"{voter.id}@{voter.controller}" for voter in self.voters)
+        if self.shape.version != "3.3":
+            settings["delegation.token.secret.key"] = "only for this test"
+        return settings | {
+            "group.consumer.session.timeout.ms": 600000,
+            "group.consumer.max.session.timeout.ms": 600000,
+            "group.consumer.heartbeat.interval.ms": 1000,
+            "group.consumer.min.heartbeat.interval.ms": 1000,
+            "group.share.heartbeat.interval.ms": 1000,
+            "group.share.min.heartbeat.interval.ms": 1000,
+            "group.streams.heartbeat.interval.ms": 1000,
+            "group.streams.min.heartbeat.interval.ms": 1000,
+            "group.streams.initial.rebalance.delay.ms": 0,
+            "share.coordinator.state.topic.num.partitions": 1,
+            "share.coordinator.state.topic.replication.factor": self.replicas,
+            "share.coordinator.state.topic.min.isr": 1,
+        }
+
+    def format(self) -> None:
+        options = ["--cluster-id", new_id()]
+        if self.shape.is_dynamic:
+            options += ["--initial-controllers", ",".join(f"{voter.id}@{voter.controller}:{new_id()}" for voter in self.voters)]
+        for node in self.nodes:
+            node.run("format", [*JAVA, "-cp", jars(self.shape.version), "kafka.tools.StorageTool", "format", "--config", node.config, *options])
+        for node in self.nodes:
+            assert node.process.wait(180) == 0, node.output()
+
+    def start_zookeeper(self) -> subprocess.Popen:
+        config = self.folder / "zookeeper.properties"
+        config.write_text(f"dataDir={self.folder}/zookeeper\nclientPortAddress=127.0.0.1\nclientPort={self.ports[2]}\nadmin.enableServer=false\n")
+        with open(self.folder / "zookeeper.out", "w") as log:
+            return spawn([*JAVA, "-cp", jars("zookeeper"), "org.apache.zookeeper.server.ZooKeeperServerMain", config], stdout=log, stderr=log)
+
+    def start_kafka(self, version: str) -> None:
+        for node in self.nodes:
+            node.run_kafka(version)
+        self.wait_until_ready(self.nodes)
+
+    def start_ottla(self, nodes: list[Node] | None = None) -> None:
+        for node in nodes or self.nodes:
+            node.run_ottla()
+        self.wait_until_ready(nodes or self.nodes)
+
+    def wait_until_ready(self, nodes: list[Node]) -> None:
+        wait_for(f"the nodes in {self.folder} to be ready", lambda: all([node.is_ready() for node in nodes]))
+
+    def stop(self) -> None:
+        """Brokers first, and all at once: one that is left without a quorum waits minutes for leave to go."""
+        for group in ([node for node in self.nodes if node not in self.voters], self.voters):
+            for node in group:
+                node.process.terminate()
+            for node in group:
+                try:
+                    node.process.wait(60)
+                except subprocess.TimeoutExpired:
+                    print(f"  node {node.id} did not stop in 60 s, and is killed", flush=True)
+                    node.kill()
+
+    def kill(self) -> None:
+        for node in self.nodes:
+            node.process.kill()
+        for node in self.nodes:
+            node.process.wait()
+
+
+class Application:
+    """src/Application.java"""
+
+    def __init__(self, cluster: Cluster):
+        libraries = jars("4.4", "kafka-streams")
+        classes, sources = CACHE / "classes", list((HERE / "src").glob("*.java"))
+        compiled = classes / "Application.class"
+        if not compiled.exists() or compiled.stat().st_mtime < max(source.stat().st_mtime for source in sources):
+            subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "--release", "17", "-proc:none", "-d", classes, "-cp", libraries, *sources], check=True)
+        self.folder = cluster.folder
+        addresses = [",".join(node.plain for node in cluster.brokers), ",".join(node.sasl for node in cluster.brokers)]
+        command = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{classes}:{libraries}", "Application"]
+        with open(self.folder / "application.out", "a") as log:
+            arguments = [*addresses, str(cluster.replicas), cluster.shape.version]
+            self.process = spawn(command + arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, cwd=self.folder)
+
+    def do(self, command: str) -> None:
+        print(command, file=self.process.stdin, flush=True)
+        assert select.select([self.process.stdout], [], [], 400)[0], f"waited 400 s for the application's '{command}'"
+        answer = self.process.stdout.readline().strip()
+        assert answer == "ok", f"the application's '{command}' {answer or 'ended it'}; see {self.folder}/application.out"
+
+    def view(self, name: str) -> set[str]:
+        file = self.folder / f"{name}.view"
+        self.do(f"view {file}")
+        return set(file.read_text().splitlines())
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()

@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Apache Kafka 3.3, 3.9 and 4.4 fill clusters; Ottla takes their disks over, and gives them back. cases.py has the cases.
+# Needs a JDK (17 or later), a C compiler and Maven, which fetches Kafka; without them it says so, and ends with 99.
+# OTTLA names a binary to test instead of building one. KILLS is the number of steps at which each command is killed, or `all`.
+#
+#   tests/takeover/run.sh [PART_OF_A_NAME...]
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+skip() { echo "skipped: takeover: $*"; exit 99; }
+for program in java javac mvn cc; do
+  command -v "$program" >/dev/null || skip "no $program on this machine"
+done
+[ "$(javac -version 2>&1 | sed 's/^javac \([0-9]*\).*/\1/')" -ge 17 ] || skip 'the JDK on this machine is older than 17'
+if [ -z "${OTTLA:-}" ]; then
+  cargo build --locked --quiet
+  OTTLA=${CARGO_TARGET_DIR:-target}/debug/ottla
+fi
+OTTLA=$(realpath "$OTTLA") exec python3 -B tests/takeover/cases.py "$@"
