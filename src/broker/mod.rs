@@ -4,6 +4,7 @@
 //!
 //! - [`config`]: `server.properties`, checked and typed
 //! - [`start`]: brings a node into service, and stops it
+//! - [`takeover`]: takes over the directories that Kafka used; [`to_kafka`]: the way back
 //! - `handlers`: answers requests, one file per API
 //! - `security`: who may connect, and do what
 //! - `background`: tasks that run without being asked
@@ -38,6 +39,8 @@ pub(crate) mod security;
 pub mod start;
 #[cfg(test)]
 pub(crate) mod tests;
+pub mod takeover;
+pub mod to_kafka;
 mod transactions;
 pub mod unsafe_recovery;
 

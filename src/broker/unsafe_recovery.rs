@@ -7,6 +7,7 @@ use crate::broker::config::BrokerConfig;
 use crate::broker::start::directories::open_one;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::start_error::StartError;
+use crate::broker::takeover::own_root;
 use crate::controller::unsafe_recovery::{RecoveryError, Survivor};
 use crate::controller::{Environment, METADATA_TOPIC, MemberNode};
 use crate::log::LogDirectory;
@@ -44,7 +45,7 @@ impl StoppedNode {
     /// The node runs, is no controller, or has no metadata.
     pub async fn open(config: &BrokerConfig, seams: &Seams) -> Result<StoppedNode, Error> {
         let Some(address) = &config.controller_address else { return Err(Error::NoController) };
-        let path = &config.metadata_log_dir;
+        let path = &own_root(&*seams.disk, &config.metadata_log_dir).map_err(StartError::from)?;
         if !seams.disk.exists(&path.join(format!("{METADATA_TOPIC}-0"))) {
             return Err(RecoveryError::NoLog.into());
         }

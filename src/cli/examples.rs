@@ -102,6 +102,10 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla storage new-cluster --config server.properties",
             "ottla storage format --config server.properties --cluster-id staging --add-scram 'SCRAM-SHA-512=[name=ada,password=secret]'",
         ],
+        "takeover" => &[
+            "ottla takeover --check --config server.properties",
+            "ottla takeover --finish --config server.properties",
+        ],
         "dump-log" => &[
             "ottla dump-log --files ottla-data/broker-1/orders-0",
             "ottla dump-log --files ottla-data/broker-1/orders-0/00000000000000000000.log --print-data-log",

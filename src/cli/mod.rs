@@ -4,7 +4,7 @@
 //!   [`console_consumer`], [`consumer_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dump_log`], [`log_dirs`], [`timeline`],
-//!   [`storage`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
+//!   [`storage`], [`takeover`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
 //!   by Kafka's names; [`container`]: a node in the place of Kafka's container
@@ -50,6 +50,7 @@ mod quorum_table;
 mod reassign_partitions;
 mod schemas;
 mod storage;
+mod takeover;
 mod timeline;
 mod topics;
 mod transactions;
@@ -127,6 +128,7 @@ enum Command {
     Cluster(cluster::ClusterArgs),
     #[command(alias = "kafka-storage")]
     Storage(storage::StorageArgs),
+    Takeover(takeover::TakeoverArgs),
     #[command(alias = "kafka-dump-log")]
     DumpLog(dump_log::DumpLogArgs),
     #[command(alias = "kafka-log-dirs")]
@@ -192,6 +194,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Features(args) => features::run(args).await,
         Command::Cluster(args) => cluster::run(args).await,
         Command::Storage(args) => storage::run(args).await,
+        Command::Takeover(args) => takeover::run(&args),
         Command::DumpLog(args) => dump_log::run(&args),
         Command::LogDirs(args) => log_dirs::run(args).await,
         Command::Timeline(args) => timeline::run(args).await,

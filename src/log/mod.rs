@@ -10,6 +10,8 @@
 //! - [`compact`]: keeps only the last record of each key
 //! - `integrity`: verifies the data on the disk, and mends it
 //! - `moving`: moves a log to another data directory of the same broker
+//! - [`takeover`]: makes a directory from the logs in one of Kafka's
+//! - [`to_kafka`]: makes a stopped node's directories Kafka's
 //!
 //! Parts:
 //! - `segment`: one file of records
@@ -39,6 +41,8 @@ mod replace;
 mod segment;
 mod shared;
 mod stored;
+pub mod takeover;
+pub mod to_kafka;
 mod together;
 mod trim;
 
@@ -67,7 +71,7 @@ pub use integrity::scrubbed::ScrubProgress;
 pub use integrity::verify::SegmentCheck;
 pub use known::epochs::{EpochEnd, EpochStart};
 pub use known::incidents::{Incident, IncidentKind, KEPT_INCIDENTS};
-pub use known::names::{METADATA_TOPIC, is_too_long_for_a_future};
+pub use known::names::{METADATA_TOPIC, METADATA_TOPIC_ID, NEST, NESTED_ROOT, is_too_long_for_a_future};
 pub use known::owner::LogOwner;
 pub use known::producers::ProducerState;
 pub use known::recovery_summary::RecoverySummary;

@@ -61,7 +61,7 @@ impl Replicas {
     }
 
     async fn describe_directory(&self, directory: &Arc<LogDirectory>) -> DirectoryDescription {
-        let path = directory.path().to_owned();
+        let path = directory.named_path().to_owned();
         let is_cordoned = is_cordoned(&self.metadata.image(), self.context.node, directory);
         if directory.is_offline() {
             let (space, logs) = (None, Vec::new());

@@ -99,7 +99,7 @@ impl Replicas {
             return Err(ErrorCode::KafkaStorageError);
         }
         let mut directories = self.directories.iter();
-        let found = directories.find(|directory| absolute(directory.path()) == wanted);
+        let found = directories.find(|directory| absolute(directory.named_path()) == wanted);
         match found {
             None => Err(ErrorCode::LogDirNotFound),
             Some(directory) if directory.is_offline() => Err(ErrorCode::KafkaStorageError),

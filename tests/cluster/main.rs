@@ -35,6 +35,7 @@
 //! - `first_start`: with Kafka's own file, and in folders of any name
 //! - `upgrade`: a running cluster of the last release is upgraded node by node; `old_data`: data
 //!   that the last release stored opens completely
+//! - `kafka_disks`: a node takes over a directory that Kafka wrote
 //! - `schemas`: the schema registry while its leaders are killed
 //! - `operator`: a broker that must not be unregistered, a throttled client, `ottla health`
 //! - `start_errors`: a start that cannot succeed says why in one line
@@ -64,6 +65,7 @@ mod harness;
 mod history;
 mod hostile_peers;
 mod internal_topics;
+mod kafka_disks;
 mod log_dirs;
 mod logs;
 mod lost_majority;

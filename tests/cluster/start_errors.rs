@@ -102,14 +102,14 @@ fn log_dir_that_is_a_file_fails_the_start_and_is_named() {
 }
 
 #[test]
-fn log_dir_written_by_kafka_fails_the_start_and_is_left_unchanged() {
+fn log_dir_of_kafkas_without_meta_properties_fails_the_start_and_is_left_unchanged() {
     let root = tempfile::tempdir().unwrap();
     let metadata = root.path().join("__cluster_metadata-0");
     std::fs::create_dir(&metadata).unwrap();
     let snapshot = metadata.join("00000000000000000000-0000000000.checkpoint");
     std::fs::write(&snapshot, "Kafka's").unwrap();
     let message = refused(&properties(root.path(), free_port(), free_port()));
-    assert!(message.contains("Kafka has formatted it"), "{message}");
+    assert!(message.contains("meta.properties cannot be read: it is missing"), "{message}");
     assert_eq!(std::fs::read_dir(root.path()).unwrap().count(), 1, "something was written");
 }
 

@@ -1,5 +1,7 @@
 """Services of people's compose files, with only the image's name changed."""
 
+from pathlib import Path
+
 from clients import PLAIN, STORE_PASSWORD, TRUST, certificate, consume, produce, round_trip, sign_in
 from container import wait_until
 
@@ -208,16 +210,14 @@ def test_unwritable_volume(network):
     assert status != 0 and "chown" in said and "65532" in said, said
 
 
-def test_kafkas_data_is_refused(network):
+def test_kafkas_data_is_taken_over(network):
     volumes = {"/var/lib/kafka/data": "data"}
-    network.run("writer", command=["sleep", "infinity"], volumes=volumes).exec(
-        # What Kafka 4.4 leaves when it formats a folder.
-        "cd /var/lib/kafka/data && cat > meta.properties && mkdir __cluster_metadata-0 && "
-        "echo records > __cluster_metadata-0/00000000000000000000-0000000000.checkpoint",
-        "version=1\nnode.id=1\ncluster.id=4L6g3nShT-eMCtK--X86sw\ndirectory.id=MkU3OEVBNTcwNTJENDM2Qg\n",
-    )
-    status, said = network.run(env=ONE_NODE, volumes=volumes).wait_for_end()
-    assert status != 0 and "/var/lib/kafka/data: Kafka has formatted it" in said, said
+    archive = (Path(__file__).parent.parent / "takeover" / "kafka-3.9.tar.gz").read_bytes()
+    writer = network.run("writer", command=["sleep", "infinity"], volumes=volumes, files={"/tmp/kafka.tar.gz": archive}, user="1000")
+    writer.exec("cd /tmp && tar -xzf kafka.tar.gz && cp -r disk1/. /var/lib/kafka/data")
+    kafka = network.run(env=ONE_NODE, volumes=volumes, user="1000").wait_for_line()
+    assert "orders:2:50" in kafka.exec("kafka-get-offsets --bootstrap-server localhost:9092 --topic orders")
+    assert "Deleted Kafka's files" in kafka.exec("ottla takeover --finish --kafka-environment")
 
 
 def test_projects_compose_file(network):

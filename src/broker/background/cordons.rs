@@ -99,7 +99,7 @@ impl Cordons {
         let cordoned = self
             .directories
             .iter()
-            .filter(|it| config.cordoned_log_dirs.iter().any(|path| path == it.path()));
+            .filter(|it| config.cordoned_log_dirs.iter().any(|path| path == it.named_path()));
         let cordoned: Vec<DirectoryId> = cordoned.map(|it| it.directory_id()).collect();
         (broker.cordoned != cordoned).then_some((broker.broker_epoch, cordoned))
     }

@@ -60,7 +60,7 @@ impl FailedDirectories {
     fn reason_to_stop(&self) -> Option<String> {
         let Directories { metadata, data, .. } = &self.directories;
         if metadata.is_offline() {
-            let path = metadata.path().display();
+            let path = metadata.named_path().display();
             return Some(format!(
                 "log directory {path} failed, which has the cluster's metadata; see the log above, \
                  mend it, start again"

@@ -196,7 +196,7 @@ impl Verifications {
         directories
             .filter(|directory| !directory.is_offline())
             .flat_map(|directory| {
-                let name = directory.path().display().to_string();
+                let name = directory.named_path().display().to_string();
                 directory.logs().into_iter().map(move |log| (name.clone(), log))
             })
             .filter(|(_, log)| is_meant(scope, log.topic_partition()))

@@ -139,6 +139,11 @@ pub struct BrokerConfig {
 const RECOVERY_THREADS: &str = "num.recovery.threads.per.data.dir";
 
 impl BrokerConfig {
+    /// True if this node is the only controller that its configuration names.
+    pub fn is_alone(&self) -> bool {
+        self.is_controller && self.voters.len() + self.bootstrap_servers.len() == 1
+    }
+
     /// Builds a configuration from a properties text, `key=value` overrides, and the variables that
     /// `environment` returns.
     ///

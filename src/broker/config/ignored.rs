@@ -16,8 +16,9 @@ const CONFLUENT: &str = "for Confluent's own parts";
 pub(super) const IGNORED: &[(&str, &[&str])] = &[
     (ZOOKEEPER, &[
         "zookeeper.clientCnxnSocket", "zookeeper.connect", "zookeeper.connection.timeout.ms",
-        "zookeeper.max.in.flight.requests", "zookeeper.metadata.migration.enable", "zookeeper.session.timeout.ms",
-        "zookeeper.set.acl", "zookeeper.sync.time.ms",
+        "zookeeper.max.in.flight.requests", "zookeeper.metadata.migration.enable",
+        "zookeeper.metadata.migration.min.batch.size", "zookeeper.session.timeout.ms", "zookeeper.set.acl",
+        "zookeeper.sync.time.ms",
     ]),
     ("Ottla sizes its threads, buffers and retries itself", &[
         "background.threads", "connection.failed.authentication.delay.ms",
@@ -136,7 +137,8 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
         "unclean.leader.election.interval.ms", "unstable.api.versions.enable", "unstable.feature.versions.enable",
     ]),
     ("Kafka removed it", &[
-        "broker.id.generation.enable", "control.plane.listener.name", "eligible.leader.replicas.enable",
+        "alter.config.policy.kraft.compatibility.enable", "broker.id.generation.enable",
+        "control.plane.listener.name", "eligible.leader.replicas.enable", "group.coordinator.new.enable",
         "inter.broker.protocol.version", "log.message.downconversion.enable", "log.message.format.version",
         "log.message.timestamp.difference.max.ms", "replica.lag.max.messages", "reserved.broker.max.id",
     ]),

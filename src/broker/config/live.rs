@@ -162,6 +162,12 @@ impl LiveConfig {
         listeners::judge_change(&started_with.listeners, &after.listeners)
     }
 
+    /// True if a value may be set for `resource` while brokers run, whatever their other values are.
+    pub fn may_set(resource: &ConfigResource, key: &str, value: &str) -> bool {
+        let alone = BTreeMap::from([(key.to_owned(), value.to_owned())]);
+        precedence::judge(&alone, matches!(resource, ConfigResource::Broker(_))).is_ok()
+    }
+
     /// True if the broker key exists, even if it has no effect here.
     pub fn is_known(key: &str) -> bool {
         keys::find(key).is_some()

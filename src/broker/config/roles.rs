@@ -15,11 +15,14 @@ pub(super) struct Roles {
 pub(super) fn read(review: &mut Review<'_>) -> Roles {
     let roles = review.values.list(ROLES);
     if roles.is_empty() {
-        review.wrong(
-            &[ROLES],
-            "process.roles is not set; say broker, controller, or, for a node that is both, \
-             process.roles=broker,controller",
-        );
+        let mut message = "process.roles is not set; say broker, controller, or, for a node that \
+             is both, process.roles=broker,controller"
+            .to_owned();
+        if review.values.ignored.iter().any(|key| key == "zookeeper.connect") {
+            message += "; for a single broker from ZooKeeper's time, --kafka-environment fills in \
+                 what this file lacks";
+        }
+        review.wrong(&[ROLES], message);
     }
     let has = |role| roles.is_empty() || roles.contains(&role);
     Roles { is_broker: has("broker"), is_controller: has("controller") }

@@ -20,7 +20,7 @@ pub(super) fn write_metrics(
     let opened: Vec<(String, Arc<LogDirectory>)> = directories
         .all()
         .into_iter()
-        .map(|directory| (directory.path().display().to_string(), directory))
+        .map(|directory| (directory.named_path().display().to_string(), directory))
         .collect();
     let mut online = page.family(&DIRECTORY_ONLINE)?;
     for (path, directory) in &opened {

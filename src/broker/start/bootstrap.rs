@@ -4,6 +4,7 @@
 //! disk, brings back neither a deleted user nor an old password.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ pub(super) async fn prepare(
     seams: &Seams,
 ) -> Result<Option<BootstrapFile>, StartError> {
     let is_new = directories.metadata.cluster_id().is_none();
-    let (path, users) = (config.metadata_log_dir.clone(), config.bootstrap.users.clone());
+    let (path, users) = (directories.metadata.path().to_owned(), config.bootstrap.users.clone());
     let (disk, random) = (Arc::clone(&seams.disk), Arc::clone(&seams.random));
     if (users.is_empty() || !is_new) && !disk.exists(&path.join(BOOTSTRAP_FILE)) {
         return Ok(None);
@@ -68,6 +69,8 @@ pub(super) fn new_cluster_id(
 pub(super) struct Bootstrapping {
     pub config: Arc<BrokerConfig>,
     pub file: Option<BootstrapFile>,
+    /// The directory with that file.
+    pub metadata_path: PathBuf,
     pub controller: Arc<Controller>,
     /// None if this node is no broker.
     pub broker: Option<(watch::Receiver<BrokerState>, Arc<Replicas>)>,
@@ -143,10 +146,10 @@ impl Bootstrapping {
     }
 
     async fn remove_file(&self) {
-        let (disk, path) = (Arc::clone(&self.seams.disk), self.config.metadata_log_dir.clone());
+        let (disk, path) = (Arc::clone(&self.seams.disk), self.metadata_path.clone());
         let job = move || BootstrapFile::remove(&*disk, &path);
         if let Ok(Err(error)) = offload(&*self.seams.offload, job).await {
-            let path = self.config.metadata_log_dir.join(BOOTSTRAP_FILE);
+            let path = self.metadata_path.join(BOOTSTRAP_FILE);
             tracing::warn!("cannot remove {}: {error}; remove it by hand", path.display());
         }
     }

@@ -46,14 +46,18 @@ pub struct SaltedUser {
 impl SaltedUser {
     /// Hashes a user's password, which takes some milliseconds.
     pub fn of(user: &ScramUser, random: &dyn Random) -> SaltedUser {
-        let credential = user.credential(random.uuid().as_bytes());
+        Self::stored(&user.name, user.mechanism, &user.credential(random.uuid().as_bytes()))
+    }
+
+    /// Takes a password that is hashed already.
+    pub fn stored(name: &str, mechanism: Mechanism, credential: &ScramCredential) -> SaltedUser {
         SaltedUser {
-            name: user.name.clone(),
-            mechanism: user.mechanism.name().to_owned(),
+            name: name.to_owned(),
+            mechanism: mechanism.name().to_owned(),
             iterations: credential.iterations,
-            salt: BASE64.encode(credential.salt),
-            stored_key: BASE64.encode(credential.stored_key),
-            server_key: BASE64.encode(credential.server_key),
+            salt: BASE64.encode(&credential.salt),
+            stored_key: BASE64.encode(&credential.stored_key),
+            server_key: BASE64.encode(&credential.server_key),
         }
     }
 

@@ -6,12 +6,11 @@ use std::sync::Arc;
 use crate::broker::config::BrokerConfig;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::start_error::StartError;
+use crate::broker::takeover::own_root;
 use crate::controller::machine::{self, RegisteredDirectory};
-use crate::log::{
-    CATALOG, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError, PreviousRun,
-    settle_moves, trace_of_kafka,
-};
-use crate::storage::{Disk, cores, offload};
+use crate::log::to_kafka::Staging;
+use crate::log::{LogDirectory, LogDirectoryOptions, OpenError, PreviousRun, settle_moves};
+use crate::storage::offload;
 
 /// The data directories of a node.
 #[derive(Clone)]
@@ -28,18 +27,22 @@ pub(crate) struct Directories {
 /// Opens every directory, recovers its logs, and starts its checkpoints. If a disk fails, the node
 /// starts without it, unless it has the cluster's metadata. A directory that is in use, or that
 /// belongs to another node or cluster, is a mistake that must be mended first.
-pub(crate) async fn open(config: &BrokerConfig, seams: &Seams) -> Result<Directories, StartError> {
+///
+/// The disks of `failed` are known to fail already.
+pub(crate) async fn open(
+    config: &BrokerConfig,
+    seams: &Seams,
+    failed: Vec<PathBuf>,
+) -> Result<Directories, StartError> {
     let mut paths: Vec<PathBuf> = config.log_dirs.clone();
     if !paths.contains(&config.metadata_log_dir) {
         paths.push(config.metadata_log_dir.clone());
     }
-    for path in &paths {
-        refuse_kafkas(path, &*seams.disk)?;
-    }
+    paths.retain(|path| !failed.contains(path));
     let mut opened = Vec::new();
-    let mut unopened = Vec::new();
+    let mut unopened = failed;
     for path in &paths {
-        match open_one(config, path, seams).await {
+        match open_one(config, &own_root(&*seams.disk, path)?, seams).await {
             Ok(directory) => opened.push(directory),
             Err(error) if may_be_offline(&error) && *path != config.metadata_log_dir => {
                 tracing::error!("{error}; the broker starts without it");
@@ -50,7 +53,7 @@ pub(crate) async fn open(config: &BrokerConfig, seams: &Seams) -> Result<Directo
     }
     let cluster_ids: Vec<(String, PathBuf)> = opened
         .iter()
-        .filter_map(|directory| Some((directory.cluster_id()?, directory.path().to_owned())))
+        .filter_map(|directory| Some((directory.cluster_id()?, directory.named_path().to_owned())))
         .collect();
     if let Some((first, first_path)) = cluster_ids.first()
         && let Some((other, path)) = cluster_ids.iter().find(|(id, _)| id != first)
@@ -61,7 +64,7 @@ pub(crate) async fn open(config: &BrokerConfig, seams: &Seams) -> Result<Directo
             path.display()
         )));
     }
-    let find = |path: &Path| opened.iter().find(|opened| opened.path() == path).cloned();
+    let find = |path: &Path| opened.iter().find(|opened| opened.named_path() == path).cloned();
     let missing = || StartError::Directories("log.dirs names no directory".to_owned());
     let metadata = find(&config.metadata_log_dir).ok_or_else(missing)?;
     let data: Vec<_> = config.log_dirs.iter().filter_map(|path| find(path)).collect();
@@ -76,23 +79,13 @@ pub(crate) async fn open(config: &BrokerConfig, seams: &Seams) -> Result<Directo
         .map_err(|error| StartError::Blocking(error.to_string()))?
         .map_err(|error| StartError::Directories(error.to_string()))?;
     for directory in &opened {
+        // What an interrupted `storage to-kafka` left would keep deleted segments on the disk.
+        if let Err(error) = Staging::of(&seams.disk, directory.path()).remove() {
+            tracing::warn!("{error}");
+        }
         directory.start_checkpoints();
     }
     Ok(Directories { metadata, data, unopened })
-}
-
-/// Refuses a directory of Kafka's before anything in it is changed. Ottla stores its metadata in
-/// another form, and would take the directory for damaged.
-fn refuse_kafkas(path: &Path, disk: &dyn Disk) -> Result<(), StartError> {
-    if disk.exists(&path.join(CATALOG)) {
-        return Ok(());
-    }
-    let Some(found) = trace_of_kafka(disk, path) else { return Ok(()) };
-    Err(StartError::Directories(format!(
-        "log directory {}: Kafka has formatted it, as {found} shows, and Ottla cannot take over what Kafka keeps \
-         there; name another directory in log.dirs, which needs no formatting",
-        path.display()
-    )))
 }
 
 /// True if the disk is to blame, and not the configuration.
@@ -100,7 +93,7 @@ fn may_be_offline(error: &StartError) -> bool {
     matches!(error, StartError::Directory { error: OpenError::Storage(_), .. })
 }
 
-/// Opens one directory, and recovers its logs.
+/// Opens one directory at its [`own_root`], and recovers its logs.
 pub(crate) async fn open_one(
     config: &BrokerConfig,
     path: &Path,
@@ -108,15 +101,7 @@ pub(crate) async fn open_one(
 ) -> Result<Arc<LogDirectory>, StartError> {
     let options =
         LogDirectoryOptions { path: path.to_owned(), cluster_id: None, node_id: config.node_id };
-    let environment = LogEnvironment {
-        disk: Arc::clone(&seams.disk),
-        catalog_opener: Arc::clone(&seams.catalog_opener),
-        clock: Arc::clone(&seams.clock),
-        offload: Arc::clone(&seams.offload),
-        recovery_threads: config.recovery_threads.unwrap_or_else(cores),
-        random: Arc::clone(&seams.random),
-        boot_id: seams.boot_id.clone(),
-    };
+    let environment = seams.log_environment(config);
     let open = move || {
         let directory = LogDirectory::open(options, environment)?;
         // The directory must know whether it has room for records before the broker registers it.

@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::broker::config::BrokerConfig;
 use crate::broker::logging::loggers::{DEFAULT_DIRECTIVES, Loggers};
 use crate::broker::start::open_files;
 use crate::controller::Build;
-use crate::log::{CatalogOpener, kernel_boot_id};
+use crate::log::{CatalogOpener, LogEnvironment, kernel_boot_id};
 use crate::net::{Network, TcpNetwork};
 use crate::storage::{
-    BoundedDisk, Catalog, CatalogError, Disk, FileDisk, Offload, SledCatalog, ThreadOffload,
+    BoundedDisk, Catalog, CatalogError, Disk, FileDisk, Offload, SledCatalog, ThreadOffload, cores,
 };
 use crate::types::Clock;
 use crate::types::clock::SystemClock;
@@ -61,6 +62,19 @@ pub struct Seams {
 }
 
 impl Seams {
+    /// Returns what a node's data directories need of them.
+    pub fn log_environment(&self, config: &BrokerConfig) -> LogEnvironment {
+        LogEnvironment {
+            disk: Arc::clone(&self.disk),
+            catalog_opener: Arc::clone(&self.catalog_opener),
+            clock: Arc::clone(&self.clock),
+            offload: Arc::clone(&self.offload),
+            recovery_threads: config.recovery_threads.unwrap_or_else(cores),
+            random: Arc::clone(&self.random),
+            boot_id: self.boot_id.clone(),
+        }
+    }
+
     /// Returns the seams of this machine, in a process that logs nothing.
     ///
     /// # Errors

@@ -1,8 +1,8 @@
 //! One node from start to stop.
 //!
 //! A node starts in this order: it binds its listeners (so a busy port is reported before anything
-//! is changed), opens and recovers the data directories, joins the quorum, and registers the
-//! broker. Once the metadata that it has applied contains its own registration, the replicas start.
+//! is changed), takes over what Kafka left, opens and recovers the data directories, joins the
+//! quorum, and registers the broker. Once the metadata that it has applied contains its own registration, the replicas start.
 //! Once they have taken their roles, the broker asks to be unfenced and begins to answer. Earlier
 //! requests of clients wait until then.
 
@@ -32,12 +32,13 @@ use crate::broker::start::quorum::start_controller;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::serving::{Serving, Started};
 use crate::broker::start::start_error::StartError;
+use crate::broker::takeover;
 use crate::controller::Controller;
 use crate::controller::lifecycle::BrokerState;
 use crate::net::server::Server as NetServer;
 use crate::net::{HostPort, Network};
 use crate::replication::Replicas;
-use crate::storage::Offload;
+use crate::storage::{DirLock, Offload, offload};
 use crate::types::{Clock, watch};
 
 /// The longest wait for leaders to move away from a broker that stops.
@@ -54,6 +55,8 @@ pub struct Server {
     controller: Arc<Controller>,
     broker: Option<Broker>,
     directories: Directories,
+    /// Keep Kafka from starting on the directories that were taken over.
+    _kafka_locks: Vec<Box<dyn DirLock>>,
     schemas: Arc<Schemas>,
     entrances: Arc<Entrances>,
     notices: Arc<Notices>,
@@ -86,10 +89,16 @@ impl Server {
         let seams = Seams { network, ..seams };
         let bound = bind(&config, &seams).await?;
         let config = Arc::new(config);
-        let directories = directories::open(&config, &seams).await?;
+        let (own_config, own_seams) = (Arc::clone(&config), seams.clone());
+        let prepare = move || takeover::prepare(&own_config, &own_seams);
+        let prepared = offload(&*seams.offload, prepare).await;
+        let prepared = prepared.map_err(|error| StartError::Blocking(error.to_string()))??;
+        let directories = directories::open(&config, &seams, prepared.failed).await?;
         let file = bootstrap::prepare(&config, &directories, &seams).await?;
         let new_id = bootstrap::new_cluster_id(&config, &directories, file.as_ref());
-        let controller = start_controller(&config, &bound, &directories, new_id, &seams).await?;
+        let controller =
+            start_controller(&config, &bound, &directories, new_id, prepared.metadata, &seams)
+                .await?;
         dialers.learn(&controller);
         let parts = EntranceParts {
             metadata: controller.metadata(),
@@ -123,6 +132,7 @@ impl Server {
             controller,
             broker: None,
             directories,
+            _kafka_locks: prepared.locks,
             entrances: Arc::clone(&entrances),
             notices: Arc::clone(&notices),
             http_authenticator: None,
@@ -227,6 +237,7 @@ impl Server {
         let bootstrapping = Bootstrapping {
             config: Arc::clone(&self.config),
             file,
+            metadata_path: self.directories.metadata.path().to_owned(),
             controller: Arc::clone(&self.controller),
             broker: self.broker_state().zip(self.replicas().cloned()),
             seams,

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use crate::broker::config::ConfigError;
+use crate::broker::takeover::error::TakeoverError;
 use crate::controller::StartError as ControllerStartError;
 use crate::log::OpenError;
 use crate::net::HostPort;
@@ -37,6 +38,9 @@ pub enum StartError {
     /// The directories belong to different clusters or nodes.
     #[error("{0}")]
     Directories(String),
+    /// Kafka's directories cannot be taken over, or used any more.
+    #[error(transparent)]
+    Takeover(#[from] TakeoverError),
     /// The node's part of the quorum does not start.
     #[error("{0}")]
     Controller(#[from] ControllerStartError),

@@ -431,7 +431,8 @@ async fn log_dirs_with_different_cluster_ids_are_refused_by_name() {
         directory.close().await.unwrap();
     }
     let config = BrokerConfig::load(CONFIG, &[], |_| None).unwrap();
-    let Err(StartError::Directories(said)) = directories::open(&config, &seams).await else {
+    let Err(StartError::Directories(said)) = directories::open(&config, &seams, Vec::new()).await
+    else {
         panic!("two clusters' directories were taken");
     };
     for word in ["/one", "/two", "first", "second", "log.dirs"] {

@@ -37,8 +37,10 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use crate::broker::takeover::own_root;
 use crate::cli::dump_log::decoder::{Contents, PlainDecoder};
 use crate::cli::dump_log::target::Target;
+use crate::storage::FileDisk;
 
 /// Print what log files hold: batches, records, indexes
 #[derive(Debug, Clone, Args)]
@@ -152,7 +154,7 @@ fn dump(
         Target::Log => dump_log(path, args, out, complaints)?,
         Target::DataDirectory => {
             // Of Kafka's directory it is said there that it has no catalog.
-            let root = crate::broker::takeover::own_root(&crate::storage::FileDisk, path);
+            let root = own_root(&FileDisk, path);
             facts::dump_all(root.as_deref().unwrap_or(path), out)?;
         }
         Target::Unknown => complaints.push(format!("Ignoring unknown file {}", path.display())),

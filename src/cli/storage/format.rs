@@ -4,6 +4,7 @@
 //! needs no id: scripts rely on release 0.2.0, whose `kafka-storage.sh format` never failed.
 
 use std::fmt::Write;
+use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
@@ -11,6 +12,7 @@ use clap::Args;
 use crate::broker::BrokerConfig;
 use crate::broker::config::bootstrap::check_cluster_id;
 use crate::broker::start::bootstrap_file::{BootstrapFile, SaltedUser};
+use crate::broker::takeover::{Identity, TakeoverError, own_root};
 use crate::cli::storage::node::{NodeArgs, directories};
 use crate::log::MetaProperties;
 use crate::metadata::features::{
@@ -61,6 +63,29 @@ pub(super) struct Formatted {
     pub notes: Vec<String>,
 }
 
+/// The cluster that a directory is formatted for.
+struct FormattedFor {
+    cluster_id: Option<String>,
+}
+
+/// None if the metadata directory is not formatted. One of Kafka's is: a node takes it over.
+fn formatted_for(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<FormattedFor>> {
+    let root = match own_root(disk, directory) {
+        Ok(root) => root,
+        Err(TakeoverError::StillKafkas(_) | TakeoverError::Interrupted(_)) => {
+            // The start says what is wrong with the file.
+            let identity = Identity::read(disk, directory).ok().flatten();
+            return Ok(Some(FormattedFor { cluster_id: identity.and_then(|it| it.cluster_id) }));
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let bound_to = MetaProperties::read(disk, &root)?.and_then(|meta| meta.cluster_id);
+    let earlier = BootstrapFile::read(disk, &root).map_err(anyhow::Error::msg)?;
+    let is_formatted = bound_to.is_some() || earlier.is_some() || root != directory;
+    let cluster_id = bound_to.or(earlier.and_then(|earlier| earlier.cluster_id));
+    Ok(is_formatted.then_some(FormattedFor { cluster_id }))
+}
+
 impl FormatArgs {
     /// True if the cluster would lack users if the command did nothing.
     pub fn adds_users(&self) -> bool {
@@ -70,10 +95,7 @@ impl FormatArgs {
     /// Formats the node's directories, unless they are formatted.
     pub fn format(&self, config: &BrokerConfig, disk: &dyn Disk) -> anyhow::Result<Formatted> {
         let (file, metadata) = (self.file()?, &config.metadata_log_dir);
-        let bound_to = MetaProperties::read(disk, metadata)?.and_then(|meta| meta.cluster_id);
-        let earlier = BootstrapFile::read(disk, metadata).map_err(anyhow::Error::msg)?;
-        if bound_to.is_some() || earlier.is_some() {
-            let cluster_id = bound_to.or(earlier.and_then(|earlier| earlier.cluster_id));
+        if let Some(FormattedFor { cluster_id }) = formatted_for(disk, metadata)? {
             return Ok(Formatted {
                 output: "All of the log directories are already formatted.\n".to_owned(),
                 notes: self.unchanged(&file, cluster_id.as_deref()),

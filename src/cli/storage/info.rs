@@ -4,9 +4,11 @@ use std::path::Path;
 
 use crate::broker::BrokerConfig;
 use crate::broker::start::bootstrap_file::BootstrapFile;
+use crate::broker::takeover::{Identity, TakeoverError, own_root};
 use crate::cli::storage::node::directories;
-use crate::log::{CATALOG, MetaProperties, trace_of_kafka};
-use crate::storage::{Disk, FileDisk};
+use crate::log::MetaProperties;
+use crate::storage::FileDisk;
+use crate::types::DirectoryId;
 
 /// What was found in the directories.
 #[derive(Debug, Default)]
@@ -22,7 +24,9 @@ pub(super) struct Info {
 impl Info {
     pub fn of(config: &BrokerConfig) -> Info {
         let mut info = Info::default();
-        let file = BootstrapFile::read(&FileDisk, &config.metadata_log_dir).unwrap_or_else(|why| {
+        let metadata = &config.metadata_log_dir;
+        let root = own_root(&FileDisk, metadata).unwrap_or_else(|_| metadata.clone());
+        let file = BootstrapFile::read(&FileDisk, &root).unwrap_or_else(|why| {
             info.problems.push(why);
             None
         });
@@ -37,7 +41,8 @@ impl Info {
             let cluster_id = meta.and_then(|it| it.cluster_id.clone());
             let cluster_id = cluster_id.or(file.and_then(|file| file.cluster_id));
             info.fields.extend(cluster_id.map(|id| format!("cluster.id={id}")));
-            info.fields.extend(meta.map(|it| format!("directory.id={}", it.directory_id)));
+            let directory_id = meta.map(|it| it.directory_id).filter(|id| *id != DirectoryId::ZERO);
+            info.fields.extend(directory_id.map(|id| format!("directory.id={id}")));
             let node_id = meta.map_or(config.node_id, |it| it.node_id);
             info.fields.push(format!("node.id={node_id}, version=1"));
         }
@@ -52,12 +57,7 @@ impl Info {
             return Err(format!("{shown} {what}"));
         }
         self.found.push(shown.to_string());
-        if !FileDisk.exists(&path.join(CATALOG)) && trace_of_kafka(&FileDisk, path).is_some() {
-            return Err(format!(
-                "{shown} was formatted by Kafka: name another directory in log.dirs."
-            ));
-        }
-        let Some(meta) = MetaProperties::read(&FileDisk, path).map_err(|it| it.to_string())? else {
+        let Some(meta) = read_owner(path)? else {
             return if is_formatted { Ok(()) } else { Err(format!("{shown} is not formatted.")) };
         };
         let first = self.meta.get_or_insert_with(|| meta.clone());
@@ -77,6 +77,23 @@ impl Info {
             text += &format!("Found metadata: {{{}}}\n\n", self.fields.join(", "));
         }
         text + &list(["problem", "problems"], &self.problems)
+    }
+}
+
+/// Reads `meta.properties`. Kafka's has no directory id before 3.7.
+fn read_owner(path: &Path) -> Result<Option<MetaProperties>, String> {
+    match own_root(&FileDisk, path) {
+        Ok(root) => MetaProperties::read(&FileDisk, &root).map_err(|error| error.to_string()),
+        Err(TakeoverError::StillKafkas(_)) => {
+            let identity = Identity::read(&FileDisk, path).map_err(|error| error.to_string())?;
+            Ok(identity.map(|identity| MetaProperties {
+                node_id: identity.node_id,
+                cluster_id: identity.cluster_id,
+                former_cluster_id: None,
+                directory_id: identity.directory_id.unwrap_or(DirectoryId::ZERO),
+            }))
+        }
+        Err(error) => Err(error.to_string()),
     }
 }
 

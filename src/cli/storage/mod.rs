@@ -5,6 +5,7 @@
 //! - `backup`: one node's part of a cluster's backup, and why it takes a pause
 //! - `listing`: the files that belong into it; `file_copy`: copies what is new of one
 //! - `lock_holder`: whether the node is paused
+//! - `to_kafka`: makes the directories Kafka's
 
 mod backup;
 mod file_copy;
@@ -14,9 +15,10 @@ mod format_tests;
 mod info;
 mod listing;
 mod lock_holder;
-mod node;
+pub(super) mod node;
 #[cfg(test)]
 mod tests;
+mod to_kafka;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -26,10 +28,12 @@ use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
 use crate::broker::BrokerConfig;
+use crate::broker::takeover::own_root;
 use crate::cli::storage::backup::{Backup, Source};
 use crate::cli::storage::format::{FormatArgs, Formatted};
 use crate::cli::storage::info::Info;
 use crate::cli::storage::node::{NodeArgs, directories};
+use crate::cli::storage::to_kafka::ToKafkaArgs;
 use crate::cli::{features, kafka_name, one_line};
 use crate::log::{NewCluster, found_new_cluster};
 use crate::storage::FileDisk;
@@ -37,7 +41,7 @@ use crate::types::Random;
 use crate::types::ids::{uuid_from_base64, uuid_to_base64};
 use crate::types::random::SystemRandom;
 
-/// Format a node's directories, back them up, or make a copied or restored cluster one of its own
+/// Format a node's directories, back them up, give them to Kafka, or make a copied cluster one of its own
 #[derive(Debug, Clone, Args)]
 pub struct StorageArgs {
     #[command(subcommand)]
@@ -79,6 +83,12 @@ enum Action {
         #[arg(long, short = 't', value_name = "ID")]
         cluster_id: Option<String>,
     },
+    /// Make the directories of stopped nodes Kafka's, with all that they hold
+    ///
+    /// Where one machine sees the disks of all nodes, give --config once for each. Otherwise run this on every node
+    /// with --write-report, and then on every node with --report and the reports of all. If it is interrupted, run it
+    /// again. docs/kafka-disks.md has the steps.
+    ToKafka(ToKafkaArgs),
     /// Print a random id for a cluster
     RandomUuid,
     /// Show the features' levels that belong to a release of Kafka
@@ -120,6 +130,10 @@ pub(super) async fn run(args: StorageArgs) -> anyhow::Result<ExitCode> {
         Action::Backup { node, to, paused } => {
             writeln!(out, "{}", back_up(&node.load(args.kafka_environment)?, &to, paused)?)?;
         }
+        Action::ToKafka(to_kafka) => {
+            let text = to_kafka.run(args.kafka_environment).await?;
+            write!(out, "{text}")?;
+        }
         Action::RandomUuid => {
             let random: &dyn Random = &SystemRandom;
             writeln!(out, "{}", uuid_to_base64(random.uuid()))?;
@@ -133,8 +147,10 @@ pub(super) async fn run(args: StorageArgs) -> anyhow::Result<ExitCode> {
                 );
             }
             let config = node.load(args.kafka_environment)?;
+            let roots = directories(&config).into_iter().map(|path| own_root(&FileDisk, &path));
+            let roots = roots.collect::<Result<Vec<_>, _>>()?;
             let NewCluster { from, to } =
-                found_new_cluster(&FileDisk, &directories(&config), cluster_id.as_deref())
+                found_new_cluster(&FileDisk, &roots, cluster_id.as_deref())
                     .context("nothing was changed")?;
             writeln!(
                 out,
@@ -167,12 +183,13 @@ fn format_or_go_on(
 
 /// Returns what to tell the user.
 fn back_up(config: &BrokerConfig, to: &Path, is_paused: bool) -> anyhow::Result<String> {
-    let source = |path: &PathBuf, name: String| Source { path: path.clone(), name };
+    let source =
+        |path: &PathBuf, name: String| own_root(&FileDisk, path).map(|path| Source { path, name });
     let numbered = config.log_dirs.iter().zip(1..);
-    let mut sources: Vec<Source> =
-        numbered.map(|(path, number)| source(path, format!("log-dir-{number}"))).collect();
+    let sources = numbered.map(|(path, number)| source(path, format!("log-dir-{number}")));
+    let mut sources = sources.collect::<Result<Vec<Source>, _>>()?;
     if !config.log_dirs.contains(&config.metadata_log_dir) {
-        sources.push(source(&config.metadata_log_dir, "metadata-log-dir".to_owned()));
+        sources.push(source(&config.metadata_log_dir, "metadata-log-dir".to_owned())?);
     }
     let node = config.node_id;
     let folder = to.join(format!("node-{node}"));

@@ -1,6 +1,6 @@
 //! The flags that name the node whose directories are meant.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::Args;
@@ -9,7 +9,7 @@ use crate::broker::BrokerConfig;
 use crate::cli::broker::{load, load_in_container};
 
 #[derive(Debug, Clone, Args)]
-pub(super) struct NodeArgs {
+pub(in crate::cli) struct NodeArgs {
     /// The node's server.properties
     #[arg(long, short = 'c', value_name = "FILE")]
     config: Option<PathBuf>,
@@ -21,16 +21,21 @@ pub(super) struct NodeArgs {
 impl NodeArgs {
     /// Loads the node's configuration.
     pub fn load(&self, has_kafka_environment: bool) -> anyhow::Result<BrokerConfig> {
-        let path = self.config.as_deref();
-        if has_kafka_environment {
-            // Scripts name the file that Kafka's images write from the environment.
-            return load_in_container(path.filter(|path| path.exists()), &self.overrides);
-        }
-        load(
-            path.context("--config is missing: name the node's server.properties")?,
-            &self.overrides,
-        )
+        load_node(self.config.as_deref(), &self.overrides, has_kafka_environment)
     }
+}
+
+/// Loads the configuration that those flags name.
+pub(super) fn load_node(
+    path: Option<&Path>,
+    overrides: &[String],
+    has_kafka_environment: bool,
+) -> anyhow::Result<BrokerConfig> {
+    if has_kafka_environment {
+        // Scripts name the file that Kafka's images write from the environment.
+        return load_in_container(path.filter(|path| path.exists()), overrides);
+    }
+    load(path.context("--config is missing: name the node's server.properties")?, overrides)
 }
 
 /// Returns each of a node's directories once.

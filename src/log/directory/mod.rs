@@ -40,7 +40,7 @@ use crate::log::error::{OpenError, StorageError};
 use crate::log::flush::CHECKPOINT_INTERVAL;
 use crate::log::flush::checkpoint::checkpoint;
 use crate::log::flush::timed;
-use crate::log::known::names::{DirectoryName, discarded_name};
+use crate::log::known::names::{DirectoryName, NEST, NESTED_ROOT, discarded_name};
 use crate::log::partition_log::Log;
 use crate::log::shared::DirectoryShared;
 use crate::log::stored;
@@ -123,6 +123,14 @@ impl LogDirectory {
 
     pub fn path(&self) -> &Path {
         &self.shared.path
+    }
+
+    /// The path by which `log.dirs`, people and tools know the directory. It differs from
+    /// [`Self::path`] while the files lie within a directory of Kafka's.
+    pub fn named_path(&self) -> &Path {
+        let path = self.path();
+        let nest = path.parent().filter(|it| path.ends_with(NESTED_ROOT) && it.ends_with(NEST));
+        nest.and_then(Path::parent).unwrap_or(path)
     }
 
     /// The cluster that the directory belongs to, if there is one yet.

@@ -19,7 +19,7 @@ use crate::log::directory::room::make_room_to_start;
 use crate::log::directory::to_open::LogToOpen;
 use crate::log::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::log::error::{OpenError, StorageError};
-use crate::log::known::names::{DirectoryName, METADATA_TOPIC};
+use crate::log::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::log::moving::future::futures_found;
 use crate::log::shared::DirectoryShared;
 use crate::log::stored::{self, StoredLog};
@@ -322,6 +322,9 @@ fn logs_found(
             }
             Some(DirectoryName::Stray { .. }) | None => continue,
         };
+        // Without its id the metadata log would pass for a stray.
+        let is_metadata = partition == TopicPartition::new(METADATA_TOPIC, 0);
+        let known = known.or((is_metadata && in_file.is_none()).then_some(METADATA_TOPIC_ID));
         let topic_id = topic_of(shared, &log_path, known, in_file, damage)?;
         let id = TopicIdPartition { topic_id, partition: partition.partition };
         found.push(LogToOpen {

@@ -1,10 +1,17 @@
 //! The names of the directories within a data directory. Pure.
 
-use crate::types::{Random, TimestampMs, TopicPartition};
+use crate::types::{Random, TimestampMs, TopicId, TopicPartition};
 
 /// The topic of the metadata log, as Kafka names it. A node that has lost this log has lost its
 /// votes.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
+/// The id of that topic, as in Kafka.
+pub const METADATA_TOPIC_ID: TopicId = TopicId(uuid::Uuid::from_u128(1));
+/// The folder that Ottla makes in a directory of Kafka's. Kafka skips every folder of this topic, and
+/// looks only at partition 0.
+pub const NEST: &str = "__cluster_metadata-1";
+/// Ottla's data directory within [`NEST`].
+pub const NESTED_ROOT: &str = "ottla";
 /// The longest name that file systems allow.
 const LONGEST_NAME: usize = 255;
 /// Number of digits that tell names of the same partition apart.

@@ -1,0 +1,63 @@
+//! Undoes a takeover: deletes Ottla's side, with all that was written since.
+//!
+//! The metadata directory's journal is the first to say so, and the last to go. So no start finds
+//! one directory as Kafka left it and another as Ottla did.
+
+use std::path::PathBuf;
+
+use crate::broker::config::BrokerConfig;
+use crate::broker::start::seams::Seams;
+use crate::broker::takeover::error::TakeoverError;
+use crate::broker::takeover::identity::is_sealed;
+use crate::broker::takeover::journal::{Journal, Stage, nest, remove_nest};
+use crate::broker::takeover::locks::lock_out_kafka;
+use crate::broker::takeover::owner::{Owner, directories, owner};
+use crate::broker::to_kafka::refuse_half_way;
+use crate::log::CATALOG;
+
+/// Gives a stopped node's directories back to Kafka, as Kafka left them. Returns lines for the user.
+///
+/// # Errors
+/// The node or Kafka runs, or the takeover is finished.
+pub fn discard(config: &BrokerConfig, seams: &Seams) -> Result<Vec<String>, TakeoverError> {
+    let disk = &*seams.disk;
+    refuse_half_way(config, disk).map_err(|error| TakeoverError::Other(error.to_string()))?;
+    let (nested, others): (Vec<PathBuf>, Vec<PathBuf>) =
+        directories(config).into_iter().partition(|path| disk.exists(&nest(path)));
+    let ordinary: Vec<&PathBuf> =
+        others.iter().filter(|path| disk.exists(&path.join(CATALOG))).collect();
+    if ordinary.contains(&&config.metadata_log_dir) {
+        return Err(TakeoverError::Finished(config.metadata_log_dir.clone()));
+    }
+    if nested.is_empty() {
+        return Ok(vec!["There is nothing to discard: no directory was taken over.".to_owned()]);
+    }
+    let _locks = lock_out_kafka(disk, &nested)?;
+    // The journal is not asked: this is also the way on when it is damaged.
+    for path in &nested {
+        if is_sealed(disk, path)? || disk.exists(&path.join(CATALOG)) {
+            return Err(TakeoverError::Finished(path.clone()));
+        }
+    }
+    nested.iter().try_for_each(|path| Journal::begin(disk, path, Stage::Discarding))?;
+    nested.iter().rev().try_for_each(|path| remove_nest(disk, path))?;
+    let given_back = nested.iter().map(|path| {
+        format!("Deleted Ottla's files in {}; it is as Kafka left it.", path.display())
+    });
+    let kept = ordinary.iter().map(|path| {
+        format!("{} was never Kafka's, and is unchanged: take it out of log.dirs.", path.display())
+    });
+    let advice = "Do the same on every other node: a cluster goes back as a whole.".to_owned();
+    Ok(given_back.chain(kept).chain((!config.is_alone()).then_some(advice)).collect())
+}
+
+/// Completes a discard that has begun.
+pub(super) fn complete(config: &BrokerConfig, seams: &Seams) -> Result<(), TakeoverError> {
+    let has_begun = |path: &PathBuf| {
+        matches!(owner(&*seams.disk, path), Ok(Owner::TakenOver(Stage::Discarding)))
+    };
+    if directories(config).iter().any(has_begun) {
+        discard(config, seams)?.iter().for_each(|line| tracing::info!("{line}"));
+    }
+    Ok(())
+}
