@@ -25,7 +25,7 @@ target=${CARGO_TARGET_DIR:-$PWD/target}
 export OTTLA_PLANTED_COPY="$target/planted"
 cargo test --quiet --locked --test sim planted::plant::write_the_copy -- --ignored --exact >/dev/null
 if [ "$seeds" = 0 ]; then
-  column -t -s "$(printf '\t')" "$OTTLA_PLANTED_COPY/bugs.tsv"
+  cut -f 1,2 "$OTTLA_PLANTED_COPY/bugs.tsv" | column -t -s "$(printf '\t')"
   exit
 fi
 built=$(CARGO_TARGET_DIR="$target" cargo test --manifest-path "$OTTLA_PLANTED_COPY/Cargo.toml" \
@@ -33,11 +33,14 @@ built=$(CARGO_TARGET_DIR="$target" cargo test --manifest-path "$OTTLA_PLANTED_CO
 simulation=$(printf '%s\n' "$built" | sed -n 's/.*"executable":"\([^"]*\)".*/\1/p' | tail -1)
 [ ${#names[@]} -gt 0 ] || mapfile -t names < <(cut -f 1 "$OTTLA_PLANTED_COPY/bugs.tsv")
 
-# try NAME SEEDS: the first seed that fails with that bug and what it says, or nothing.
+# test_of NAME: the test that has to find that bug.
+test_of() { awk -F '\t' -v name="$1" '$1 == name { print $3 }' "$OTTLA_PLANTED_COPY/bugs.tsv"; }
+
+# try NAME SEEDS TEST: the first seed that fails with that bug and what it says, or nothing.
 try() {
   local said failed ended=0
   said=$(OTTLA_PLANTED=$1 OTTLA_SIM_STOP=1 OTTLA_SIM_SEEDS=$2 OTTLA_SIM_FROM=$from \
-    timeout 3600 "$simulation" acknowledged_records_survive --nocapture 2>&1) || ended=$?
+    timeout 3600 "$simulation" "$3" --nocapture 2>&1) || ended=$?
   # The product says which bug it was asked for.
   if [[ $said != *"planted: Some(\"$1\")"* ]]; then
     echo "planted.sh: what was run is not the copy in which bugs can be chosen" >&2
@@ -49,19 +52,21 @@ try() {
   echo "${failed:-$from the simulation itself ended: $(printf '%s\n' "$said" | tail -1)}"
 }
 
+for name in "${names[@]}"; do
+  [ -n "$(test_of "$name")" ] || { echo "planted.sh: there is no bug $name" >&2; exit 2; }
+done
+
 missed=0
-clean=$(try none 10)
-if [ -n "$clean" ]; then
-  echo "planted.sh: without a bug seed $clean" >&2
-  missed=1
-fi
+for test in $(for name in "${names[@]}"; do test_of "$name"; done | sort -u); do
+  clean=$(try none 10 "$test")
+  if [ -n "$clean" ]; then
+    echo "planted.sh: without a bug, in $test, seed $clean" >&2
+    missed=1
+  fi
+done
 printf '%-42s %5s  %s\n' bug seeds 'what is said'
 for name in "${names[@]}"; do
-  grep -q "^$name$(printf '\t')" "$OTTLA_PLANTED_COPY/bugs.tsv" || {
-    echo "planted.sh: there is no bug $name" >&2
-    exit 2
-  }
-  found=$(try "$name" "$seeds")
+  found=$(try "$name" "$seeds" "$(test_of "$name")")
   if [ -n "$found" ]; then
     printf '%-42s %5d  %s\n' "$name" $((${found%% *} - from + 1)) "$(printf '%s' "${found#* }" | cut -c 1-200)"
   else

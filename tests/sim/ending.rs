@@ -58,13 +58,15 @@ pub fn same_on_all(
     Ok(reads)
 }
 
+/// Returns the latest metadata that any node has.
+pub fn newest_image(machines: &[Arc<Machine>]) -> Option<Arc<Image>> {
+    let servers = machines.iter().filter_map(|machine| machine.server());
+    servers.map(|server| server.controller().metadata().image()).max_by_key(|image| image.offset())
+}
+
 impl<'a> Known<'a> {
-    /// Takes the latest metadata that any node has.
     fn look(machines: &'a [Arc<Machine>]) -> Result<Known<'a>, String> {
-        let servers = machines.iter().filter_map(|machine| machine.server());
-        let images = servers.map(|server| server.controller().metadata().image());
-        let image = images.max_by_key(|image| image.offset()).ok_or("nobody runs")?;
-        Ok(Known { machines, image })
+        Ok(Known { machines, image: newest_image(machines).ok_or("nobody runs")? })
     }
 
     fn partitions(&self) -> impl Iterator<Item = TopicPartition> {

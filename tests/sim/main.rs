@@ -5,6 +5,7 @@
 //! - [`workload`]: the clients
 //! - [`checker`]: checks the histories of clients for the anomalies that Jepsen names
 //! - [`faults`]: the faults
+//! - [`round_trip`]: to Kafka and back, with crashes on the way
 //! - [`invariants`]: conditions that must hold at every moment
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
 //!   the logs
@@ -21,7 +22,7 @@
 //! `OTTLA_SIM_SEED=n cargo test --locked --test sim` plays one seed again;
 //! `OTTLA_SIM_TIMELINE=path` writes its timeline there, and `OTTLA_SIM_LOG=ottla=debug` makes it
 //! say more. `OTTLA_SIM_SEEDS=n` runs n seeds, from `OTTLA_SIM_FROM` on; with `OTTLA_SIM_STOP=1` no
-//! seed begins after a failure. See `scripts/sim.sh`.
+//! seed begins after a failure. `OTTLA_SIM_EVERY_STEP=1` crashes round trips at every call to a disk. See `scripts/sim.sh`.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod checker;
@@ -34,6 +35,7 @@ mod faults;
 mod invariants;
 mod panics;
 mod planted;
+mod round_trip;
 mod run;
 mod seeds;
 mod trace;
@@ -82,4 +84,9 @@ fn no_live_broker_is_fenced() {
 #[test]
 fn slow_disks_cost_no_election_no_fencing_and_no_commit_waits() {
     seeds::run_all(Options::slow_disks, 1);
+}
+
+#[test]
+fn round_trips_to_kafka_lose_nothing() {
+    seeds::run_all(Options::round_trips, 1);
 }

@@ -13,9 +13,11 @@ use crate::ending;
 use crate::faults::Faults;
 use crate::invariants::Invariants;
 use crate::panics;
+use crate::round_trip::RoundTrips;
 use crate::trace::{self, Trace};
 use crate::workload::plan::{Plan, Sending};
 use crate::workload::recorder::Recorder;
+use crate::workload::transactional::Generation;
 use crate::workload::{Surroundings, clients, rules};
 use crate::world::copies::Copies;
 use crate::world::machine::Machine;
@@ -77,6 +79,8 @@ pub struct Options {
     pub disk: Duration,
     /// True if some nodes run the previous release, and features are raised and lowered.
     pub mixed: bool,
+    /// The number of times that the cluster goes to Kafka and back, while nothing else fails.
+    pub round_trips: u32,
 }
 
 impl Options {
@@ -179,6 +183,7 @@ impl Options {
             hasty,
             disk,
             mixed,
+            round_trips: 0,
         }
     }
 
@@ -198,6 +203,35 @@ impl Options {
             hasty: false,
             mixed: false,
             ..Options::drawn(seed)
+        }
+    }
+
+    /// Returns a run in which the cluster goes to Kafka and back twice. Its clients take their time: the
+    /// run is long, and few records show as much as many.
+    pub fn round_trips(seed: u64) -> Options {
+        let Plan { members, upkeep, rules, .. } = Plan::of(seed);
+        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
+        let plan = Plan {
+            partitions: 2,
+            producers: vec![Sending::Once, Sending::Idempotent],
+            members: members.into_iter().take(1).collect(),
+            transactional: vec![generation],
+            upkeep,
+            rules,
+            visits_kafka: true,
+            leisure: 20,
+            ..Plan::quiet()
+        };
+        Options {
+            nodes: if mix(seed ^ 0x0de5).is_multiple_of(8) { 5 } else { 3 },
+            plan,
+            working: Duration::from_secs(9),
+            faults: false,
+            steady: false,
+            rolls: true,
+            disk: Duration::from_micros([0, 300, 3_000][mix(seed ^ 0xd15c) as usize % 3]),
+            round_trips: 2,
+            ..Options::steady(seed)
         }
     }
 
@@ -266,6 +300,7 @@ struct Run<'a> {
     restarts: BTreeMap<i32, Duration>,
     /// Copies of the nodes, in runs that start them.
     copies: Option<Copies>,
+    round_trips: Option<RoundTrips>,
 }
 
 impl Run<'_> {
@@ -283,6 +318,7 @@ impl Run<'_> {
         let machines: Vec<_> = (1..=options.nodes)
             .map(|id| Machine::new(id, (mix(options.seed), options.mixed), &links, trace))
             .collect();
+        let mut configurations = Vec::new();
         for machine in &machines {
             machine.slow_down(options.disk);
             if options.slow_disks {
@@ -290,6 +326,7 @@ impl Run<'_> {
             }
             let more = options.properties();
             let properties = node::properties('n', machine.id, options.voters(), &more);
+            configurations.push(properties.clone());
             let on = Arc::clone(machine);
             sim.host(machine.name.as_str(), move || node::run(Arc::clone(&on), properties.clone()));
         }
@@ -313,12 +350,15 @@ impl Run<'_> {
             recorder: Arc::clone(recorder),
             responses: Arc::default(),
             schemas: Arc::default(),
+            producer_ids: Arc::default(),
         };
         for machine in clients::MACHINES {
             let around = Surroundings { machine: machine.to_owned(), ..around.clone() };
             sim.client(machine, clients::run(around, options.working));
         }
         let invariants = Invariants::new(&around.responses, options);
+        let round_trips = (options.round_trips > 0)
+            .then(|| RoundTrips::new(options.round_trips, &machines, configurations, &around));
         Run {
             sim,
             options: options.clone(),
@@ -329,13 +369,20 @@ impl Run<'_> {
             supervised: Duration::ZERO,
             restarts: BTreeMap::new(),
             copies,
+            round_trips,
         }
     }
 
     fn finish(&mut self) -> Result<Report, String> {
         let working = self.options.working;
-        while !self.step()? || self.around.trace.now() < working {
-            self.faults.act(&mut self.sim, &self.machines, &self.around);
+        let is_away = |run: &Self| run.round_trips.as_ref().is_some_and(|trips| !trips.are_over());
+        while !self.step()? || self.around.trace.now() < working || is_away(self) {
+            match &mut self.round_trips {
+                Some(trips) => {
+                    trips.act(&mut self.sim, &mut self.invariants).map_err(|it| it.to_string())?
+                }
+                None => self.faults.act(&mut self.sim, &self.machines, &self.around),
+            }
         }
         self.faults.end(&mut self.sim, &self.machines, &self.around);
         self.upgrade();
@@ -351,6 +398,9 @@ impl Run<'_> {
                 Err(_) => self.pass(LOOK_AGAIN)?,
             }
         };
+        if let Some(trips) = &self.round_trips {
+            trips.check_files().map_err(|complaint| complaint.to_string())?;
+        }
         let reads = ending::same_on_all(copies, &self.around.recorder)?;
         let history = self.around.recorder.history(reads);
         let report = checker::check(&history);
@@ -411,7 +461,8 @@ impl Run<'_> {
     fn supervise(&mut self) {
         let now = self.around.trace.now();
         for machine in &self.machines {
-            let is_meant = self.faults.is_down(machine.id);
+            let is_meant = self.faults.is_down(machine.id)
+                || self.round_trips.as_ref().is_some_and(|trips| trips.looks_after(machine));
             if is_meant || self.sim.is_host_running(machine.name.as_str()) {
                 self.restarts.remove(&machine.id);
                 continue;

@@ -33,10 +33,11 @@ impl Trace {
 
     /// Calls `run`, and ignores its lines: tokio drops a crashed machine's tasks in an order that
     /// does not follow from the seed.
-    pub fn quietly(&self, run: impl FnOnce()) {
+    pub fn quietly<T>(&self, run: impl FnOnce() -> T) -> T {
         self.muted.store(true, Ordering::Relaxed);
-        run();
+        let outcome = run();
         self.muted.store(false, Ordering::Relaxed);
+        outcome
     }
 
     pub fn note(&self, who: &str, what: impl std::fmt::Display) {

@@ -425,7 +425,7 @@ impl Faults {
 }
 
 /// Ends the machine's process. Without power its unsynced writes are lost, too.
-fn kill(machine: &Machine, power: Power, sim: &mut Sim<'_>, around: &Surroundings) {
+pub fn kill(machine: &Machine, power: Power, sim: &mut Sim<'_>, around: &Surroundings) {
     around.links.set_power(&machine.name, power);
     match power {
         Power::Off => machine.power_failed(),

@@ -95,9 +95,9 @@ fn follows(before: &Image, after: &Image) -> Result<(), String> {
     for (topic, index, new) in after.partitions() {
         let known = before.topic_by_id(topic.id).and_then(|topic| topic.partition(index));
         let Some(old) = known.filter(|old| **old != *new) else { continue };
-        follows_in(old, new, after).map_err(|what| {
-            format!("{}-{index}: {what}: {old:?} at {from}, {new:?} at {to}", topic.name)
-        })?;
+        follows_in(old, new, after, before.awaits_first_leader(topic.id, index)).map_err(
+            |what| format!("{}-{index}: {what}: {old:?} at {from}, {new:?} at {to}", topic.name),
+        )?;
     }
     for (node, new) in &after.brokers {
         let went_back = |old: &Arc<_>| -> bool {
@@ -111,7 +111,13 @@ fn follows(before: &Image, after: &Image) -> Result<(), String> {
     Ok(())
 }
 
-fn follows_in(old: &Partition, new: &Partition, image: &Image) -> Result<(), &'static str> {
+/// `is_first` says that `old` has had no leader since it was taken over from Kafka.
+fn follows_in(
+    old: &Partition,
+    new: &Partition,
+    image: &Image,
+    is_first: bool,
+) -> Result<(), &'static str> {
     if new.partition_epoch <= old.partition_epoch {
         return Err("it has changed and its epoch has not risen");
     }
@@ -129,7 +135,9 @@ fn follows_in(old: &Partition, new: &Partition, image: &Image) -> Result<(), &'s
     if old.isr.contains(&elected) || old.elr.contains(&elected) {
         return Ok(());
     }
-    if !old.is_lost() || new.recovery != LeaderRecoveryState::Recovering {
+    let recovery =
+        if is_first { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering };
+    if !old.is_lost() || new.recovery != recovery {
         return Err("its leader was neither in sync nor eligible");
     }
     let is_away = |node: &NodeId| image.broker(*node).is_some_and(|broker| !broker.is_active());

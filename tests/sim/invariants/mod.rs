@@ -69,7 +69,11 @@ impl Invariants {
         Invariants {
             responses: Arc::clone(responses),
             flushed: options.flush,
-            prompt: !options.faults && !options.fills && !options.walled && !options.slow_disks,
+            prompt: !options.faults
+                && !options.fills
+                && !options.walled
+                && !options.slow_disks
+                && options.round_trips == 0,
             // A leader that loses its vote is replaced first, which takes longer.
             fills: options.fills && !options.plan.votes,
             full_disk: FullDisk::default(),
@@ -81,6 +85,13 @@ impl Invariants {
             metadata: Metadata::default(),
             histories: BTreeMap::new(),
         }
+    }
+
+    /// Forgets the quorum: a takeover founds another, with terms and positions of its own. What was
+    /// committed in the partitions stays.
+    pub fn forget_quorum(&mut self) {
+        self.controllers.clear();
+        self.metadata = Metadata::default();
     }
 
     /// Checks all nodes. Returns the changes since the last look, by machine, for the timeline.

@@ -8,6 +8,7 @@
 //! - [`transactions`]: transactions, and those who read them
 //! - [`schemas`]: the schema registry
 //! - [`access`]: access rules; [`reassigning`]: reassignments
+//! - [`takeover`]: Kafka's directories, and the way back
 //! - [`plant`]: a copy of this package in which all of them can be chosen
 //!
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
@@ -21,6 +22,7 @@ mod plant;
 mod reassigning;
 mod schemas;
 mod serving;
+mod takeover;
 mod transactions;
 
 use std::collections::BTreeSet;
@@ -39,6 +41,16 @@ struct Bug {
     edits: &'static [(&'static str, &'static str, &'static str)],
 }
 
+impl Bug {
+    /// Returns the test whose seeds have to find it.
+    fn test(&self) -> &'static str {
+        match takeover::BUGS.iter().any(|bug| bug.name == self.name) {
+            true => "round_trips_to_kafka",
+            false => "acknowledged_records_survive",
+        }
+    }
+}
+
 fn all() -> impl Iterator<Item = &'static Bug> {
     let rooms = [
         following::BUGS,
@@ -50,6 +62,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         schemas::BUGS,
         access::BUGS,
         reassigning::BUGS,
+        takeover::BUGS,
     ];
     rooms.into_iter().flatten()
 }

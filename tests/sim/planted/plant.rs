@@ -5,7 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use super::{PLANTED, all};
+use super::{Bug, PLANTED, all};
 
 /// The module that only the copy has.
 const CHOICE: &str = "//! Which bug is planted.
@@ -91,7 +91,8 @@ fn write_the_copy() {
     for (file, text) in &changed {
         write(&to.join(file), text.as_bytes()).unwrap();
     }
-    let list: String = all().map(|bug| format!("{}\t{}\n", bug.name, bug.breaks)).collect();
+    let line = |bug: &Bug| format!("{}\t{}\t{}\n", bug.name, bug.breaks, bug.test());
+    let list: String = all().map(line).collect();
     write(&to.join("bugs.tsv"), list.as_bytes()).unwrap();
 }
 

@@ -9,7 +9,7 @@ use futures::stream::FuturesUnordered;
 use super::plan::Sending;
 use super::{
     Surroundings, admin, consumer, feature_levels, idempotent, leader_moves, member, producer,
-    reassigner, rules, schemas, topic_churn, transactional, upkeep, voters,
+    producer_ids, reassigner, rules, schemas, topic_churn, transactional, upkeep, voters,
 };
 
 /// The clients' machines.
@@ -63,6 +63,9 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     }
     if around.plan.raises && is_here(1) {
         all.push(Box::pin(feature_levels::run(around.clone(), until)));
+    }
+    if around.plan.visits_kafka && is_here(1) {
+        all.push(Box::pin(producer_ids::run(around.clone(), until)));
     }
     while let Some(ended) = all.next().await {
         ended?;

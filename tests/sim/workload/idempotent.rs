@@ -85,6 +85,9 @@ struct Producer {
     identity: Option<(ProducerId, ProducerEpoch)>,
     /// A broker does not accept the next batch: another identity is needed.
     lost: bool,
+    /// That batch may be in the log, from before a visit to Kafka. Kafka's snapshots have only each
+    /// producer's last batch, so the repetition of an earlier one is not recognised.
+    is_forgotten: bool,
     /// Pending batches are not sent again: the next epoch begins.
     tired: bool,
     lanes: BTreeMap<i32, Lane>,
@@ -101,6 +104,7 @@ pub async fn run(around: Surroundings, number: u32, until: Duration) -> turmoil:
         client: around.client(&name),
         identity: None,
         lost: false,
+        is_forgotten: false,
         tired: false,
         lanes: BTreeMap::new(),
         under_way: FuturesUnordered::new(),
@@ -126,7 +130,8 @@ impl Producer {
 
     /// Waits until the next batch is due.
     async fn pause(&mut self) {
-        let pause = tokio::time::sleep(Duration::from_micros(self.random.below(PAUSE_US)));
+        let pause_us = self.random.below(PAUSE_US * self.around.plan.leisure);
+        let pause = tokio::time::sleep(Duration::from_micros(pause_us));
         tokio::pin!(pause);
         loop {
             tokio::select! {
@@ -139,7 +144,7 @@ impl Producer {
 
     /// Sends a batch, if one is due.
     async fn turn(&mut self, ends: bool) -> turmoil::Result {
-        if self.lost && !self.around.plan.upkeep {
+        if self.lost && !self.around.plan.upkeep && !self.is_forgotten {
             // A broker may forget a producer only where the oldest records are deleted.
             return Err("is told that a batch is missing, and has sent all again".into());
         }
@@ -255,10 +260,13 @@ impl Producer {
                 let pending = &mut lane.pending[place];
                 pending.under_way = false;
                 pending.doubtful |= error.is_none_or(|error| !produce::is_refusal(error));
+                let may_be_forgotten = pending.doubtful && self.around.plan.visits_kafka;
                 lane.again_at = Some(now + RETRY_PAUSE);
                 // Later batches are refused while an earlier one is missing; the first must be the
                 // next.
-                self.lost |= place == 0 && error.is_some_and(is_lost);
+                let is_lost = place == 0 && error.is_some_and(is_lost);
+                self.lost |= is_lost;
+                self.is_forgotten |= is_lost && may_be_forgotten;
                 self.tired |= error.is_none() && self.random.below(GIVES_UP) == 0;
                 self.client.forget(TOPIC);
                 let what = format_args!("from {first} on to {TOPIC}-{partition}: {error:?}");
@@ -298,7 +306,7 @@ impl Producer {
         self.around.trace.note(&self.name, "gives up what is pending");
         let next = |(id, epoch): (ProducerId, ProducerEpoch)| (id, ProducerEpoch(epoch.0 + 1));
         self.identity = self.identity.filter(|_| !self.lost).map(next);
-        (self.lost, self.tired) = (false, false);
+        (self.lost, self.is_forgotten, self.tired) = (false, false, false);
     }
 }
 

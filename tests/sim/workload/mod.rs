@@ -8,6 +8,7 @@
 //! - [`schemas`]: register schemas; [`rules`]: makes and removes access rules
 //! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas
 //! - [`feature_levels`]: raises features, and lowers them; [`voters`]: changes the quorum
+//! - [`producer_ids`]: asks for producer ids
 //! - [`produce`]: the records of producers, their requests and the answers
 
 pub mod admin;
@@ -20,6 +21,7 @@ pub mod member;
 pub mod plan;
 pub mod produce;
 pub mod producer;
+pub mod producer_ids;
 pub mod reassigner;
 pub mod recorder;
 pub mod rules;
@@ -65,6 +67,7 @@ pub struct Surroundings {
     pub responses: Arc<Responses>,
     /// The ids of schemas.
     pub schemas: Arc<schemas::Given>,
+    pub producer_ids: Arc<producer_ids::ProducerIds>,
 }
 
 impl Surroundings {

@@ -41,6 +41,10 @@ pub struct Plan {
     pub rules: bool,
     /// True if a client changes the quorum's voters.
     pub votes: bool,
+    /// True if the cluster goes to Kafka and back. A client asks for one producer id after the other then.
+    pub visits_kafka: bool,
+    /// The factor by which producers pause longer than usual.
+    pub leisure: u64,
 }
 
 impl Plan {
@@ -79,6 +83,8 @@ impl Plan {
             reassigns: mix(seed ^ 0x5ea5).is_multiple_of(3),
             rules: mix(seed ^ 0xac1) % 4 == 1,
             votes: mix(seed ^ 0x70fe).is_multiple_of(4),
+            visits_kafka: false,
+            leisure: 1,
         }
     }
 
@@ -98,6 +104,8 @@ impl Plan {
             reassigns: false,
             rules: false,
             votes: false,
+            visits_kafka: false,
+            leisure: 1,
         }
     }
 

@@ -74,7 +74,8 @@ pub async fn run(around: Surroundings, number: u32, until: Duration) -> turmoil:
 impl Producer {
     /// Waits until the next request is due.
     async fn pause(&mut self) {
-        let pause = tokio::time::sleep(Duration::from_micros(self.random.below(PAUSE_US)));
+        let pause_us = self.random.below(PAUSE_US * self.around.plan.leisure);
+        let pause = tokio::time::sleep(Duration::from_micros(pause_us));
         tokio::pin!(pause);
         loop {
             tokio::select! {

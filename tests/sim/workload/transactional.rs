@@ -113,7 +113,8 @@ pub async fn run(
     while producer.around.trace.now() < until {
         // Half of the transactions follow at once, before the markers of the last one are written.
         if producer.random.below(2) == 0 {
-            tokio::time::sleep(Duration::from_micros(producer.random.below(20_000))).await;
+            let pause_us = producer.random.below(20_000 * producer.around.plan.leisure);
+            tokio::time::sleep(Duration::from_micros(pause_us)).await;
         }
         match producer.producer {
             None => producer.begin().await,

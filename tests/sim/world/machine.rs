@@ -11,11 +11,13 @@ use ottla::broker::logging::loggers::{DEFAULT_DIRECTIVES, Loggers};
 use ottla::broker::{Seams, Server};
 use ottla::controller::{BrokerState, Build};
 use ottla::storage::{
-    BoundedDisk, Catalog, CatalogError, Disk, MemoryCatalog, MemoryDisk, OpenMode,
+    BoundedDisk, Catalog, CatalogError, Disk, InlineOffload, MemoryCatalog, MemoryDisk, Offload,
+    OpenMode,
 };
 use ottla::types::random::{SeededRandom, mix};
 use ottla::types::{BrokerEpoch, Random};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use super::clock::{SimClock, Skew};
 use super::network::{Links, SimNetwork};
@@ -40,6 +42,8 @@ pub struct Machine {
     /// The same for the quorum's own threads.
     quorum_slowness: Arc<Slowness>,
     pub pause: Arc<Pause>,
+    /// Tells its process to stop in order.
+    pub stop: Notify,
     pub links: Arc<Links>,
     pub trace: Arc<Trace>,
     seed: u64,
@@ -51,7 +55,8 @@ pub struct Machine {
 #[derive(Debug, Default)]
 struct State {
     disk: MemoryDisk,
-    catalogs: BTreeMap<PathBuf, MemoryCatalog>,
+    /// By the number of its folder: a catalog moves with that, and is gone with it.
+    catalogs: BTreeMap<Option<u64>, MemoryCatalog>,
     boots: u64,
     /// The number of times that unsynced writes were lost.
     losses: u64,
@@ -79,6 +84,7 @@ impl Machine {
             slowness: Arc::default(),
             quorum_slowness: Arc::default(),
             pause: Arc::default(),
+            stop: Notify::new(),
             links: Arc::clone(links),
             trace: Arc::clone(trace),
             seed: mix(seed ^ mix(u64::from(id.unsigned_abs()))),
@@ -90,7 +96,7 @@ impl Machine {
     /// Makes a machine of another name, with a copy of the data that can be read on this one now.
     pub fn copy(&self, name: &str) -> Machine {
         let state = self.state.lock();
-        let copy = |(path, catalog): (&PathBuf, &MemoryCatalog)| (path.clone(), catalog.copy());
+        let copy = |(folder, catalog): (&Option<u64>, &MemoryCatalog)| (*folder, catalog.copy());
         let state = State {
             disk: state.disk.copy(),
             catalogs: state.catalogs.iter().map(copy).collect(),
@@ -103,12 +109,24 @@ impl Machine {
             slowness: Arc::default(),
             quorum_slowness: Arc::default(),
             pause: Arc::default(),
+            stop: Notify::new(),
             links: Arc::clone(&self.links),
             trace: Arc::clone(&self.trace),
             seed: mix(self.seed),
             mixed: false,
             state: Mutex::new(state),
         }
+    }
+
+    /// Makes a copy on which a program makes the same calls as here. `losses` selects what a power failure
+    /// takes from it.
+    pub fn twin(&self, losses: u64) -> Arc<Machine> {
+        let twin = Machine { seed: self.seed, ..self.copy("twin") };
+        let boots = self.state.lock().boots;
+        let mut state = twin.state.lock();
+        (state.boots, state.losses) = (boots, losses);
+        drop(state);
+        Arc::new(twin)
     }
 
     /// Returns the disk, as the running process has it.
@@ -232,6 +250,13 @@ impl Machine {
         Ok(None)
     }
 
+    /// Lets the system write its page cache to the disk, as it does within half a minute.
+    pub fn write_back(&self) -> io::Result<()> {
+        let catalogs: Vec<_> = self.state.lock().catalogs.values().cloned().collect();
+        catalogs.iter().try_for_each(Catalog::flush).map_err(io::Error::other)?;
+        sync_below(&self.disk(), Path::new("/data"))
+    }
+
     /// The process is dead; its writes are still in the page cache.
     pub fn process_died(&self) {
         let mut state = self.state.lock();
@@ -287,6 +312,17 @@ impl Machine {
         self.state.lock().server = Arc::downgrade(server);
     }
 
+    /// Makes the world that a tool finds. It runs between two steps of the simulation, and takes no time.
+    pub fn seams_of_tool(self: &Arc<Self>) -> Seams {
+        let inline: Arc<dyn Offload> = Arc::new(InlineOffload);
+        Seams {
+            offload: Arc::clone(&inline),
+            quorum_offload: Arc::clone(&inline),
+            response_offload: inline,
+            ..self.seams()
+        }
+    }
+
     /// Makes the world that a new process finds. To be called in the machine's runtime only.
     pub fn seams(self: &Arc<Self>) -> Seams {
         let (disk, boots, processes, is_old) = {
@@ -310,7 +346,9 @@ impl Machine {
         let open_catalog = move |path: &Path| -> Result<Arc<dyn Catalog>, CatalogError> {
             let mut state = machine.state.lock();
             let disk = state.disk.clone();
-            let catalog = state.catalogs.entry(path.to_owned()).or_default().clone();
+            let folder = disk.create_dir_all(path).and_then(|()| disk.origin(path));
+            let folder = folder.map_err(|error| CatalogError::Unavailable(error.to_string()))?;
+            let catalog = state.catalogs.entry(folder.born).or_default().clone();
             Ok(Arc::new(catalog.on(&disk)))
         };
         let (skew, pause) = (Arc::clone(&self.skew), Arc::clone(&self.pause));
@@ -332,4 +370,15 @@ impl Machine {
             build: if is_old { Build::first_release() } else { Build::this() },
         }
     }
+}
+
+fn sync_below(disk: &MemoryDisk, folder: &Path) -> io::Result<()> {
+    for entry in disk.list(folder)? {
+        let path = folder.join(&entry.name);
+        match entry.is_dir {
+            true => sync_below(disk, &path)?,
+            false => disk.open(&path, OpenMode::Read)?.sync_data()?,
+        }
+    }
+    disk.sync_dir(folder)
 }

@@ -33,7 +33,7 @@ pub fn properties(letter: char, id: i32, voters: i32, more: &str) -> String {
     )
 }
 
-/// Runs a node until it stops by itself. If the machine crashes, the node is dropped as it is.
+/// Runs a node until it stops, by itself or as it is told. If the machine crashes, the node is dropped as it is.
 pub async fn run(machine: Arc<Machine>, properties: String) -> turmoil::Result {
     let config = BrokerConfig::load(&properties, &[], |_| None)?;
     let seams = machine.seams();
@@ -41,8 +41,15 @@ pub async fn run(machine: Arc<Machine>, properties: String) -> turmoil::Result {
         Ok(server) => {
             let server = Arc::new(server);
             machine.runs(&server);
-            let reason = server.failed().await;
-            machine.trace.note(&machine.name, format_args!("stops: {reason}"));
+            let failure = tokio::select! {
+                biased;
+                reason = server.failed() => Some(reason),
+                () = machine.stop.notified() => None,
+            };
+            match failure {
+                Some(reason) => machine.trace.note(&machine.name, format_args!("stops: {reason}")),
+                None => Arc::into_inner(server).ok_or("the node is still looked at")?.stop().await,
+            }
         }
         Err(error) => {
             machine.trace.note(&machine.name, format_args!("does not start: {error}"));
