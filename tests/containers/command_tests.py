@@ -102,6 +102,7 @@ def test_ottlas_own_file(network):
         node = network.run(name, {"KAFKA_NODE_ID": "1"}, command=command, files={path: OWN_FILE})
         node.exec("cub kafka-ready -b localhost:9192 1 30")
         assert "(id: 7 " in node.exec("ottla broker-api-versions --bootstrap-server localhost:9192")
+        assert command or "does not read KAFKA_NODE_ID;" in node.logs()[1]
         node.stop()
 
 

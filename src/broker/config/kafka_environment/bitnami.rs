@@ -15,11 +15,21 @@ pub(super) const OWN_FILE: &str = "/bitnami/kafka/config/server.properties";
 /// The image copies the first folder over the second; people mount their files in either.
 const FOLDERS: [&str; 2] = ["/bitnami/kafka/config", "/opt/bitnami/kafka/config"];
 
+const JAAS_FILE: &str = "/opt/bitnami/kafka/config/kafka_jaas.conf";
+
 const SIGNS: [&str; 4] = [
     "ALLOW_PLAINTEXT_LISTENER",
     "KAFKA_CLIENT_USERS",
     "KAFKA_ENABLE_KRAFT",
     "KAFKA_KRAFT_CLUSTER_ID",
+];
+
+/// Names of Bitnami's older images, and today's. Without them the default user would take the place of the one that is meant.
+const RENAMED: [(&str, &str); 4] = [
+    ("KAFKA_CLIENT_USER", "KAFKA_CLIENT_USERS"),
+    ("KAFKA_CLIENT_PASSWORD", "KAFKA_CLIENT_PASSWORDS"),
+    ("KAFKA_BROKER_USER", "KAFKA_CLIENT_USERS"),
+    ("KAFKA_BROKER_PASSWORD", "KAFKA_CLIENT_PASSWORDS"),
 ];
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
@@ -33,6 +43,15 @@ pub(super) fn is_expected(container: &Container<'_>, variables: &Variables) -> b
     let has =
         |name: &&str| variables.contains_key(*name) || container.variables.contains_key(*name);
     variables.keys().any(|name| name.starts_with(BITNAMI_PREFIX)) || SIGNS.iter().any(has)
+}
+
+/// Gives the variables of older images today's names.
+pub(super) fn rename_old(variables: &mut Variables) {
+    for (old, new) in RENAMED {
+        if let Some(value) = variables.remove(old) {
+            variables.entry(new.to_owned()).or_insert(value);
+        }
+    }
 }
 
 /// Secures the listeners as the image does. Keys that were set stay.
@@ -56,15 +75,14 @@ pub(super) fn fill_in(
         .iter()
         .any(|it| mounted(settings, &format!("certs/kafka.keystore.{it}")).is_some());
     if !with_tls.is_empty() && has_key_store {
-        fill_in_stores(settings, variables, &with_tls);
+        fill_in_stores(settings, variables);
     }
     let has_jaas_file = java_options.and_then(JaasFile::path_in).is_some();
     let keys = settings.with_prefix("");
     let has_own_users =
         has_jaas_file || keys.iter().any(|(key, _)| key.ends_with("sasl.jaas.config"));
     // Files for other images often have a line of Bitnami's. They must not get its default user, whose password everybody knows.
-    if !with_sasl.is_empty() && (!has_own_users || variables.contains_key("KAFKA_CLIENT_PASSWORDS"))
-    {
+    if !with_sasl.is_empty() && (!has_own_users || has_client_passwords(variables)) {
         fill_in_users(settings, variables, &with_sasl, has_jaas_file);
     }
 }
@@ -72,10 +90,17 @@ pub(super) fn fill_in(
 /// Returns the options for Java: those of the variable, or one that names the mounted JAAS file.
 pub(super) fn java_options(settings: &Settings<'_>, variables: &Variables) -> Option<String> {
     let given = variables.get(JaasFile::VARIABLE).filter(|it| JaasFile::path_in(it).is_some());
-    given.cloned().or_else(|| {
-        let file = mounted(settings, "kafka_jaas.conf")?;
-        Some(format!("-Djava.security.auth.login.config={}", file.display()))
-    })
+    let file = mounted(settings, "kafka_jaas.conf");
+    // The image makes its file itself: of the mounted one, or of the users in the variables.
+    let is_made = file.is_some() || has_client_passwords(variables);
+    let is_missing = is_made && !settings.container.has_file(JAAS_FILE);
+    let given = given.filter(|it| !is_missing || JaasFile::path_in(it) != Some(JAAS_FILE));
+    let found = file.map(|file| format!("-Djava.security.auth.login.config={}", file.display()));
+    given.cloned().or(found)
+}
+
+fn has_client_passwords(variables: &Variables) -> bool {
+    word(variables, "KAFKA_CLIENT_PASSWORDS").is_some()
 }
 
 fn mounted(settings: &Settings<'_>, name: &str) -> Option<PathBuf> {
@@ -87,10 +112,15 @@ fn word(variables: &Variables, name: &str) -> Option<String> {
     variables.get(name).map(|it| clean(it)).filter(|it| !it.is_empty())
 }
 
-fn fill_in_stores(settings: &mut Settings<'_>, variables: &Variables, listeners: &[String]) {
+/// Asks clients for certificates as the variables say, wherever the stores lie: to ignore them would let everybody in.
+pub(super) fn take_client_auth(settings: &mut Settings<'_>, variables: &Variables) {
     let client_auth = |name: &str| word(variables, name).map(|it| it.to_lowercase());
-    let for_all = client_auth("KAFKA_TLS_CLIENT_AUTH");
-    settings.fill_in("ssl.client.auth", for_all.unwrap_or_else(|| "required".to_owned()));
+    if let Some(for_all) = client_auth("KAFKA_TLS_CLIENT_AUTH") {
+        settings.fill_in("ssl.client.auth", for_all);
+    }
+    let mut listeners = listener_names(settings);
+    listeners.push(controller_listener(settings));
+    listeners.retain(|name| protocol(settings, name).is_some_and(SecurityProtocol::has_tls));
     for listener in listeners {
         if let Some(own) = client_auth(&format!("KAFKA_TLS_{listener}_CLIENT_AUTH")) {
             settings.fill_in(
@@ -99,6 +129,10 @@ fn fill_in_stores(settings: &mut Settings<'_>, variables: &Variables, listeners:
             );
         }
     }
+}
+
+fn fill_in_stores(settings: &mut Settings<'_>, variables: &Variables) {
+    settings.fill_in("ssl.client.auth", "required");
     let kind = word(variables, "KAFKA_TLS_TYPE").map_or("JKS".to_owned(), |it| it.to_uppercase());
     let is_pem = kind == "PEM";
     let ending = if is_pem { "pem" } else { "jks" };
@@ -205,6 +239,10 @@ fn node_user(
 fn password(settings: &mut Settings<'_>, variables: &Variables, name: &str) -> String {
     let given = variables.get(name).map(|it| it.trim().to_owned()).filter(|it| !it.is_empty());
     given.unwrap_or_else(|| {
+        let file = format!("{name}_FILE");
+        if settings.container.variables.get(&file).is_some_and(|it| !it.is_empty()) {
+            settings.fault(format!("{file}: the file holds no password; write one into it"));
+        }
         settings.remark(format!(
             "{name} is not set, so the password is Bitnami's default, which everybody knows"
         ));

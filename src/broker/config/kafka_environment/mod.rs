@@ -30,6 +30,9 @@ use crate::security::jaas::JaasFile;
 const MOUNTED_FILES: [&str; 2] =
     ["/opt/bitnami/kafka/config/server.properties", "/mnt/shared/config/server.properties"];
 
+/// The file that is read where none is named. wurstmeister's image starts from it, so people mount theirs there.
+const DEFAULT_FILE: &str = "/opt/kafka/config/server.properties";
+
 /// Builds the configuration of a node in such a container. `file` is read below everything else.
 ///
 /// # Errors
@@ -40,14 +43,15 @@ pub fn load(
     overrides: &[(String, String)],
 ) -> Result<BrokerConfig, Vec<String>> {
     let mut settings = Settings::new(container, overrides);
-    if let Some(file) = file {
-        settings.take_file(file, true);
-    }
+    settings.take_file(file.unwrap_or(Path::new(DEFAULT_FILE)), file.is_some());
     for mounted in MOUNTED_FILES {
         settings.take_file(Path::new(mounted), false);
     }
-    let variables = variables::resolve_files(&mut settings);
+    let mut variables = variables::resolve_files(&mut settings);
     let is_bitnami = bitnami::is_expected(container, &variables);
+    if is_bitnami {
+        bitnami::rename_old(&mut variables);
+    }
     let has_own_file = settings.take_file(Path::new(bitnami::OWN_FILE), false);
     if has_own_file {
         let file = bitnami::OWN_FILE;
@@ -60,8 +64,11 @@ pub fn load(
     volumes::fill_in(&mut settings);
     node::fill_in_listeners(&mut settings, is_bitnami);
     let java_options = bitnami::java_options(&settings, &variables);
-    if is_bitnami && !has_own_file {
-        bitnami::fill_in(&mut settings, &variables, java_options.as_deref());
+    if !has_own_file {
+        bitnami::take_client_auth(&mut settings, &variables);
+        if is_bitnami {
+            bitnami::fill_in(&mut settings, &variables, java_options.as_deref());
+        }
     }
     node::fill_in_quorum(&mut settings);
     let environment = |name: &str| match name == JaasFile::VARIABLE {

@@ -79,7 +79,9 @@ pub(super) fn fill_in_listeners(settings: &mut Settings<'_>, is_bitnami: bool) {
             let port = advertised_port.as_ref().unwrap_or(&port);
             settings.fill_in(ADVERTISED, format!("PLAINTEXT://{name}:{port}"));
         }
-        let bound: Vec<String> = match advertised.is_empty() || is_bitnami {
+        // Bitnami's image binds only this one. With others the file is for another image, and has a stray line of Bitnami's.
+        let is_default = is_bitnami && advertised.iter().all(|it| it.0 == "PLAINTEXT");
+        let bound: Vec<String> = match advertised.is_empty() || is_default {
             true => vec![format!("PLAINTEXT://{}:{port}", host.unwrap_or_default())],
             false => advertised.iter().map(|(name, port)| format!("{name}://:{port}")).collect(),
         };
@@ -100,8 +102,14 @@ pub(super) fn fill_in_quorum(settings: &mut Settings<'_>) {
     }
     let given_id = settings.get("node.id").or(settings.get("broker.id"));
     let given_id = given_id.filter(|id| !id.starts_with('-'));
-    let id =
-        given_id.clone().or_else(|| stored_node_id(settings)).unwrap_or_else(|| "1".to_owned());
+    let known_id = given_id.clone().or_else(|| stored_node_id(settings));
+    if known_id.is_none() && settings.list(VOTERS).len() > 1 {
+        let source = settings.source(VOTERS);
+        settings.fault(format!(
+            "{source} lists several nodes, and nothing says which one this is; set KAFKA_NODE_ID"
+        ));
+    }
+    let id = known_id.unwrap_or_else(|| "1".to_owned());
     if given_id.is_none() {
         settings.remove("node.id");
         settings.fill_in("node.id", id.clone());
@@ -118,7 +126,7 @@ pub(super) fn fill_in_quorum(settings: &mut Settings<'_>) {
     let controller = controller_listener(settings);
     settings.fill_in(CONTROLLER_NAMES, controller.clone());
     if protocol(settings, &controller).is_none() {
-        secure_controller_listener(settings, &controller);
+        secure_controller_listener(settings, &controller, is_alone);
     }
     if settings.list(ROLES).iter().any(|role| role == "controller") {
         let listed_port = own_voter.and_then(|address| address.rsplit_once(':')?.1.parse().ok());
@@ -153,10 +161,11 @@ fn bind_controller_listener(
     port
 }
 
-/// Gives the controller's listener a protocol. Where there are access rules, nodes must be somebody there: so they sign in as they
-/// do at each other's brokers.
-fn secure_controller_listener(settings: &mut Settings<'_>, controller: &str) {
-    let model = inter_broker_listener(settings).filter(|_| settings.get(AUTHORIZER).is_some());
+/// Gives the controller's listener a protocol. Nodes sign in there as they do at each other's brokers: with access rules they must
+/// be somebody, and a port that others reach must be no way around the brokers' passwords.
+fn secure_controller_listener(settings: &mut Settings<'_>, controller: &str, is_alone: bool) {
+    let is_guarded = !is_alone || settings.get(AUTHORIZER).is_some();
+    let model = inter_broker_listener(settings).filter(|_| is_guarded);
     let secured_by = model.as_ref().and_then(|it| protocol(settings, it));
     let secured_by = secured_by.unwrap_or(SecurityProtocol::Plaintext);
     settings.append(PROTOCOLS, format!("{controller}:{}", secured_by.name()));

@@ -117,6 +117,15 @@ fn missing_listeners_and_voters_are_filled_in() {
         ),
         ("ALLOW_PLAINTEXT_LISTENER=yes", "advertised.listeners="),
         (
+            "ALLOW_PLAINTEXT_LISTENER=yes\nKAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:29092,HOST://localhost:9092
+             KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT",
+            "listeners=PLAINTEXT://:29092,HOST://:9092,CONTROLLER://localhost:29093",
+        ),
+        (
+            "KAFKA_CREATE_TOPICS=a:1:1 b:2:1\nKAFKA_CREATE_TOPICS_SEPARATOR= ",
+            "ottla.bootstrap.topics=a:1:1,b:2:1",
+        ),
+        (
             "/var/lib/ottla/meta.properties=node.id=1001",
             "controller.quorum.voters=1001@localhost:29093",
         ),
@@ -147,7 +156,8 @@ fn brokers_that_share_only_a_zookeeper_are_refused_with_the_lines_to_add() {
         ("KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3", "KAFKA_"),
         ("KAFKA_CFG_DEFAULT_REPLICATION_FACTOR=2", "KAFKA_CFG_"),
     ] {
-        let environment = format!("{line}\n{prefix}ZOOKEEPER_CONNECT=zookeeper:2181");
+        let environment =
+            format!("KAFKA_BROKER_ID=1\n{line}\n{prefix}ZOOKEEPER_CONNECT=zookeeper:2181");
         let said = faults(&environment);
         assert!(
             said.starts_with(&format!("{line} says that this broker is one of several")),
@@ -250,6 +260,10 @@ fn fault_names_the_variable_or_the_line_of_the_mounted_file() {
             "KAFKA_CLIENT_PASSWORDS_FILE=/run/p",
             "KAFKA_CLIENT_PASSWORDS_FILE: /run/p cannot be read",
         ),
+        (
+            "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093",
+            "KAFKA_CONTROLLER_QUORUM_VOTERS lists several nodes, and nothing says which",
+        ),
         ("BROKER_ID_COMMAND=hostname", "BROKER_ID_COMMAND: no command of a variable is run"),
     ] {
         let said = faults(environment);
@@ -261,6 +275,7 @@ fn fault_names_the_variable_or_the_line_of_the_mounted_file() {
 fn variables_override_a_mounted_file_but_not_bitnamis() {
     let lines = |file| format!("{file}=num.partitions=2|broker.rack=a\nKAFKA_NUM_PARTITIONS=3");
     gives(&lines("/mnt/shared/config/server.properties"), "num.partitions=3\nbroker.rack=a");
+    gives(&lines(DEFAULT_FILE), "num.partitions=3\nbroker.rack=a");
     gives(&lines(bitnami::OWN_FILE), "num.partitions=2\nbroker.rack=a");
 }
 
@@ -272,6 +287,11 @@ fn data_lies_on_the_mounted_volume() {
         ("/bitnami", "/bitnami/kafka/data"),
         ("/bitnami/kafka/config\n/tmp\n/var/lib/ottla", "/var/lib/ottla"),
         ("/tmp/kafka-logs", "/tmp/kafka-logs"),
+        ("/kafka\nHOSTNAME=k", "/kafka/data"),
+        (
+            "/kafka\nHOSTNAME=k\n/kafka/kafka-logs-k/meta.properties=broker.id=1",
+            "/kafka/kafka-logs-k",
+        ),
         (
             "/var/lib/kafka/data\n/bitnami/kafka/data/meta.properties=node.id=1",
             "/bitnami/kafka/data",
@@ -344,4 +364,48 @@ fn controller_listener_is_secured_like_the_brokers_where_there_are_access_rules(
         gives(&format!("{BITNAMI_SASL}{rules}"), "sasl.mechanism.controller.protocol=PLAIN");
     assert_eq!(plain_users(&config, "CONTROLLER"), "node:n user:bitnami");
     assert!(config.security.access.is_some());
+}
+
+#[test]
+fn controller_listener_that_others_reach_is_secured_like_the_brokers() {
+    let voters = "KAFKA_CFG_NODE_ID=1\nKAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:29093,2@b:29093";
+    let config =
+        gives(&format!("{BITNAMI_SASL}{voters}"), "sasl.mechanism.controller.protocol=PLAIN");
+    assert_eq!(plain_users(&config, "CONTROLLER"), "node:n user:bitnami");
+}
+
+#[test]
+fn certificates_are_required_as_the_variables_say_wherever_the_stores_lie() {
+    let stores = "KAFKA_LISTENERS=SSL://:9093\nKAFKA_SSL_KEYSTORE_LOCATION=/k.jks\nKAFKA_SSL_KEYSTORE_PASSWORD=x
+        KAFKA_SSL_TRUSTSTORE_LOCATION=/t.jks\nKAFKA_SSL_TRUSTSTORE_PASSWORD=x\n";
+    gives(&format!("{stores}KAFKA_TLS_CLIENT_AUTH=required"), "ssl.client.auth=required");
+    gives(
+        &format!("{stores}KAFKA_CFG_NODE_ID=1\nKAFKA_TLS_SSL_CLIENT_AUTH=required"),
+        "listener.name.ssl.ssl.client.auth=required",
+    );
+}
+
+#[test]
+fn bitnamis_default_password_does_not_replace_one_that_is_meant() {
+    for name in ["KAFKA_CLIENT", "KAFKA_BROKER"] {
+        let config = gives(&format!("{BITNAMI_SASL}{name}_USER=ada\n{name}_PASSWORD=a"), "");
+        assert_eq!(plain_users(&config, "CLIENT"), "ada:a");
+    }
+    let said = faults(&format!("{BITNAMI_SASL}KAFKA_CLIENT_PASSWORDS_FILE=/run/p\n/run/p=|"));
+    assert!(said.starts_with("KAFKA_CLIENT_PASSWORDS_FILE: the file holds no password"), "{said}");
+    let own = "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092,SASL://:9094,BROKER://:9093\nALLOW_PLAINTEXT_LISTENER=yes
+        KAFKA_SASL_JAAS_CONFIG=a.ScramLoginModule required;\nKAFKA_CLIENT_PASSWORDS=";
+    gives(&format!("{SASL}{own}"), "ottla.bootstrap.scram.users=");
+}
+
+#[test]
+fn options_may_name_the_jaas_file_that_bitnamis_image_makes() {
+    let options =
+        "KAFKA_OPTS=-Djava.security.auth.login.config=/opt/bitnami/kafka/config/kafka_jaas.conf";
+    let users = "KAFKA_CLIENT_USERS=ada\nKAFKA_CLIENT_PASSWORDS=a";
+    let config = gives(&format!("{BITNAMI_SASL}{options}\n{users}"), "");
+    assert_eq!(plain_users(&config, "CLIENT"), "ada:a");
+    // A mount that was forgotten must not bring the default user.
+    let said = faults(&format!("{BITNAMI_SASL}{options}\nKAFKA_SASL_ENABLED_MECHANISMS=PLAIN"));
+    assert!(said.contains("kafka_jaas.conf"), "{said}");
 }

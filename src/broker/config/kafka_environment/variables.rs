@@ -143,7 +143,9 @@ pub(super) fn take_bootstrap(settings: &mut Settings<'_>, variables: &Variables)
     if let Some(topics) = given(name) {
         // People write the separator `$'\n'` for a list of lines.
         let separator = given("KAFKA_CREATE_TOPICS_SEPARATOR").filter(|it| !it.starts_with('$'));
-        let topics = topics.replace(separator.as_deref().unwrap_or("\n"), ",");
+        let is_blank = variables.get("KAFKA_CREATE_TOPICS_SEPARATOR").is_some_and(|it| it == " ");
+        let otherwise = if is_blank { " " } else { "\n" };
+        let topics = topics.replace(separator.as_deref().unwrap_or(otherwise), ",");
         settings.set("ottla.bootstrap.topics", topics, name);
     }
 }

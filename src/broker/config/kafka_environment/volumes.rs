@@ -25,7 +25,12 @@ pub(super) fn fill_in(settings: &mut Settings<'_>) {
     let mounted = KAFKAS_DIRECTORIES.into_iter().find(|it| is_on_volume(container, Path::new(it)));
     let Some(listed) = settings.get(LOG_DIRS).or_else(|| settings.get("log.dir")) else {
         let holds_data = |it: &&str| container.has_file(Path::new(it).join(META_PROPERTIES));
-        let found = KAFKAS_DIRECTORIES.into_iter().find(holds_data).or(mounted);
+        // wurstmeister's image names the folder after the host. A new one beside it would look as if the data were gone.
+        let host = container.variables.get("HOSTNAME").and_then(|it| it.to_str());
+        let of_host = host.map(|host| format!("/kafka/kafka-logs-{host}"));
+        let mut known: Vec<&str> = KAFKAS_DIRECTORIES.to_vec();
+        known.extend(of_host.as_deref());
+        let found = known.into_iter().find(holds_data).or(mounted);
         return settings.fill_in(LOG_DIRS, found.unwrap_or(OWN_DIRECTORY));
     };
     let is_kept = log_dirs::split(&listed).iter().any(|it| is_on_volume(container, it));

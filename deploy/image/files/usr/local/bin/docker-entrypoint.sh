@@ -21,8 +21,19 @@ has_own_settings() {
   any_is_set OTTLA_ "${node[@]}" || [ "$HOSTNAME" = ottla-1 ]
 }
 
+# Names the variables that such a node does not read. One of them may be meant to keep people out.
+warn_of_kafkas_variables() {
+  local name unread=()
+  for name in "${!KAFKA_@}"; do
+    [[ $name =~ ^KAFKA_HOME$|SERVICE_HOST|SERVICE_PORT|_TCP || ${!name} == tcp://* ]] || unread+=("$name")
+  done
+  [ ${#unread[@]} -eq 0 ] || echo "Warning: this node has Ottla's own settings, so it does not read ${unread[*]};" \
+    "begin the names of keys with OTTLA_, or run the command 'broker --kafka-environment'" >&2
+}
+
 if [ $# -eq 0 ]; then
   has_own_settings || exec /opt/bitnami/scripts/kafka/run.sh
+  warn_of_kafkas_variables
   set -- broker --config /etc/ottla/server.properties
 fi
 if [[ $1 == */* ]] || type -P -- "$1" >/dev/null; then exec "$@"; fi
