@@ -183,6 +183,8 @@ macro_rules! message {
             ) -> Result<Self, $crate::protocol::codec::DecodeError> {
                 match reader.i8()? {
                     ..0 => Ok(None),
+                    // In a tagged field Kafka writes null as a lone zero.
+                    0 if reader.remaining() == 0 => Ok(None),
                     _ => $crate::protocol::codec::Field::read(reader, form).map(Some),
                 }
             }

@@ -287,6 +287,19 @@ fn offset_with_expire_timestamp_is_encoded_in_version_1() {
 }
 
 #[test]
+fn a_member_that_kafka_marks_as_not_classic_is_read() {
+    let key = bytes("0005 0001 \"g\" 0002 \"m1\"");
+    let value = bytes(
+        "0000 00 02 \"r\" 02 \"c\" 03 \"/h\" 02 04 \"foo\" 00 000493e0 08 \"uniform\" 01 00 01 00",
+    );
+    let Some(GroupRecord::Member { value, .. }) = decode(key, Some(value)).unwrap() else {
+        panic!("no member")
+    };
+    let expected = ConsumerGroupMemberMetadataValue { classic_member_metadata: None, ..member() };
+    assert_eq!(value, Some(expected));
+}
+
+#[test]
 fn unused_record_types_are_skipped() {
     // Partition metadata of Kafka 4.0, share groups, streams groups, and kinds that do not exist
     // yet.
