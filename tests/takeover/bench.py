@@ -120,7 +120,7 @@ def mirror(source: Cluster, target: Cluster, count: int, gigabytes: int) -> None
     config = target.folder / "mirror.properties"
     config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
     with open(target.folder / "mirror.out", "w") as log:
-        maker = spawn([*java, "-cp", jars("4.4", "connect-mirror"), "org.apache.kafka.connect.mirror.MirrorMaker", config], stdout=log, stderr=log)
+        maker = spawn([*java, "-cp", jars("4.3", "connect-mirror"), "org.apache.kafka.connect.mirror.MirrorMaker", config], stdout=log, stderr=log)
 
     def time_of(wanted: int) -> tuple[float, int]:
         def copied() -> int:

@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from checks import DELETED_BEGINNINGS, expect, expect_files, expect_ordinary, files
-from nodes import CACHE, HERE, Application, Cluster, Shape, kill_children, ottla, wait_for
+from nodes import CACHE, HERE, Application, Cluster, Node, Shape, kill_children, ottla, wait_for
 
 BOTH = "broker,controller"
 SHAPES = {
@@ -118,8 +118,8 @@ def as_if_nothing_had_happened(folder: Path) -> None:
     expect(application, "taken-anew", view)
 
 
-def expect_refusal(cluster: Cluster, words: str) -> None:
-    node, before = cluster.nodes[0], files(cluster, with_nested=True)
+def expect_refusal(cluster: Cluster, words: str, node: Node | None = None) -> None:
+    node, before = node or cluster.nodes[0], files(cluster, with_nested=True)
     for command in (["takeover", "--check", "--config", node.config], node.broker_command()):
         done = ottla(*command, check=False)
         assert done.returncode > 0 and re.search(words, done.stdout), f"{command} should refuse with '{words}', but said:\n{done.stdout}"
@@ -129,15 +129,15 @@ def expect_refusal(cluster: Cluster, words: str) -> None:
 def neither_starts_beside_the_other(folder: Path) -> None:
     cluster, _, _ = fill(folder, SHAPES["4.4-one"])
     node = cluster.nodes[0]
+    # The same disk with other ports, so that only the lock can stop it.
+    second = Cluster(folder / "second", cluster.shape).nodes[0]
+    second.config.write_text(second.config.read_text().replace(str(second.folder), str(node.folder)))
     # Frozen, Kafka holds its lock and changes no file.
     node.process.send_signal(signal.SIGSTOP)
-    expect_refusal(cluster, r"Kafka.*\.lock|\.lock.*Kafka")
+    expect_refusal(cluster, r"Kafka.*\.lock|\.lock.*Kafka", second)
     cluster.kill()
     cluster.start_ottla()
     before = files(cluster)
-    # With other ports, so that only the lock can stop it.
-    second = Cluster(folder / "second", cluster.shape).nodes[0]
-    second.config.write_text(second.config.read_text() + f"log.dirs={node.disks()[0]}\n")
     second.run_kafka("4.4")
     assert second.process.wait(120) != 0 and "lock" in second.output(), second.output()[-2000:]
     expect_files(cluster, before, "a Kafka beside Ottla")
@@ -176,6 +176,7 @@ def killed_at_each_step(what: str, folder: Path) -> None:
     kafkas = files(cluster)
     if what != "start":
         cluster.start_ottla()
+        expect(application, "taken-over", view)
         application.do("more first")
         view = application.view("written")
         application.close()

@@ -16,7 +16,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 CACHE = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent.parent / "target")).resolve() / "takeover"
-RELEASES = {"3.3": "3.3.2", "3.9": "3.9.2", "4.4": "4.4.0", "zookeeper": "3.9.2"}
+RELEASES = {"3.3": "3.3.2", "3.9": "3.9.2", "4.3": "4.3.2", "4.4": "4.4.0", "zookeeper": "3.9.2"}
 # These JVMs live for seconds: starting cheaply counts for more than running fast.
 JAVA = ["java", "-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.showDateTime=true"]
 KAFKA_IS_READY = re.compile(r"Kafka Server started|\[KafkaServer id=\d+\] started")
@@ -110,8 +110,12 @@ class Node:
 
     def broker_command(self) -> list:
         """Kafka's file as it is. Only the console moves, since several nodes share this machine."""
-        [self.http_port] = free_ports(1)
-        return ["broker", "--config", self.config, "--override", f"ottla.http.listeners=http://127.0.0.1:{self.http_port}"]
+        self.http_port, spare = free_ports(2)
+        command = ["broker", "--config", self.config, "--override", f"ottla.http.listeners=http://127.0.0.1:{self.http_port}"]
+        if "zookeeper.connect" in self.config.read_text():
+            # The controller that is filled in would have a fixed port.
+            command += ["--kafka-environment", "--override", f"listeners=PLAINTEXT://{self.plain},CONTROLLER://127.0.0.1:{spare}"]
+        return command
 
     def output(self) -> str:
         return self.log.read_text(errors="replace")
