@@ -105,7 +105,7 @@ impl SegmentIndex {
         self.max_timestamp
     }
 
-    /// Position of the first batch with the largest timestamp.
+    /// Position of the first batch with the largest timestamp; after a truncation, of the entry before it.
     pub fn max_timestamp_position(&self) -> u64 {
         self.max_timestamp_position
     }
@@ -139,7 +139,7 @@ impl SegmentIndex {
         self.next_entry_position = if resume_at == 0 { DENSE_INTERVAL_BYTES } else { resume_at };
         if self.max_timestamp_position >= resume_at {
             self.max_timestamp = last.map_or(TimestampMs::NONE, |entry| entry.timestamp_before);
-            self.max_timestamp_position = resume_at;
+            self.max_timestamp_position = self.position_for_timestamp(self.max_timestamp);
         }
         resume_at
     }

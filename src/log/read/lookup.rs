@@ -54,7 +54,9 @@ impl Log {
         }
         let Some((max_timestamp, segment)) = newest else { return Ok(None) };
         let position = segment.with_index(|index| index.max_timestamp_position());
-        let Some(located) = Headers::new(segment, position, segment.size_bytes()).next() else {
+        let is_older = |it: &Located| it.header.max_timestamp < max_timestamp;
+        let mut headers = Headers::new(segment, position, segment.size_bytes());
+        let Some(located) = headers.find(|located| !located.as_ref().is_ok_and(is_older)) else {
             return Ok(None);
         };
         let located = located?;

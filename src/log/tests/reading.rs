@@ -151,3 +151,22 @@ fn records_are_found_by_timestamp() {
     let max = Some((TimestampMs(START.0 + 592), Offset(179), EPOCH));
     assert_eq!(log.max_timestamp_offset().unwrap(), max);
 }
+
+#[test]
+fn max_timestamp_is_found_wherever_the_log_was_truncated() {
+    let world = World::new();
+    let (_directory, log) = one_log(&world);
+    let times = [1, 2, 9, 3, 9, 4, 5, 6, 20, 7, 8, 6, 5, 30, 1];
+    for ms in times {
+        let mut builder = crate::record::BatchBuilder::new(Offset::ZERO);
+        builder.push(TimestampMs(START.0 + ms), None, Some(&[b'v'; 9_000]), &[]).unwrap();
+        log.append_as_leader(builder.build().unwrap(), EPOCH, AppendOrigin::Client).unwrap();
+    }
+    for end in (1..15).rev() {
+        log.truncate_to_blocking(Offset(end)).unwrap();
+        let kept = times.into_iter().zip(0..end);
+        let (ms, offset) = kept.max_by_key(|&(ms, offset)| (ms, -offset)).unwrap();
+        let expected = Some((TimestampMs(START.0 + ms), Offset(offset), EPOCH));
+        assert_eq!(log.max_timestamp_offset().unwrap(), expected, "cut at {end}");
+    }
+}
