@@ -146,9 +146,14 @@ fn check_node(
         _ => return,
     };
     if !access.super_users.contains(&user) {
+        let advice = match is_open {
+            true => {
+                "better give that listener SSL or SASL: as a super user, everybody may do everything at each PLAINTEXT listener"
+            }
+            false => "separate several users with ';'",
+        };
         let message = format!(
-            "{SUPER_USERS} lacks {user}, as whom nodes reach each other at the listener {listener}; \
-             separate several users with ';'"
+            "{SUPER_USERS} lacks {user}, as whom nodes reach each other at the listener {listener}; {advice}"
         );
         review.wrong(&[SUPER_USERS, AUTHORIZER], message);
     }
