@@ -37,9 +37,9 @@ pub mod schemas;
 pub mod search;
 pub(crate) mod security;
 pub mod start;
+pub mod takeover;
 #[cfg(test)]
 pub(crate) mod tests;
-pub mod takeover;
 pub mod to_kafka;
 mod transactions;
 pub mod unsafe_recovery;

@@ -71,7 +71,9 @@ pub use integrity::scrubbed::ScrubProgress;
 pub use integrity::verify::SegmentCheck;
 pub use known::epochs::{EpochEnd, EpochStart};
 pub use known::incidents::{Incident, IncidentKind, KEPT_INCIDENTS};
-pub use known::names::{METADATA_TOPIC, METADATA_TOPIC_ID, NEST, NESTED_ROOT, is_too_long_for_a_future};
+pub use known::names::{
+    METADATA_TOPIC, METADATA_TOPIC_ID, NEST, NESTED_ROOT, is_too_long_for_a_future,
+};
 pub use known::owner::LogOwner;
 pub use known::producers::ProducerState;
 pub use known::recovery_summary::RecoverySummary;

@@ -89,7 +89,8 @@ mod tests {
         const THREE: &[(i32, Option<u64>)] = &[(1, None), (2, None), (3, None)];
         const ALONE: &[(i32, Option<u64>)] = &[(1, Some(1))];
         const OTHER_DISK: &[(i32, Option<u64>)] = &[(1, Some(1)), (2, Some(20)), (3, Some(3))];
-        let cases: [(&str, &[Log], &[i32], Option<i32>); 9] = [
+        type Case = (&'static str, &'static [Log], &'static [i32], Option<i32>);
+        let cases: [Case; 9] = [
             ("the longer", &[(1, 3, 8, THREE), (2, 3, 9, THREE)], &[1, 2], Some(2)),
             ("the later epoch", &[(1, 4, 5, THREE), (2, 3, 9, THREE)], &[1, 2], Some(1)),
             ("equal", &[(1, 3, 9, THREE), (2, 3, 9, THREE)], &[1, 2], Some(1)),

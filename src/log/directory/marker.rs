@@ -187,7 +187,7 @@ impl Markers {
 }
 
 /// Kafka's clean-shutdown marker, byte for byte.
-fn clean_marker(broker_epoch: BrokerEpoch) -> String {
+pub(crate) fn clean_marker(broker_epoch: BrokerEpoch) -> String {
     format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}")
 }
 

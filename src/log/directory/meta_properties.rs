@@ -121,7 +121,7 @@ pub fn replace_partition_metadata(
     disk.write_atomic(&path, text.as_bytes()).map_err(StorageError::io("write", &path))
 }
 
-fn partition_metadata(topic_id: TopicId) -> String {
+pub(crate) fn partition_metadata(topic_id: TopicId) -> String {
     format!("version: 0\ntopic_id: {}", uuid_to_base64(topic_id.0))
 }
 
