@@ -127,7 +127,7 @@ def expect_refusal(cluster: Cluster, words: str, node: Node | None = None) -> No
 
 
 def neither_starts_beside_the_other(folder: Path) -> None:
-    cluster, _, _ = fill(folder, SHAPES["4.4-one"])
+    cluster, application, _ = fill(folder, SHAPES["4.4-one"])
     node = cluster.nodes[0]
     # The same disk with other ports, so that only the lock can stop it.
     second = Cluster(folder / "second", cluster.shape).nodes[0]
@@ -137,10 +137,15 @@ def neither_starts_beside_the_other(folder: Path) -> None:
     expect_refusal(cluster, r"Kafka.*\.lock|\.lock.*Kafka", second)
     cluster.kill()
     cluster.start_ottla()
-    before = files(cluster)
+    before, view = files(cluster), application.view("taken-over")
     second.run_kafka("4.4")
     assert second.process.wait(120) != 0 and "lock" in second.output(), second.output()[-2000:]
-    expect_files(cluster, before, "a Kafka beside Ottla")
+    # Kafka's controller elects itself before the broker finds the lock. That is no second history.
+    changed = [path for path, _ in before.items() ^ files(cluster).items() if "__cluster_metadata-0" not in path.parts]
+    assert not changed, f"a Kafka beside Ottla changed {changed[:10]}"
+    cluster.stop()
+    cluster.start_ottla()
+    expect(application, "started-again", view)
 
 
 def damaged_metadata_is_refused(folder: Path) -> None:
