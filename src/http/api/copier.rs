@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::FusedFuture;
 
 use crate::client::configs::{Resource, ResourceType};
 use crate::client::copying::Copying;
@@ -114,11 +115,14 @@ impl OneCopy {
         let reading = ConsumerOptions { is_read_committed: true, ..node.reading.clone() };
         let (mut unwanted, mut stopping) =
             (self.is_unwanted.subscribe(), node.stopping.subscribe());
+        let is_over = watch::Sender::new(false);
+        let mut traces =
+            std::pin::pin!(self.leave_traces(node, &cluster, is_over.subscribe()).fuse());
         let ended = tokio::select! {
             biased;
             () = until(&mut stopping) => return None,
             () = until(&mut unwanted) => CopyStatus::Stopped,
-            () = self.leave_traces(node, &cluster) => {
+            () = &mut traces => {
                 CopyStatus::Failed("the new topic was deleted".to_owned())
             }
             copied = self.copying.run(&cluster, &reading, writing(&node.writing)) => match copied {
@@ -126,6 +130,11 @@ impl OneCopy {
                 Err(failure) => CopyStatus::Failed(ApiError::from(failure).message),
             }
         };
+        // A commit that is under way could arrive after the group's deletion, and bring it back.
+        is_over.send_replace(true);
+        if !traces.is_terminated() {
+            traces.await;
+        }
         let settled = match node.image().topic_by_id(self.target) {
             Some(topic) => settle(&cluster, topic.name.as_str(), &self.own_configs).await,
             None => Ok(()),
@@ -143,8 +152,13 @@ impl OneCopy {
         })
     }
 
-    /// Commits the progress again and again, until the new topic is deleted.
-    async fn leave_traces(&self, node: &Node, cluster: &Cluster) {
+    /// Commits the progress again and again, until the copy is over or the new topic is deleted.
+    async fn leave_traces(
+        &self,
+        node: &Node,
+        cluster: &Cluster,
+        mut is_over: watch::Receiver<bool>,
+    ) {
         let copied = self.copying.copied();
         let group = trace(node.id(), copied.to.as_str());
         let mut noted = None;
@@ -169,7 +183,9 @@ impl OneCopy {
                     }
                 }
             }
-            tokio::time::sleep(NOTES).await;
+            if tokio::time::timeout(NOTES, until(&mut is_over)).await.is_ok() {
+                return;
+            }
         }
     }
 }
