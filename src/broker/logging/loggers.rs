@@ -35,6 +35,7 @@ const TARGETS: &[&str] = &[
     "ottla::controller",
     "ottla::coordinator",
     "ottla::http",
+    "ottla::kraft",
     "ottla::log",
     "ottla::metadata",
     "ottla::meters",
