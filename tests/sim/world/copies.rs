@@ -1,10 +1,12 @@
 //! Copies of all nodes beside the cluster, like a backup that is started where it can reach the
 //! original.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla::controller::BrokerState;
+use ottla::storage::Disk;
 use parking_lot::Mutex;
 use turmoil::Sim;
 
@@ -60,6 +62,10 @@ impl Copies {
     /// Copies every machine as it is, and starts the copies.
     pub fn start(&mut self, machines: &[Arc<Machine>], sim: &mut Sim<'_>, now: Duration) {
         for (host, machine) in self.hosts.iter().zip(machines) {
+            // An empty disk gives a new node, with a directory id of its own, and no copy.
+            if !machine.disk().exists(Path::new("/data/meta.properties")) {
+                continue;
+            }
             *host.copy.lock() = Some(Arc::new(machine.copy(&host.name)));
             sim.bounce(host.name.as_str());
         }
