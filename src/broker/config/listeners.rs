@@ -209,8 +209,12 @@ fn check_roles(review: &mut Review<'_>, all: &[ListenerConfig], controller: &str
 /// Returns how the connections of a listener are secured. As in Kafka, a listener may have the name of
 /// its protocol.
 pub(super) fn protocol(values: &Values, listener: &str) -> Result<SecurityProtocol, String> {
-    let map = values.list(PROTOCOLS);
-    let mapped = map.iter().find_map(|item| {
+    protocol_in(values.get(PROTOCOLS).unwrap_or_default(), listener)
+}
+
+/// The same, by a value of `listener.security.protocol.map`.
+pub(super) fn protocol_in(map: &str, listener: &str) -> Result<SecurityProtocol, String> {
+    let mapped = map.split(',').find_map(|item| {
         let (name, protocol) = item.split_once(':')?;
         name.trim().eq_ignore_ascii_case(listener).then(|| protocol.trim())
     });

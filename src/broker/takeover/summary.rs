@@ -35,7 +35,7 @@ pub(super) fn size(bytes: u64) -> String {
 }
 
 /// Returns the first few names, and the number of the others.
-pub(super) fn some_of(names: &[String]) -> String {
+pub(crate) fn some_of(names: &[String]) -> String {
     let (shown, others) = names.split_at(names.len().min(MOST_NAMES));
     match others.len() {
         0 => shown.join(", "),

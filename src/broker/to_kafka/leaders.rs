@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::broker::takeover::some_of;
 use crate::broker::to_kafka::error::ToKafkaError;
 use crate::broker::to_kafka::report::Report;
 use crate::log::to_kafka::LogEnd;
@@ -13,9 +14,6 @@ use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partiti
 use crate::types::{
     DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition,
 };
-
-/// The most partitions that a sentence names.
-const NAMED: usize = 5;
 
 /// A replica on a node that has reported.
 #[derive(Debug, Clone, Copy)]
@@ -178,10 +176,6 @@ fn without_leader(
 }
 
 fn sentence(before: &str, partitions: &[TopicPartition], after: &str) -> Option<String> {
-    let names: Vec<String> = partitions.iter().take(NAMED).map(ToString::to_string).collect();
-    let more = match partitions.len() - names.len() {
-        0 => String::new(),
-        count => format!(" and {count} more"),
-    };
-    (!names.is_empty()).then(|| format!("{before} {}{more}. {after}", names.join(", ")))
+    let names: Vec<String> = partitions.iter().map(ToString::to_string).collect();
+    (!names.is_empty()).then(|| format!("{before} {}. {after}", some_of(&names)))
 }

@@ -2,6 +2,7 @@
 
 use super::settings::Settings;
 use super::volumes::stored_node_id;
+use crate::broker::config::listeners::protocol_in;
 use crate::broker::config::security::keys::STANDARD_AUTHORIZER;
 use crate::security::SecurityProtocol;
 
@@ -40,11 +41,7 @@ pub(super) fn listener_names(settings: &Settings<'_>) -> Vec<String> {
 
 /// Returns the protocol of a listener, if the map or its name says it.
 pub(super) fn protocol(settings: &Settings<'_>, listener: &str) -> Option<SecurityProtocol> {
-    let mapped = settings.list(PROTOCOLS).into_iter().find_map(|item| {
-        let (name, protocol) = item.split_once(':')?;
-        name.trim().eq_ignore_ascii_case(listener).then(|| protocol.trim().to_owned())
-    });
-    SecurityProtocol::from_name(mapped.as_deref().unwrap_or(listener))
+    protocol_in(&settings.get(PROTOCOLS).unwrap_or_default(), listener).ok()
 }
 
 pub(super) fn controller_listener(settings: &Settings<'_>) -> String {
