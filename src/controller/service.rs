@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use crate::controller::handle::Controller;
 use crate::controller::machine::Command;
+use crate::controller::membership;
 use crate::controller::peer::build::TAKEOVER;
 use crate::controller::peer::frame::{Hello, Introduction};
 use crate::controller::peer::message::{
@@ -178,7 +179,7 @@ impl Controller {
                 let _led = self.contacts.led();
                 PeerResponse::AppendEntries(raft.append_entries(rpc).await)
             }
-            PeerRequest::Vote(rpc) => PeerResponse::Vote(raft.vote(rpc).await),
+            PeerRequest::Vote(rpc) => PeerResponse::Vote(membership::vote(raft, rpc).await),
             PeerRequest::InstallSnapshot(rpc) => {
                 let _led = self.contacts.led();
                 PeerResponse::InstallSnapshot(raft.install_snapshot(rpc).await)

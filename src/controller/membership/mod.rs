@@ -1,9 +1,12 @@
 //! The members of the raft group. The leader accepts new nodes (`joining`), and changes the voters
 //! for an administrator (`changing`). Those two only decide, on a `view` of the members; this
-//! carries out what they say, one change at a time.
+//! carries out what they say, one change at a time. A voter that is `leaving` still helps to elect.
 
 mod changing;
+#[cfg(test)]
+mod cut_off_tests;
 mod joining;
+mod leaving;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,10 +25,14 @@ use crate::controller::raft::contacts::Contacts;
 use crate::controller::raft::types::{MemberNode, Metrics, Raft, leads};
 use crate::types::{Clock, DirectoryId, ErrorCode, Monotonic};
 
+pub use leaving::vote;
 pub use view::MembershipOptions;
 
 /// Pause between two looks whether a change can be made.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
+
+/// The reason why the voters cannot change while there is a joint configuration.
+const HALF_DONE: &str = "the last change of voters is not completed yet";
 
 /// The leader's part: answers requests to join, and carries out the changes.
 #[derive(Debug)]
@@ -92,6 +99,10 @@ impl Membership {
             Step::Nothing => return JoinResponse::Member,
             Step::Wait(reason) => return JoinResponse::Wait { reason },
             Step::Refuse(reason) => return JoinResponse::Refused { reason },
+            // `leaving` relies on it that a joint configuration is followed by its new voters.
+            Step::TakeSeat | Step::Replace(_) if Membership::is_joint(&metrics) => {
+                return JoinResponse::Wait { reason: HALF_DONE.to_owned() };
+            }
             Step::AddLearner => ChangeMembers::AddNodes(one(request)),
             Step::UpdateAddress => ChangeMembers::SetNodes(one(request)),
             Step::RemoveLearner(old) => ChangeMembers::RemoveNodes(BTreeSet::from([old])),
@@ -141,9 +152,7 @@ impl Membership {
             let now = self.clock.monotonic();
             let reason = match self.changing.try_lock() {
                 Err(_) => "another member is being changed".to_owned(),
-                Ok(_) if Membership::is_joint(&metrics) => {
-                    "the last change of voters is not completed yet".to_owned()
-                }
+                Ok(_) if Membership::is_joint(&metrics) => HALF_DONE.to_owned(),
                 Ok(_alone) => {
                     let view = self.view(&metrics, now);
                     match changing::judge(&self.options, now, &view, only_brokers, request) {
@@ -175,8 +184,13 @@ impl Membership {
     /// answered in time. Does nothing while another change is being made.
     pub async fn finish_joint_change(&self, raft: &Raft) {
         let Ok(_alone) = self.changing.try_lock() else { return };
-        let membership = raft.metrics().borrow().membership_config.membership().clone();
-        let configs = membership.get_joint_config();
+        let metrics = raft.metrics().borrow().clone();
+        // A voter that is `leaving` overlooks its log only for candidates that have an entry of this
+        // term, so a majority must have one first.
+        if metrics.last_applied.is_none_or(|id| id.leader_id.term != metrics.current_term) {
+            return;
+        }
+        let configs = metrics.membership_config.membership().get_joint_config();
         let Some(last) = configs.last().filter(|_| configs.len() > 1).cloned() else { return };
         if let Err(reason) = self.change(raft, ChangeMembers::ReplaceAllVoters(last), false).await {
             tracing::warn!("the change of voters is still half done: {reason}");
