@@ -11,22 +11,13 @@ import tempfile
 import time
 from pathlib import Path
 
+from checksum import crc32c
 from nodes import Cluster, Node, Shape, jars, kill_children, ottla, spawn, wait_for
 
 PARTITIONS = 10
 # A batch has one record of zeros, so that only its first block takes room. A segment has a gigabyte.
 BATCH_BYTES, BATCHES_PER_SEGMENT = 244 * 4096, 1000
 NOW_MS = time.time_ns() // 1_000_000
-
-
-def crc32c(data: bytes) -> int:
-    table = list(range(256))
-    for _ in range(8):
-        table = [entry >> 1 ^ (0x82F63B78 if entry & 1 else 0) for entry in table]
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = table[(crc ^ byte) & 0xFF] ^ crc >> 8
-    return crc ^ 0xFFFFFFFF
 
 
 def varint_of_three_bytes(number: int) -> bytes:

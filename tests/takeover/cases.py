@@ -7,12 +7,12 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
 from checks import DELETED_BEGINNINGS, expect, expect_files, expect_ordinary, files
-from nodes import CACHE, HERE, Application, Cluster, Node, Shape, kill_children, ottla, wait_for
+from nodes import CACHE, HERE, Application, Cluster, Node, Shape, ottla, wait_for
+from runner import run_cases
 
 BOTH = "broker,controller"
 SHAPES = {
@@ -237,25 +237,7 @@ CASES |= {
 }
 
 
-def passes(name: str) -> bool:
-    folder, started = Path(tempfile.mkdtemp(prefix=f"ottla-{name}-")), time.monotonic()
-    try:
-        CASES[name](folder)
-    except (AssertionError, subprocess.SubprocessError) as failure:
-        print(f"FAILED {name}: {failure}\n  its files are in {folder}", flush=True)
-        return False
-    finally:
-        kill_children()
-    shutil.rmtree(folder)
-    print(f"ok     {name} ({time.monotonic() - started:.0f} s)", flush=True)
-    return True
-
-
 if __name__ == "__main__":
     if not re.fullmatch(r"all|[1-9][0-9]*", KILLS):
         sys.exit(f"Error: KILLS is '{KILLS}'; give a number from 1 on, or 'all'")
-    for word in sys.argv[1:]:
-        if not any(word in name for name in CASES):
-            sys.exit(f"Error: no case has '{word}' in its name. The cases:\n  " + "\n  ".join(CASES))
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    sys.exit(not all([passes(name) for name in CASES if any(word in name for word in sys.argv[1:] or [""])]))
+    run_cases(CASES, sys.argv[1:])

@@ -51,10 +51,10 @@ def jars(version: str, artifact: str = "kafka_2.13") -> str:
     return f"{folder}/*"
 
 
-def ottla(*arguments, check: bool = True, env: dict | None = None) -> subprocess.CompletedProcess:
+def ottla(*arguments, check: bool = True, env: dict | None = None, seconds: int = 180) -> subprocess.CompletedProcess:
     """Runs one of Ottla's commands to its end. Both of its outputs are in `stdout`."""
     command = [os.environ["OTTLA"], *arguments]
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=180, env=env)
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds, env=env)
     assert not check or done.returncode == 0, f"ottla {' '.join(map(str, arguments))} ended with {done.returncode}:\n{done.stdout}"
     return done
 
@@ -271,33 +271,40 @@ class Cluster:
             node.process.wait()
 
 
-class Application:
+class Program:
+    """A Java program that takes commands, as src/Commands.java reads them."""
+
+    def __init__(self, folder: Path, main: Path, arguments: list[str]):
+        libraries = jars("4.4", "kafka-streams")
+        classes = CACHE / "classes" / main.stem
+        sources = {*main.parent.glob("*.java"), HERE / "src/Cluster.java", HERE / "src/Commands.java"}
+        compiled = classes / f"{main.stem}.class"
+        if not compiled.exists() or compiled.stat().st_mtime < max(source.stat().st_mtime for source in sources):
+            subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "--release", "17", "-proc:none", "-d", classes, "-cp", libraries, *sources], check=True)
+        self.folder = folder
+        command = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{classes}:{libraries}", main.stem, *arguments]
+        with open(folder / "application.out", "a") as log:
+            self.process = spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, cwd=folder)
+
+    def do(self, command: str, seconds: int = 400) -> None:
+        print(command, file=self.process.stdin, flush=True)
+        assert select.select([self.process.stdout], [], [], seconds)[0], f"waited {seconds} s for the application's '{command}'"
+        answer = self.process.stdout.readline().strip()
+        assert answer == "ok", f"the application's '{command}' {answer or 'ended it'}; see {self.folder}/application.out"
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+class Application(Program):
     """src/Application.java"""
 
     def __init__(self, cluster: Cluster):
-        libraries = jars("4.4", "kafka-streams")
-        classes, sources = CACHE / "classes", list((HERE / "src").glob("*.java"))
-        compiled = classes / "Application.class"
-        if not compiled.exists() or compiled.stat().st_mtime < max(source.stat().st_mtime for source in sources):
-            subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "--release", "17", "-proc:none", "-d", classes, "-cp", libraries, *sources], check=True)
-        self.folder = cluster.folder
         addresses = [",".join(node.plain for node in cluster.brokers), ",".join(node.sasl for node in cluster.brokers)]
-        command = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{classes}:{libraries}", "Application"]
-        with open(self.folder / "application.out", "a") as log:
-            arguments = [*addresses, str(cluster.replicas), cluster.shape.version]
-            self.process = spawn(command + arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, cwd=self.folder)
-
-    def do(self, command: str) -> None:
-        print(command, file=self.process.stdin, flush=True)
-        assert select.select([self.process.stdout], [], [], 400)[0], f"waited 400 s for the application's '{command}'"
-        answer = self.process.stdout.readline().strip()
-        assert answer == "ok", f"the application's '{command}' {answer or 'ended it'}; see {self.folder}/application.out"
+        super().__init__(cluster.folder, HERE / "src/Application.java", [*addresses, str(cluster.replicas), cluster.shape.version])
 
     def view(self, name: str) -> set[str]:
         file = self.folder / f"{name}.view"
         self.do(f"view {file}")
         return set(file.read_text().splitlines())
-
-    def close(self) -> None:
-        self.process.kill()
-        self.process.wait()

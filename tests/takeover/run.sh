@@ -7,13 +7,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-skip() { echo "skipped: takeover: $*"; exit 99; }
-for program in java javac mvn cc; do
-  command -v "$program" >/dev/null || skip "no $program on this machine"
-done
-[ "$(javac -version 2>&1 | sed 's/^javac \([0-9]*\).*/\1/')" -ge 17 ] || skip 'the JDK on this machine is older than 17'
-if [ -z "${OTTLA:-}" ]; then
-  cargo build --locked --quiet
-  OTTLA=${CARGO_TARGET_DIR:-target}/debug/ottla
-fi
-OTTLA=$(realpath "$OTTLA") exec python3 -B tests/takeover/cases.py "$@"
+source tests/takeover/prepare.sh
+prepare takeover cc
+exec python3 -B tests/takeover/cases.py "$@"

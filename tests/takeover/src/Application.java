@@ -1,8 +1,7 @@
-import java.io.*;
 import java.nio.file.*;
 
 /**
- * A user's program that lives through every change of the broker. It takes one command a line, and answers "ok" or "failed".
+ * A user's program that lives through every change of the broker. Its commands:
  *
  * <pre>
  * fill        gives an empty cluster a history
@@ -15,24 +14,15 @@ public class Application {
     public static void main(String[] arguments) throws Exception {
         var cluster = new Cluster(arguments[0], arguments[1], Integer.parseInt(arguments[2]), arguments[3]);
         var history = new History(cluster);
-        var commands = new BufferedReader(new InputStreamReader(System.in));
-        for (String line; (line = commands.readLine()) != null; ) {
+        Commands.serve(line -> {
             String[] words = line.split(" ", 2);
-            try {
-                switch (words[0]) {
-                    case "fill" -> history.fill();
-                    case "more" -> history.more(words[1]);
-                    case "reuse" -> history.reuse(words[1]);
-                    case "view" -> Files.write(Path.of(words[1]), new View(cluster).lines());
-                    default -> throw new IllegalArgumentException("no such command: " + line);
-                }
-                System.out.println("ok");
-            } catch (Exception | AssertionError failure) {
-                failure.printStackTrace();
-                System.out.println("failed: " + failure.toString().replace('\n', ' '));
+            switch (words[0]) {
+                case "fill" -> history.fill();
+                case "more" -> history.more(words[1]);
+                case "reuse" -> history.reuse(words[1]);
+                case "view" -> Files.write(Path.of(words[1]), new View(cluster).lines());
+                default -> throw new IllegalArgumentException("no such command: " + line);
             }
-        }
-        // Closing the clients would end their transactions and memberships.
-        Runtime.getRuntime().halt(0);
+        });
     }
 }
