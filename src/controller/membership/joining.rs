@@ -26,10 +26,16 @@ pub(super) fn judge(
     request: &JoinRequest,
 ) -> Step {
     let same_node = |member: &Member| member.node.node_id == request.node.node_id;
-    let old = view.members.iter().find(|(directory_id, member)| {
-        **directory_id != request.directory_id && same_node(member) && !member.node.is_given_up()
-    });
-    if let Some((old_id, old)) = old {
+    let others =
+        || view.of_node(request.node.node_id).filter(|(id, _)| **id != request.directory_id);
+    let old = others().next();
+    // While a directory waits to replace a dead one, the node has two. A third must not join beside
+    // the one that is alive.
+    let rival = match view.members.contains_key(&request.directory_id) {
+        true => old,
+        false => others().max_by_key(|(_, member)| (member.itself, member.last_response)),
+    };
+    if let Some((old_id, old)) = rival {
         let since_claim = old.last_response.is_some_and(|at| at > view.claimed_at);
         if old.itself || since_claim {
             return Step::Refuse(format!(
@@ -181,6 +187,20 @@ mod tests {
         let mut just_died = view();
         just_died.claimed_at = at(101);
         assert!(matches!(verdict(101, &just_died, &claim(30, 3)), Step::Wait(_)));
+    }
+
+    #[test]
+    fn a_third_directory_is_refused_while_the_second_waits_to_replace_the_first() {
+        // Its id may sort before the dead one's, or after it.
+        for second in [0, 30] {
+            let mut view = view();
+            view.members.insert(DirectoryId::from(second), member(3, false, Some(111)));
+            let step = verdict(111, &view, &claim(31, 3));
+            let names_it = |reason: &str| reason.contains(&DirectoryId::from(second).to_string());
+            assert!(matches!(&step, Step::Refuse(reason) if names_it(reason)), "{step:?}");
+            view.claimed_at = at(120);
+            assert_eq!(verdict(120, &view, &claim(31, 3)), Step::AddLearner, "it has died too");
+        }
     }
 
     #[test]
