@@ -1,0 +1,29 @@
+"""Running Kafka clusters, mirrored by Ottla. run.sh runs it; the arguments choose cases by a part of their names."""
+
+import functools
+import sys
+
+from clients import equal_producer_ids, groups_in_use, open_transaction, schemas, streams
+from moves import whole_move
+from runner import run_cases
+from sources import emptied, made_again, old_formats, rights, slow_link, unclean_election
+
+VERSIONS = ("4.4", "3.9")
+
+
+def name_of(case) -> str:
+    return case.__name__.replace("_", "-")
+
+
+CASES = {
+    f"move-{version}-{'killed' if kills else 'calm'}": functools.partial(whole_move, version, kills) for kills in (False, True) for version in VERSIONS
+}
+CASES |= {
+    f"{name_of(case)}-{version}": functools.partial(case, version)
+    for case in (rights, unclean_election, made_again, emptied, open_transaction, streams)
+    for version in VERSIONS
+}
+CASES |= {name_of(case): case for case in (slow_link, old_formats, equal_producer_ids, groups_in_use, schemas)}
+
+if __name__ == "__main__":
+    run_cases(CASES, sys.argv[1:])
