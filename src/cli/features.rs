@@ -12,7 +12,8 @@ use crate::cli::connection::NodesArgs;
 use crate::cli::kafka_name;
 use crate::client::features::{Direction, Features};
 use crate::metadata::features::{
-    self, METADATA_VERSION, NEWEST_METADATA_LEVEL, level_name, metadata_level, metadata_level_names,
+    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, NEWEST_METADATA_LEVEL, level_name,
+    metadata_level, metadata_level_names,
 };
 use crate::types::NodeId;
 
@@ -229,7 +230,7 @@ fn unknown(release: &str) -> anyhow::Error {
 /// The levels that belong to a release of Kafka.
 fn of_release(release: &str) -> anyhow::Result<BTreeMap<String, i16>> {
     let metadata = metadata_level(release).ok_or_else(|| unknown(release))?;
-    let others = features::supported().into_iter().map(|feature| (feature.name, feature.max));
+    let others = features::of_kafka().into_iter().map(|feature| (feature.name, feature.max));
     let mut levels: BTreeMap<String, i16> = others.collect();
     levels.insert(METADATA_VERSION.to_owned(), metadata);
     Ok(levels)
@@ -245,7 +246,7 @@ pub(super) fn mapping(release: Option<&str>) -> anyhow::Result<String> {
     Ok(text)
 }
 
-/// None of the supported features depends on another.
+/// None of Kafka's features depends on another here.
 pub(super) fn dependencies(features: &[String]) -> anyhow::Result<String> {
     let known = features::supported();
     let mut text = String::new();
@@ -261,7 +262,12 @@ pub(super) fn dependencies(features: &[String]) -> anyhow::Result<String> {
             called if called == level.to_string() => String::new(),
             called => format!(" ({called})"),
         };
-        text += &format!("{name}={level}{called} has no dependencies.\n");
+        text += &if name == MIRROR_VERSION && level > 0 {
+            let needed = level_name(METADATA_VERSION, MIRRORS_NEED);
+            format!("{name}={level} requires:\n    {METADATA_VERSION}={MIRRORS_NEED} ({needed})\n")
+        } else {
+            format!("{name}={level}{called} has no dependencies.\n")
+        };
     }
     Ok(text)
 }

@@ -314,11 +314,8 @@ fn take_in(
             ..Draft::default()
         };
         for record in group {
-            if record.since_level() > image.metadata_level() {
-                return Err(format!(
-                    "nodes at metadata level {} do not know it",
-                    image.metadata_level()
-                ));
+            if !image.allows(record) {
+                return Err("nodes at the cluster's feature levels do not know it".to_owned());
             }
             draft.turns.note(&image, record);
             image.apply(record).map_err(|error| error.to_string())?;

@@ -488,15 +488,16 @@ impl Controller {
     async fn watch_sessions(this: std::sync::Weak<Self>, tick: Duration) {
         let mut ticks = tokio::time::interval(tick);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let (mut since_command, mut known_level) = (Duration::ZERO, i16::MIN);
+        let (mut since_command, mut known_levels) = (Duration::ZERO, [i16::MIN; 2]);
         let mut lost = None;
         loop {
             ticks.tick().await;
             let Some(controller) = this.upgrade() else { return };
             controller.leadership.tick();
             controller.watch_contact(&mut lost);
-            let level = controller.metadata.image().metadata_level();
-            if level < std::mem::replace(&mut known_level, level) {
+            let levels = controller.metadata.image().record_levels();
+            let before = std::mem::replace(&mut known_levels, levels);
+            if levels.iter().zip(&before).any(|(level, before)| level < before) {
                 // A node of an earlier release may be started on this directory next, and the last
                 // snapshot may have records that it does not know.
                 let raft = controller.raft.clone();

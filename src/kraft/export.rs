@@ -64,6 +64,10 @@ impl Export {
         export.add_quotas(&image.access);
         export.add_credentials(&image.access);
         export.add_tokens(&image.access);
+        for source in image.mirrors.sources.keys() {
+            let sentence = "Kafka has no mirrors, so groups' offsets are no longer copied";
+            export.left_behind.say_of(sentence.to_owned(), format!("from cluster {source}"));
+        }
         if image.timeline != Timeline::default() {
             export.left_behind.say("Kafka has no timeline of the cluster's events".to_owned());
         }
@@ -199,11 +203,12 @@ impl Export {
 
     fn add_producer_ids(&mut self, image: &Image) {
         // Kafka refuses a block that does not lie beyond the one before, and begins at 0.
-        if image.next_producer_id.0 > 0 {
+        let next_producer_id = image.next_producer_id_without_mirrors().0;
+        if next_producer_id > 0 {
             self.add(KafkaRecord::ProducerIds(ProducerIdsRecord {
                 broker_id: -1,
                 broker_epoch: -1,
-                next_producer_id: image.next_producer_id.0,
+                next_producer_id,
             }));
         }
     }

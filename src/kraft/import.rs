@@ -42,7 +42,7 @@ pub(super) fn check_level(feature: &str, level: i16) -> Result<(), KraftError> {
     let known = match feature {
         METADATA_VERSION => levels::NEWEST,
         KRAFT_VERSION => 1,
-        other => features::range(&features::supported(), other).1,
+        other => features::range(&features::of_kafka(), other).1,
     };
     if known > 0 && level > known {
         return Err(KraftError::TooNew { feature: feature.to_owned(), level, known });
@@ -102,7 +102,7 @@ fn refuse_tiered_topics(state: &State) -> Result<(), KraftError> {
 /// Our `metadata.version` says which of our own records may be written, so Kafka's means nothing for
 /// it. The other levels are Kafka's.
 fn feature_records(state: &State, left_behind: &mut LeftBehind) -> Vec<MetadataRecord> {
-    let supported = features::supported();
+    let supported = features::of_kafka();
     for name in state.features.keys() {
         if name != KRAFT_VERSION && !supported.iter().any(|feature| feature.name == *name) {
             left_behind.say_of("Ottla lacks features that were on in Kafka".to_owned(), name);

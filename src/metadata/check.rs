@@ -1,10 +1,10 @@
 //! The invariants that hold for every image, whatever came before. Tests and the simulation check
 //! them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::metadata::features::first_unknown;
-use crate::metadata::{Image, Partition, election};
+use crate::metadata::features::{MIRROR_VERSION, MIRRORS_NEED, first_unknown};
+use crate::metadata::{Image, MirrorPhase, Partition, election};
 use crate::types::{NodeId, TopicPartition};
 
 impl Image {
@@ -27,6 +27,7 @@ impl Image {
             }
         }
         self.check_features()?;
+        self.check_mirrors()?;
         for (topic, index, partition) in self.partitions() {
             self.check_partition(partition).map_err(|fault| {
                 let which = TopicPartition { topic: topic.name.clone(), partition: index };
@@ -48,8 +49,42 @@ impl Image {
             }
         }
         let level = self.metadata_level();
+        match self.feature_level(MIRROR_VERSION) {
+            0 if !self.mirrors.is_empty() => {
+                return Err(format!("there are mirrors without {MIRROR_VERSION}"));
+            }
+            1.. if level < MIRRORS_NEED => {
+                return Err(format!("{MIRROR_VERSION} is on at metadata level {level}"));
+            }
+            _ => {}
+        }
         let early = self.lost_at(level);
         early.map_or(Ok(()), |early| Err(format!("at metadata level {level} there is {early}")))
+    }
+
+    fn check_mirrors(&self) -> Result<(), String> {
+        let mut seals = BTreeMap::new();
+        for (id, mirrored) in &self.mirrors.topics {
+            let topic = self
+                .topic_by_id(*id)
+                .ok_or_else(|| format!("topic id {id} is gone, but mirrored"))?;
+            let (name, source) = (&topic.name, &mirrored.source_cluster_id);
+            if mirrored.is_read_only() && !self.mirrors.sources.contains_key(source) {
+                return Err(format!("{name} is not promoted, and has no source"));
+            }
+            match &mirrored.phase {
+                MirrorPhase::Sealing { seal, is_forced } => {
+                    if *seals.entry(*seal).or_insert((source, *is_forced)) != (source, *is_forced) {
+                        return Err(format!("{name} shares seal {seal} with another promotion"));
+                    }
+                }
+                MirrorPhase::Promoted { ends } if ends.len() > topic.partitions.len() => {
+                    return Err(format!("{name} has more mirrored ends than partitions"));
+                }
+                MirrorPhase::Mirroring | MirrorPhase::Promoted { .. } => {}
+            }
+        }
+        Ok(())
     }
 
     fn check_partition(&self, partition: &Partition) -> Result<(), String> {

@@ -36,6 +36,8 @@ pub struct BrokerDelta {
     pub removed: Vec<RemovedReplica>,
     /// Topics with a replica on the broker whose own configuration changed.
     pub topic_configs_changed: Vec<TopicName>,
+    /// Topics with a replica on the broker that have become mirrored, or changed their phase.
+    pub mirrors_changed: Vec<TopicName>,
     /// The dynamic configuration of this broker or of all brokers changed.
     pub broker_configs_changed: bool,
     /// Some broker's registration changed: addresses, fencing, epochs.
@@ -72,6 +74,16 @@ pub fn broker_delta(old: &Image, new: &Image, node: NodeId) -> BrokerDelta {
             DiffItem::Update { old: (_, old), new: (_, new) } => {
                 delta.topic_changed(old, new, node);
             }
+        }
+    }
+    for item in old.mirrors.topics.diff(&new.mirrors.topics) {
+        let (DiffItem::Add(id, _)
+        | DiffItem::Remove(id, _)
+        | DiffItem::Update { new: (id, _), .. }) = item;
+        if let Some(topic) = new.topic_by_id(*id)
+            && topic.partitions.values().any(|partition| partition.is_replica(node))
+        {
+            delta.mirrors_changed.push(topic.name.clone());
         }
     }
     delta

@@ -43,13 +43,25 @@ pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 /// The protocol of transactions. From level 2 on clients have a new epoch for each (KIP-890).
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
+/// Mirrors of other clusters. It is Ottla's own, and off until the first mirror is started: so a cluster
+/// without mirrors takes nodes of release 0.2.0.
+pub const MIRROR_VERSION: &str = "ottla.mirror.version";
+
+/// The metadata level that [`MIRROR_VERSION`] needs, for the sentences in the timeline.
+pub const MIRRORS_NEED: i16 = 33;
+
 /// The supported metadata levels, with Kafka's names for them.
 const METADATA_LEVELS: [(i16, &str); 4] =
     [(30, "4.3-IV0"), (31, "4.4-IV0"), (32, "4.4-IV1"), (33, "4.4-IV2")];
 
-/// Every feature, with the levels that this build supports. A cluster begins with them in this order:
-/// once `metadata.version` is set, any other change is an event.
+/// Every feature, with the levels that this build supports.
 pub fn supported() -> Vec<FeatureRange> {
+    [of_kafka(), vec![feature(MIRROR_VERSION, 0, 1)]].concat()
+}
+
+/// The supported features that Kafka has too. A cluster begins with them in this order: once
+/// `metadata.version` is set, any other change is an event.
+pub fn of_kafka() -> Vec<FeatureRange> {
     vec![
         feature(ELIGIBLE_LEADER_REPLICAS, 0, 1),
         feature(GROUP_VERSION, 0, 1),
@@ -84,7 +96,7 @@ pub fn unset_level(name: &str) -> i16 {
 pub fn initial<'a>(
     nodes: impl Iterator<Item = &'a [FeatureRange]> + Clone,
 ) -> impl Iterator<Item = (String, i16)> {
-    supported().into_iter().filter_map(move |feature| {
+    of_kafka().into_iter().filter_map(move |feature| {
         let known = nodes.clone().map(|ranges| range(ranges, &feature.name).1);
         let level = known.fold(feature.max, i16::min);
         (level >= feature.min.max(1)).then_some((feature.name, level))

@@ -296,6 +296,66 @@ fn golden() -> Vec<(MetadataRecord, &'static str)> {
     ]
 }
 
+/// The records of `ottla.mirror.version` 1.
+fn golden_of_mirrors() -> Vec<(MetadataRecord, &'static str)> {
+    let topic_id = TopicId(Uuid::from_u128(0x11));
+    let patterns = |included: &str, excluded: &str| NamePatterns {
+        included: [included.to_owned()].into(),
+        excluded: [excluded.to_owned()].into(),
+    };
+    let mirror = Mirror {
+        cluster_id: "c".into(),
+        connection: SourceConnection {
+            bootstrap_servers: "h".into(),
+            properties: [("k".to_owned(), "v".to_owned())].into(),
+            files: [("f".to_owned(), vec![7])].into(),
+        },
+        topics: patterns("*", "t"),
+        groups: patterns("g", "x"),
+        replication_factor: None,
+    };
+    let topic = |source_topic_id| MirrorRecord::Topic {
+        topic_id,
+        source_cluster_id: "c".into(),
+        source_topic: "t".into(),
+        source_topic_id,
+    };
+    let topics = vec![topic_id];
+    let records = [
+        (
+            MirrorRecord::Source(Arc::new(mirror)),
+            "0111000263026802026b02760002026602070002022a020274020267020278ffff00",
+        ),
+        (MirrorRecord::SourceRemoved { cluster_id: "c".into() }, "011200026300"),
+        (
+            topic(None),
+            "01130000000000000000000000000000000011026302740000000000000000000000000000000000",
+        ),
+        (
+            topic(Some(TopicId(Uuid::from_u128(0x12)))),
+            "01130000000000000000000000000000000011026302740000000000000000000000000000001200",
+        ),
+        (
+            MirrorRecord::Sealed {
+                topics: topics.clone(),
+                seal: 5,
+                is_forced: true,
+                is_last: false,
+            },
+            "01140002000000000000000000000000000000110000000000000005010000",
+        ),
+        (
+            MirrorRecord::Resumed { topics, reason: "r".into() },
+            "0115000200000000000000000000000000000011027200",
+        ),
+        (
+            MirrorRecord::Promoted { topics: vec![(topic_id, vec![Offset(0), Offset(9)])] },
+            "011600020000000000000000000000000000001103000000000000000000000000000000090000",
+        ),
+    ];
+    records.map(|(record, stored)| (MetadataRecord::Mirror(record), stored)).into()
+}
+
 /// A timeline with two events: one with every field set, and one with few.
 fn timeline() -> Timeline {
     let moved = Event {
@@ -376,14 +436,14 @@ fn bytes(hex: &str) -> Bytes {
 
 #[test]
 fn every_record_has_the_bytes_that_it_was_released_with() {
-    let golden = golden();
+    let golden = [golden(), golden_of_mirrors()].concat();
     for (record, stored) in &golden {
         assert_eq!(hex(&record.encode().unwrap()), *stored, "{record:?}");
         assert_eq!(MetadataRecord::decode(bytes(stored)).unwrap(), *record);
     }
     let mut types: Vec<u32> = golden.iter().map(|(record, _)| record.type_id()).collect();
     types.dedup();
-    assert_eq!(types, (1..=16).collect::<Vec<_>>());
+    assert_eq!(types, (1..=22).collect::<Vec<_>>());
 }
 
 #[test]
@@ -423,7 +483,7 @@ fn records_and_causes_wait_for_the_level_that_they_were_released_with() {
 fn unknown_record_type_or_version_is_a_descriptive_error() {
     for (stored, message) in [
         ("020500", "metadata record with frame version 2"),
-        ("011100", "metadata record of unknown type 17: this node is too old"),
+        ("011700", "metadata record of unknown type 23: this node is too old"),
         ("010501", "metadata record of type 5 in unknown version 1: this node is too old"),
         ("0105", "metadata record is damaged"),
         ("010a000266000200ff", "metadata record has 1 bytes too many"),
@@ -443,7 +503,7 @@ fn unknown_tagged_field_of_a_record_is_skipped() {
 
 #[test]
 fn any_truncation_of_a_record_is_an_error() {
-    for (_, stored) in golden() {
+    for (_, stored) in [golden(), golden_of_mirrors()].concat() {
         for end in (0..stored.len()).step_by(2) {
             assert!(MetadataRecord::decode(bytes(&stored[..end])).is_err());
         }

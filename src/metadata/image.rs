@@ -11,12 +11,12 @@ use uuid::Uuid;
 use crate::metadata::done_commands::DoneCommands;
 use crate::metadata::features::{
     self, ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, ELIGIBLE_LEADER_REPLICAS,
-    METADATA_VERSION, unset_level,
+    METADATA_VERSION, MIRROR_VERSION, unset_level,
 };
 use crate::metadata::timeline::{Observed, Occasion, Timeline};
 use crate::metadata::{
     Access, Balancing, BrokerRegistration, Cause, ConfigMap, ConfigResource, DoneCommand,
-    MetadataRecord, Partition, Topic,
+    MetadataRecord, MirrorRecord, Mirrors, Partition, Topic,
 };
 use crate::types::{
     BrokerEpoch, DirectoryId, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName,
@@ -50,6 +50,7 @@ pub struct Image {
     pub access: Arc<Access>,
     /// How far the cluster is with balancing and healing itself.
     pub balancing: Arc<Balancing>,
+    pub mirrors: Mirrors,
     /// The events of the cluster. Only [`Image::apply_decided`] adds new ones.
     pub timeline: Timeline,
 }
@@ -67,6 +68,9 @@ pub enum ApplyError {
     /// A topic that already exists under its name or id.
     #[error("a metadata record creates topic {0}, which already exists")]
     TopicExists(TopicName),
+    /// A step of a promotion for a topic that has no source.
+    #[error("a metadata record takes topic id {0} for mirrored, which it is not")]
+    NotMirrored(TopicId),
     /// A partition's epoch did not rise, or its leader epoch fell.
     #[error("a metadata record takes partition {0} back to an earlier epoch")]
     EpochWentBack(TopicPartition),
@@ -102,6 +106,7 @@ impl Default for Image {
             done_commands: DoneCommands::default(),
             access: Arc::default(),
             balancing: Arc::default(),
+            mirrors: Mirrors::default(),
             timeline: Timeline::default(),
         }
     }
@@ -127,6 +132,11 @@ impl Image {
     /// The level of `metadata.version`. Only records that are known at this level may be written.
     pub fn metadata_level(&self) -> i16 {
         self.feature_level(METADATA_VERSION)
+    }
+
+    /// The levels that say which records may be written.
+    pub fn record_levels(&self) -> [i16; 2] {
+        [self.metadata_level(), self.feature_level(MIRROR_VERSION)]
     }
 
     pub fn feature_level(&self, name: &str) -> i16 {
@@ -169,6 +179,24 @@ impl Image {
             .then(|| "which log directories are cordoned".to_owned());
         let lost: Vec<String> = [access, cordons, events].into_iter().flatten().collect();
         (!lost.is_empty()).then(|| lost.join(", and "))
+    }
+
+    /// True if every node that the cluster takes at its present levels knows the record.
+    pub fn allows(&self, record: &MetadataRecord) -> bool {
+        let is_of_mirror = matches!(record, MetadataRecord::Mirror(_));
+        record.since_level() <= self.metadata_level()
+            && (!is_of_mirror || self.feature_level(MIRROR_VERSION) > 0)
+    }
+
+    /// The next producer id for brokers that do not know where mirrored records end. They would take a
+    /// new producer for the source's with the same id, and its batches for duplicates. So the id lies far
+    /// beyond those that a source has counted up to, and elsewhere for each cluster.
+    pub fn next_producer_id_without_mirrors(&self) -> ProducerId {
+        if self.mirrors.topics.is_empty() {
+            return self.next_producer_id;
+        }
+        let place = crc32c::crc32c(self.cluster_id.as_deref().unwrap_or_default().as_bytes());
+        ProducerId(self.next_producer_id.0.saturating_add((1 << 40) + (i64::from(place) << 16)))
     }
 
     /// The command with that id, if it was carried out lately.
@@ -322,6 +350,7 @@ impl Image {
                 let name =
                     self.topic_names.remove(topic_id).ok_or(ApplyError::UnknownTopic(*topic_id))?;
                 self.topics.remove(&name);
+                self.mirrors.remove_topic(*topic_id);
                 self.never_led.remove(topic_id);
             }
             MetadataRecord::Config { resource, key, value } => {
@@ -337,8 +366,18 @@ impl Image {
             MetadataRecord::CommandDone(done) => self.done_commands.add(done),
             MetadataRecord::Access(record) => Arc::make_mut(&mut self.access).apply(record),
             MetadataRecord::Balancing(balancing) => self.balancing = Arc::clone(balancing),
+            MetadataRecord::Mirror(record) => self.put_mirror(record)?,
         }
         Ok(())
+    }
+
+    fn put_mirror(&mut self, record: &MirrorRecord) -> Result<(), ApplyError> {
+        if let MirrorRecord::Topic { topic_id, .. } = record
+            && !self.topic_names.contains_key(topic_id)
+        {
+            return Err(ApplyError::UnknownTopic(*topic_id));
+        }
+        self.mirrors.apply(record).map_err(ApplyError::NotMirrored)
     }
 
     fn put_feature(&mut self, name: &str, level: i16) {
@@ -346,6 +385,9 @@ impl Image {
             0 if unset_level(name) == 0 => self.features.remove(name),
             level => self.features.insert(name.to_owned(), level),
         };
+        if name == MIRROR_VERSION && level == 0 {
+            self.mirrors = Mirrors::default();
+        }
         if name == METADATA_VERSION {
             self.timeline.limit_to(level);
             if level < ACCESS_IS_STORED {

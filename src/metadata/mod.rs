@@ -3,10 +3,11 @@
 //! - `image`: [`Image`], the state, and `apply`, which applies one record to it
 //! - `broker`, `topic`, `partition`, `config`: the parts of the image; `access`: its ACLs, SCRAM
 //!   credentials, quotas and delegation tokens
+//! - `mirror`: the clusters from which topics are mirrored, and these topics
 //! - [`features`]: the feature levels that this build supports, and what each `metadata.version` allows
 //! - `record`, `cause`: the facts that change an image, and their causes
-//! - `stored`, `stored_access`, `stored_balancing`, `stored_messages`: records as bytes; `golden`: tests
-//!   of the bytes that were released
+//! - `stored`, `stored_access`, `stored_balancing`, `stored_mirror`, `stored_messages`: records as
+//!   bytes; `golden`: tests of the bytes that were released
 //! - `snapshot`: an image as records; `check`: an image's invariants
 //! - [`timeline`]: the events of the cluster, in order, with their causes
 //! - `done_commands`: the client commands that were carried out
@@ -38,6 +39,7 @@ mod golden;
 pub mod group_config;
 mod image;
 pub mod layout;
+mod mirror;
 mod partition;
 pub mod placement;
 pub mod plan;
@@ -48,6 +50,7 @@ mod stored;
 mod stored_access;
 mod stored_balancing;
 mod stored_messages;
+mod stored_mirror;
 pub mod timeline;
 mod topic;
 pub mod topic_name;
@@ -65,6 +68,9 @@ pub use config::{
 pub use delta::{BrokerDelta, LocalReplica, RemovedReplica, broker_delta};
 pub use done_commands::DoneCommand;
 pub use image::{ApplyError, Image};
+pub use mirror::{
+    Mirror, MirrorPhase, MirrorRecord, MirroredTopic, Mirrors, NamePatterns, SourceConnection,
+};
 pub use partition::{LeaderRecoveryState, Partition};
 pub use record::MetadataRecord;
 pub use stored_messages::RecordError;

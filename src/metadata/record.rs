@@ -4,11 +4,12 @@
 use std::sync::Arc;
 
 use crate::metadata::features::{
-    ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, OLDEST_METADATA_LEVEL,
+    ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, MIRRORS_NEED, OLDEST_METADATA_LEVEL,
 };
 use crate::metadata::timeline::Timeline;
 use crate::metadata::{
-    AccessRecord, Balancing, BrokerRegistration, Cause, ConfigResource, DoneCommand, Partition,
+    AccessRecord, Balancing, BrokerRegistration, Cause, ConfigResource, DoneCommand, MirrorRecord,
+    Partition,
 };
 use crate::types::{BrokerEpoch, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName};
 
@@ -92,6 +93,8 @@ pub enum MetadataRecord {
     Access(AccessRecord),
     /// How far the cluster is with balancing and healing itself: its whole new state.
     Balancing(Arc<Balancing>),
+    /// A mirror or a mirrored topic has changed. Written only while `ottla.mirror.version` is on.
+    Mirror(MirrorRecord),
 }
 
 impl MetadataRecord {
@@ -115,6 +118,7 @@ impl MetadataRecord {
             | Self::CommandDone(_) => OLDEST_METADATA_LEVEL,
             Self::Access(_) => ACCESS_IS_STORED,
             Self::Balancing(_) => BALANCE_IS_STORED,
+            Self::Mirror(_) => MIRRORS_NEED,
         }
     }
 

@@ -51,6 +51,7 @@ impl Image {
         if *self.balancing != Balancing::default() {
             records.push(MetadataRecord::Balancing(Arc::clone(&self.balancing)));
         }
+        records.extend(self.mirrors.to_records().map(MetadataRecord::Mirror));
         records.extend(self.done_commands.iter().cloned().map(MetadataRecord::CommandDone));
         records
     }

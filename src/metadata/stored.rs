@@ -16,7 +16,7 @@ use crate::metadata::{
     AccessRecord, BrokerRegistration, Cause, ConfigResource, DoneCommand, Endpoint, FeatureRange,
     LeaderRecoveryState, MetadataRecord, Partition, SecurityProtocol,
 };
-use crate::metadata::{stored_access, stored_balancing};
+use crate::metadata::{stored_access, stored_balancing, stored_mirror};
 use crate::protocol::own::describe_timeline::TimelineEvent;
 use crate::protocol::{EncodeError, Message, Reader, Writer};
 use crate::types::{
@@ -47,6 +47,7 @@ impl MetadataRecord {
             Self::Access(AccessRecord::Token { .. }) => 14,
             Self::Access(AccessRecord::Notice(_)) => 15,
             Self::Balancing(_) => 16,
+            Self::Mirror(record) => stored_mirror::type_id(record),
         }
     }
 
@@ -114,6 +115,7 @@ impl MetadataRecord {
             }
             Self::Access(record) => stored_access::store(record, w),
             Self::Balancing(balancing) => stored_balancing::store(balancing, w),
+            Self::Mirror(record) => stored_mirror::store(record, w),
         }?;
         Ok(writer.into_bytes())
     }
@@ -129,7 +131,7 @@ impl MetadataRecord {
             return Err(RecordError::UnknownFrame(frame));
         }
         let kind = reader.unsigned_varint()?;
-        if !(1..=16).contains(&kind) {
+        if !(1..=22).contains(&kind) {
             return Err(RecordError::UnknownType(kind));
         }
         let version = reader.unsigned_varint()?;
@@ -203,6 +205,7 @@ fn read_body(kind: u32, r: &mut Reader) -> Result<MetadataRecord, RecordError> {
         }
         11..=15 => MetadataRecord::Access(stored_access::load(kind, r)?),
         16 => MetadataRecord::Balancing(Arc::new(stored_balancing::load(r)?)),
+        17..=22 => MetadataRecord::Mirror(stored_mirror::load(kind, r)?),
         other => return Err(RecordError::UnknownType(other)),
     })
 }

@@ -27,8 +27,8 @@ pub fn validate(name: &str) -> Result<(), String> {
 
 /// True if both names give the same metric name: they differ only in `.` and `_`.
 pub fn collide(one: &str, other: &str) -> bool {
-    let unified = |name: &str| name.replace('.', "_");
-    unified(one) == unified(other)
+    let unified = |byte: u8| if byte == b'.' { b'_' } else { byte };
+    one.len() == other.len() && one.bytes().map(unified).eq(other.bytes().map(unified))
 }
 
 /// True if the name can collide with another.

@@ -74,6 +74,16 @@ fn by_line(bytes: &[u8], begins_at: usize) -> Result<String, NotText> {
     Ok(text)
 }
 
+/// Lists up to `most` names, and says how many more there are.
+pub fn first_of(names: impl IntoIterator<Item = impl ToString>, most: usize) -> String {
+    let mut names = names.into_iter();
+    let shown: Vec<String> = names.by_ref().take(most).map(|name| name.to_string()).collect();
+    match names.count() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
 /// Makes text that people or clients chose safe to print to a terminal. Characters that would move
 /// the cursor, change colours, begin a line or turn the direction of writing become U+FFFD.
 pub fn printable(text: &str) -> Cow<'_, str> {

@@ -1,6 +1,7 @@
 //! Words for what comes along. Pure.
 
 use crate::metadata::Image;
+use crate::types::text::first_of;
 
 /// The most names in one sentence.
 const MOST_NAMES: usize = 5;
@@ -19,11 +20,11 @@ pub(super) fn of_metadata(image: &Image) -> String {
     text
 }
 
-pub(super) fn count(number: usize, noun: &str) -> String {
+pub(crate) fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
-pub(super) fn size(bytes: u64) -> String {
+pub(crate) fn size(bytes: u64) -> String {
     let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
     match units.into_iter().find(|(shift, _)| bytes >> shift > 0) {
         Some((shift, unit)) => {
@@ -36,9 +37,5 @@ pub(super) fn size(bytes: u64) -> String {
 
 /// Returns the first few names, and the number of the others.
 pub(crate) fn some_of(names: &[String]) -> String {
-    let (shown, others) = names.split_at(names.len().min(MOST_NAMES));
-    match others.len() {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
-    }
+    first_of(names, MOST_NAMES)
 }

@@ -384,6 +384,21 @@ async fn api_versions_up_to_3_has_no_feature_whose_lowest_level_is_0() {
     }
 }
 
+#[test]
+fn api_versions_shows_the_feature_of_mirrors_only_once_it_is_on() {
+    let name = crate::metadata::features::MIRROR_VERSION;
+    let shown = |image| {
+        let metadata = Arc::new(Still(image));
+        let (served, node_id, old) = (Vec::new(), NodeId(1), Box::new(|| None));
+        let response = ApiVersions { served, node_id, metadata, old }.response(4);
+        let is_supported = response.supported_features.iter().any(|it| it.name.as_str() == name);
+        (is_supported, response.finalized_features.iter().any(|it| it.name.as_str() == name))
+    };
+    let mut mirroring = image(&[]);
+    Arc::make_mut(&mut mirroring).features.insert(name.to_owned(), 1);
+    assert_eq!([image(&[]), mirroring].map(shown), [(false, false), (true, true)]);
+}
+
 #[tokio::test]
 async fn a_closed_gate_keeps_requests_until_it_opens() {
     let still = || Arc::new(Still(image(&[])));

@@ -10,6 +10,7 @@ use crate::broker::to_kafka::report::{Report, ReportedMetadata};
 use crate::kraft::{self, Position, Snapshot, SnapshotOptions, Voter, VoterEndpoint};
 use crate::metadata::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::metadata::{BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord};
+use crate::types::text::first_of;
 use crate::types::{LeaderEpoch, NodeId, Offset, TimestampMs};
 
 /// The distance of the snapshot from the greatest known epoch and offset.
@@ -61,6 +62,7 @@ pub(super) fn agree(reports: &[Report], options: &Options) -> Result<Agreement, 
     if image.cluster_id.is_none() {
         return Err(ToKafkaError::NoMetadata);
     }
+    check_promoted(&image)?;
     let mut notes = check_members(&reports, metadata, &image, &options.without)?;
     let mut records = choose_leaders(&image, &reports, &mut notes)?;
     records.extend(image.brokers.values().map(|broker| fenced(broker, &reports)));
@@ -89,6 +91,13 @@ pub(super) fn agree(reports: &[Report], options: &Options) -> Result<Agreement, 
         notes,
     };
     Ok(Agreement { image, snapshot, outcome })
+}
+
+/// Checks that no topic is still mirrored.
+pub(super) fn check_promoted(image: &Image) -> Result<(), ToKafkaError> {
+    let mirrored = image.topics.values().filter(|topic| image.mirrors.is_read_only(topic.id));
+    let names = first_of(mirrored.map(|topic| &topic.name), 10);
+    if names.is_empty() { Ok(()) } else { Err(ToKafkaError::Mirrored(names)) }
 }
 
 fn checksum(reports: &[&Report]) -> u32 {

@@ -84,6 +84,11 @@ pub enum ToKafkaError {
          name it again or, if that disk is lost, start Ottla once without it"
     )]
     DirectoryMissing { log: TopicPartition, node: NodeId, directory: DirectoryId },
+    #[error(
+        "Kafka would let producers write to these mirrored topics: {0}. Start Ottla again, after \
+         --cancel on the nodes that are prepared, and run `ottla mirror promote` or delete the topics"
+    )]
+    Mirrored(String),
     #[error(transparent)]
     Snapshot(#[from] KraftError),
     #[error(transparent)]

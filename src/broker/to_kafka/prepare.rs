@@ -11,6 +11,7 @@ use crate::broker::config::BrokerConfig;
 use crate::broker::start::directories::open_one;
 use crate::broker::start::seams::Seams;
 use crate::broker::takeover::{self, Owner, Stage};
+use crate::broker::to_kafka::agreement::check_promoted;
 use crate::broker::to_kafka::error::ToKafkaError;
 use crate::broker::to_kafka::progress::{self, Progress, REPORT};
 use crate::broker::to_kafka::report::{Report, ReportedDirectory, ReportedMetadata};
@@ -18,7 +19,8 @@ use crate::controller::stopped::StoppedMetadata;
 use crate::controller::{Environment, MemberNode};
 use crate::kraft::{self, METADATA_FOLDER};
 use crate::log::to_kafka::{Barrier, Staging};
-use crate::log::{LogDirectory, MetaProperties, StorageError, settle_moves};
+use crate::log::{LogDirectory, MetaProperties, Mirrored, StorageError, settle_moves};
+use crate::metadata::Mirrors;
 use crate::storage::{DirLock, Disk, OpenMode};
 use crate::types::{LeaderEpoch, Offset};
 
@@ -130,6 +132,8 @@ async fn open_and_stage(
         return Err(ToKafkaError::TwoClusters(node, cluster_id, node, other));
     }
     let metadata = StoppedMetadata::read(first, &environment(seams)).await?;
+    let image = metadata.as_ref().map(|metadata| Arc::clone(&metadata.image)).unwrap_or_default();
+    check_promoted(&image)?;
     let metadata = metadata.map(ReportedMetadata::of).transpose();
     let minimum = config.topic_defaults.get("min.insync.replicas");
     let address = config.controller_address.clone();
@@ -138,7 +142,7 @@ async fn open_and_stage(
         cluster_id,
         written_ms: seams.clock.wall().0,
         metadata: metadata.map_err(|reason| ToKafkaError::BadReport { node, reason })?,
-        directories: stage(config, opened)?,
+        directories: stage(config, opened, &image.mirrors)?,
         controller_listener: config.listeners.controller.clone(),
         controller: address.map(|it| MemberNode { node_id: node, host: it.host, port: it.port }),
         has_dynamic_quorum: !config.bootstrap_servers.is_empty(),
@@ -147,7 +151,11 @@ async fn open_and_stage(
     })
 }
 
-fn stage(config: &BrokerConfig, opened: &[Opened]) -> Result<Vec<ReportedDirectory>, ToKafkaError> {
+fn stage(
+    config: &BrokerConfig,
+    opened: &[Opened],
+    mirrors: &Mirrors,
+) -> Result<Vec<ReportedDirectory>, ToKafkaError> {
     let all: Vec<_> = opened.iter().map(|(_, directory)| Arc::clone(directory)).collect();
     settle_moves(&all)?;
     let mut names = BTreeSet::new();
@@ -155,6 +163,10 @@ fn stage(config: &BrokerConfig, opened: &[Opened]) -> Result<Vec<ReportedDirecto
         if !names.insert(log.topic_partition().clone()) {
             let log = log.topic_partition().clone();
             return Err(ToKafkaError::TwoLogs { node: config.node_id, log });
+        }
+        // Kafka gets the state of this cluster's producers, and none of a source's (rule `promotion`).
+        if let Some(end) = mirrors.mirrored_end(log.topic_id(), log.topic_partition().partition) {
+            log.set_mirrored_blocking(Mirrored::Below(end))?;
         }
     }
     let mut reported = Vec::new();

@@ -2,6 +2,7 @@
 //! a file: a line with a checksum, then JSON.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::MemberNode;
 use crate::controller::stopped::StoppedMetadata;
 use crate::log::to_kafka::LogEnd;
-use crate::metadata::{Image, MetadataRecord};
+use crate::metadata::{Image, MetadataRecord, MirrorRecord};
 use crate::types::{BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset};
 
 const HEADING: &str = "ottla storage to-kafka, report of version 1";
@@ -93,10 +94,21 @@ impl Report {
     }
 }
 
+/// People copy reports between machines, and Kafka has no use for the passwords of mirrors.
+fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
+    if let MetadataRecord::Mirror(MirrorRecord::Source(mirror)) = &mut record {
+        let connection = &mut Arc::make_mut(mirror).connection;
+        connection.properties.clear();
+        connection.files.clear();
+    }
+    record
+}
+
 impl ReportedMetadata {
     pub fn of(metadata: StoppedMetadata) -> Result<ReportedMetadata, String> {
         let encode = |record: &MetadataRecord| record.encode().map(|bytes| STANDARD.encode(bytes));
-        let records: Result<Vec<_>, _> = metadata.image.to_records().iter().map(encode).collect();
+        let records = metadata.image.to_records().into_iter().map(without_secrets);
+        let records: Result<Vec<_>, _> = records.map(|record| encode(&record)).collect();
         Ok(ReportedMetadata {
             term: metadata.term,
             index: metadata.index,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::agreement::agree;
+use super::agreement::{Agreement, agree};
 use super::report::{ReportedDirectory, ReportedMetadata};
 use super::*;
 use crate::broker::tests::world::{self, CONFIG, Node};
@@ -17,7 +17,10 @@ use crate::controller::stopped::StoppedMetadata;
 use crate::kraft::{self, KafkaMetadata, Position};
 use crate::log::MetaProperties;
 use crate::log::to_kafka::LogEnd;
-use crate::metadata::{Cause, Image, MetadataRecord, Partition};
+use crate::metadata::features::MIRROR_VERSION;
+use crate::metadata::{
+    Cause, Image, MetadataRecord, Mirror, MirrorRecord, NamePatterns, Partition, SourceConnection,
+};
 use crate::storage::{Disk, MemoryDisk};
 use crate::types::{
     BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, ProducerId, TopicPartition,
@@ -105,6 +108,43 @@ fn read(name: &str, bytes: &Bytes) -> KafkaMetadata {
 fn kafkas_view(reports: &[Report], options: &Options) -> KafkaMetadata {
     let snapshot = agree(reports, options).unwrap().snapshot;
     read(&snapshot.file_name, &snapshot.bytes)
+}
+
+#[test]
+fn mirrored_topics_go_to_kafka_only_once_promoted_and_without_their_mirror() {
+    let connection = SourceConnection {
+        bootstrap_servers: "old:9092".to_owned(),
+        properties: [("ssl.key.password".to_owned(), "secret".to_owned())].into(),
+        files: [("key.pem".to_owned(), vec![7])].into(),
+    };
+    let (topics, groups) = (NamePatterns::default(), NamePatterns::default());
+    let source =
+        Mirror { cluster_id: "old".into(), connection, topics, groups, replication_factor: None };
+    let (topic_id, mut image) = (world::topic_id(0), image(&[1, 2, 3], &[]));
+    image.features.insert(MIRROR_VERSION.to_owned(), 1);
+    let mut reports_after = |record| {
+        image.apply(&MetadataRecord::Mirror(record)).unwrap();
+        [1, 2, 3].map(|node| report(node, &image, (5, 10), true))
+    };
+    let reports = reports_after(MirrorRecord::Source(Arc::new(source)));
+    let reported = reports[0].metadata.as_ref().unwrap().image().unwrap();
+    let connection = &reported.mirrors.sources["old"].connection;
+    assert!(connection.properties.is_empty() && connection.files.is_empty());
+    let reports = reports_after(MirrorRecord::Topic {
+        topic_id,
+        source_cluster_id: "old".into(),
+        source_topic: "orders".into(),
+        source_topic_id: None,
+    });
+    let refusal = agree(&reports, &Options::default()).err().unwrap().to_string();
+    assert!(refusal.contains("mirrored topics: orders. Start Ottla again"), "{refusal}");
+    let reports =
+        reports_after(MirrorRecord::Promoted { topics: vec![(topic_id, vec![Offset(4)])] });
+    let Agreement { snapshot, outcome, .. } = agree(&reports, &Options::default()).unwrap();
+    assert!(outcome.notes.iter().any(|note| note.ends_with("copied (from cluster old).")));
+    assert!(!snapshot.bytes.windows(6).any(|bytes| bytes == b"ottla."));
+    let kafkas = read(&snapshot.file_name, &snapshot.bytes).image;
+    assert!(kafkas.next_producer_id.0 >= 1 << 40, "Kafka must not give out the source's ids");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::controller::machine::mirror_command::AlterMirrors;
 use crate::metadata::{
     AccessRecord, Cause, ConfigResource, Endpoint, FeatureRange, LeaderRecoveryState,
 };
@@ -160,6 +161,8 @@ pub enum Command {
     /// A step of a cluster that balances or heals itself. Since version 6 of the RPC between nodes. Answer:
     /// [`super::Reply::ReassignedPartitions`] for moves, else [`super::Reply::Done`].
     Balance(BalanceStep),
+    /// Change mirrors and their topics. Since version 7 of the RPC between nodes. Answer: Done.
+    AlterMirrors(AlterMirrors),
 }
 
 /// The new replicas of a partition.

@@ -4,6 +4,9 @@ use crate::controller::machine::reply::Reply;
 use crate::controller::machine::situation::Note;
 use crate::metadata::MetadataRecord;
 
+/// See [`Decision::groups`].
+pub(super) type Groups = Vec<Vec<MetadataRecord>>;
+
 /// The consequences of one command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decision {

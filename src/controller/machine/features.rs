@@ -5,9 +5,11 @@ use crate::controller::machine::draft::Draft;
 use crate::controller::machine::{
     ControllerRefusal, Decision, FeatureUpdate, FeatureUpdateKind, Reply, Situation,
 };
-use crate::metadata::features::{self, METADATA_VERSION, level_name, range};
-use crate::metadata::{FeatureRange, MetadataRecord};
-use crate::types::ErrorCode;
+use crate::metadata::features::{
+    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, level_name, range,
+};
+use crate::metadata::{FeatureRange, Image, MetadataRecord};
+use crate::types::{BrokerEpoch, ErrorCode, NodeId};
 
 /// Sets levels, all or none, as Kafka does.
 pub(super) fn update(
@@ -16,9 +18,11 @@ pub(super) fn update(
     validate_only: bool,
 ) -> Decision {
     let mut draft = Draft::default();
-    for update in updates {
-        let level = situation.image.feature_level(&update.name);
-        if let Err(reason) = check(situation, &update, level) {
+    let image = situation.image;
+    for update in &updates {
+        let level = image.feature_level(&update.name);
+        let checked = check_mirrors(image, update, &updates);
+        if let Err(reason) = checked.and_then(|()| check(situation, update, level)) {
             let message = format!(
                 "The update failed for all features since the following feature had an error: {reason}"
             );
@@ -26,7 +30,12 @@ pub(super) fn update(
             return Draft::default().reply(Reply::Refused(refusal));
         }
         if update.level != level && !validate_only {
-            draft.push(MetadataRecord::Feature { name: update.name, level: update.level });
+            if update.name == MIRROR_VERSION && !image.mirrors.topics.is_empty() {
+                let (node_id, broker_epoch) = (NodeId::NONE, BrokerEpoch::NONE);
+                let next_producer_id = image.next_producer_id_without_mirrors();
+                draft.push(MetadataRecord::ProducerIds { node_id, broker_epoch, next_producer_id });
+            }
+            draft.push(MetadataRecord::Feature { name: update.name.clone(), level: update.level });
         }
     }
     draft.reply(Reply::Done)
@@ -53,25 +62,21 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
     if *level == now {
         return Ok(());
     }
-    for broker in situation.image.brokers.values() {
-        if let Some(why) = lacks(&broker.features, name, *level) {
-            return invalid(format!("Broker {} {why}: {MEND}", broker.node_id));
-        }
-    }
-    for (member, known) in &situation.liveness.members {
-        let Some(known) = known else {
-            return invalid(format!(
-                "Controller {member} has not answered yet, so it is not known what it supports: start it first"
-            ));
-        };
-        if let Some(why) = lacks(known, name, *level) {
-            return invalid(format!("Controller {member} {why}: {MEND}"));
-        }
+    if let Some(why) = lacking_node(situation, name, *level) {
+        return invalid(why);
     }
     if *level > now {
         return Ok(());
     }
-    let lost = if name == METADATA_VERSION { situation.image.lost_at(*level) } else { None };
+    let lost = match name.as_str() {
+        METADATA_VERSION => situation.image.lost_at(*level),
+        MIRROR_VERSION if !situation.image.mirrors.topics.is_empty() => Some(
+            "where the mirrored records of promoted topics end, which tells this cluster's producers \
+             from the source's"
+                .to_owned(),
+        ),
+        _ => None,
+    };
     match (kind, lost) {
         (FeatureUpdateKind::Upgrade, _) => invalid(
             "Can't downgrade the version of this feature without setting the upgrade type to either safe or \
@@ -85,6 +90,52 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
         )),
         (FeatureUpdateKind::SafeDowngrade | FeatureUpdateKind::UnsafeDowngrade, _) => Ok(()),
     }
+}
+
+/// Refuses what would leave mirrors without their feature, or that without its metadata level. No kind of
+/// downgrade allows it: topics would become writable in the middle of their source's records.
+fn check_mirrors(
+    image: &Image,
+    update: &FeatureUpdate,
+    all: &[FeatureUpdate],
+) -> Result<(), String> {
+    let wanted = |name: &str| {
+        let last = all.iter().rfind(|it| it.name == name && it.level != image.feature_level(name));
+        last.map_or_else(|| image.feature_level(name), |it| it.level)
+    };
+    let FeatureUpdate { name, level, .. } = update;
+    let why = if name == MIRROR_VERSION && *level == 0 && !image.mirrors.sources.is_empty() {
+        "The cluster has mirrors: end them with `ottla mirror stop` first.".to_owned()
+    } else if (name == MIRROR_VERSION || name == METADATA_VERSION)
+        && wanted(MIRROR_VERSION) > 0
+        && wanted(METADATA_VERSION) < MIRRORS_NEED
+    {
+        let needed = level_name(METADATA_VERSION, MIRRORS_NEED);
+        format!("Below {METADATA_VERSION} {needed}, {MIRROR_VERSION} must be disabled.")
+    } else {
+        return Ok(());
+    };
+    Err(format!("Invalid update version {level} for feature {name}. {why}"))
+}
+
+/// Names the first node that may not support the level, and the mend.
+pub(super) fn lacking_node(situation: &Situation<'_>, name: &str, level: i16) -> Option<String> {
+    for broker in situation.image.brokers.values() {
+        if let Some(why) = lacks(&broker.features, name, level) {
+            return Some(format!("Broker {} {why}: {MEND}", broker.node_id));
+        }
+    }
+    for (member, known) in &situation.liveness.members {
+        let Some(known) = known else {
+            return Some(format!(
+                "Controller {member} has not answered yet, so it is not known what it supports: start it first"
+            ));
+        };
+        if let Some(why) = lacks(known, name, level) {
+            return Some(format!("Controller {member} {why}: {MEND}"));
+        }
+    }
+    None
 }
 
 const MEND: &str = "start it with a release that does";

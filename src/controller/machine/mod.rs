@@ -1,7 +1,7 @@
 //! The controller's decisions. They are pure functions: image, liveness, time and a seed in;
 //! records, notes and a reply out. Nothing changes until the records are committed and applied.
 //!
-//! - `command`, `reply`: requests to the controller and its answers, as sent between nodes
+//! - `command`, `mirror_command`, `reply`: requests to the controller and its answers, as sent between nodes
 //! - `situation`: the whole input of a decision besides the command
 //! - `brokers`, `fencing`: a broker's registration, life, death and shutdown (rules `unclean` and
 //!   `incarnations`)
@@ -12,6 +12,7 @@
 //!   replicas are
 //! - `reassign`: replicas move to other brokers; [`balancing`]: the cluster does so by itself
 //! - `directories`: failed, full and cordoned data directories, and where replicas really lie (KIP-858)
+//! - `mirrors`: mirrors of other clusters, and the promotion of their topics
 //! - `features`: the feature levels of the cluster
 //! - `once`: clients' commands are carried out once, however often they are sent
 //! - `elect_leaders`: elections on request, and the return of preferred leaders
@@ -33,6 +34,8 @@ mod elect_leaders;
 mod features;
 mod fencing;
 mod first_leaders;
+mod mirror_command;
+mod mirrors;
 mod once;
 mod reassign;
 mod replicas;
@@ -63,6 +66,7 @@ pub use command::{
 pub use decision::{Decision, MAX_PARTITION_CHANGES};
 pub use directories::is_dispensable;
 pub use first_leaders::awaited_brokers;
+pub use mirror_command::{AlterMirrors, FollowedTopic, NewMirroredTopic, SealedEnd};
 pub use once::decide_once;
 pub use reply::{
     AlteredConfig, AlteredPartition, ControllerRefusal, CreatedPartitions, CreatedTopic,
@@ -98,7 +102,7 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
         }
         Command::DeleteTopics { topics } => topics::delete(situation, topics),
         Command::CreatePartitions { topics, validate_only } => {
-            topics::grow(situation, topics, validate_only)
+            topics::grow(situation, topics, topics::Grower::Client, validate_only)
         }
         Command::ElectLeaders { election, partitions } => {
             elect_leaders::elect(situation, election, partitions)
@@ -131,6 +135,7 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
             directories::cordon(situation, node_id, broker_epoch, directories)
         }
         Command::Balance(step) => balancing::take(situation, step),
+        Command::AlterMirrors(change) => mirrors::alter(situation, change),
     }
 }
 

@@ -6,8 +6,8 @@
 use uuid::Uuid;
 
 use crate::controller::machine::{
-    AlterAccess, AlteredConfig, Command, ControllerRefusal, CreatedPartitions, CreatedTopic,
-    Decision, DeletedTopic, Reply, Situation, TopicRef, TopicSummary, decide,
+    AlterAccess, AlterMirrors, AlteredConfig, Command, ControllerRefusal, CreatedPartitions,
+    CreatedTopic, Decision, DeletedTopic, Reply, Situation, TopicRef, TopicSummary, decide,
 };
 use crate::metadata::{DoneCommand, MetadataRecord};
 use crate::types::{ErrorCode, TopicId};
@@ -38,6 +38,11 @@ impl Command {
             Command::AlterConfigs(request) => !request.validate_only,
             Command::DeleteTopics { .. }
             | Command::UnregisterBroker { .. }
+            | Command::AlterMirrors(
+                AlterMirrors::Start { validate_only: false, .. }
+                | AlterMirrors::Seal { .. }
+                | AlterMirrors::Stop { .. },
+            )
             | Command::AlterAccess(
                 AlterAccess::CreateAcls(_)
                 | AlterAccess::DeleteAcls(_)

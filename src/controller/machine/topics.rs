@@ -47,9 +47,18 @@ pub(super) fn delete(situation: &Situation<'_>, topics: Vec<TopicRef>) -> Decisi
     draft.reply(Reply::DeletedTopics(results))
 }
 
+/// Who asks for more partitions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Grower {
+    Client,
+    /// A mirror whose source has more.
+    Mirror,
+}
+
 pub(super) fn grow(
     situation: &Situation<'_>,
     topics: Vec<NewPartitions>,
+    grower: Grower,
     validate_only: bool,
 ) -> Decision {
     let mut draft = Draft::default();
@@ -63,7 +72,7 @@ pub(super) fn grow(
         let result = if counts[wanted.topic.as_str()] > 1 {
             Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
-            plan(situation, wanted, nth, &mut loads)
+            plan(situation, wanted, grower, nth, &mut loads)
         };
         let result = result.map(|(topic, partitions)| {
             let first = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
@@ -82,12 +91,21 @@ pub(super) fn grow(
 fn plan<'a>(
     situation: &Situation<'a>,
     wanted: &NewPartitions,
+    grower: Grower,
     nth: usize,
     loads: &mut DirectoryLoads<'_>,
 ) -> Result<(&'a Topic, Vec<Partition>), ControllerRefusal> {
     let Some(topic) = situation.image.topic(&wanted.topic) else {
         return Err(ControllerRefusal::from(ErrorCode::UnknownTopicOrPartition));
     };
+    if grower == Grower::Client && situation.image.mirrors.is_read_only(topic.id) {
+        let message = format!(
+            "Topic {} is mirrored, and has the partitions of its source: add them there, or run \
+             `ottla mirror promote` first.",
+            topic.name
+        );
+        return Err(ControllerRefusal::new(ErrorCode::PolicyViolation, message));
+    }
     let existing = topic.partitions.len();
     let added = i64::from(wanted.count) - i64::try_from(existing).unwrap_or(i64::MAX);
     if added <= 0 {

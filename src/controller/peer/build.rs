@@ -40,7 +40,11 @@ pub const VERSIONS: &[Version] = &[
                   change; the quorum tells each member's release; voters bear witness for brokers; clients' \
                   commands are carried out once",
     },
-    Version { number: TAKEOVER, release: None, brought: "a cluster begins with Kafka's metadata" },
+    Version {
+        number: TAKEOVER,
+        release: None,
+        brought: "a cluster begins with Kafka's metadata; mirrors",
+    },
 ];
 
 /// The only version of release 0.1.0, whose nodes say nothing about their build.
@@ -48,6 +52,9 @@ pub const FIRST: u16 = 5;
 
 /// The first version in which nodes tell each other of Kafka's metadata.
 pub const TAKEOVER: u16 = 7;
+
+/// The first version with commands about mirrors.
+pub const MIRRORS: u16 = 7;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

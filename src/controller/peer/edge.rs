@@ -4,7 +4,7 @@
 use std::io;
 
 use crate::controller::machine::Command;
-use crate::controller::peer::build::{FIRST, TAKEOVER};
+use crate::controller::peer::build::{FIRST, MIRRORS, TAKEOVER};
 use crate::controller::peer::frame::{self, frame};
 use crate::controller::peer::message::{PeerRequest, PeerResponse, Submission};
 use crate::controller::peer::version5;
@@ -58,6 +58,7 @@ fn since_command(submission: &Submission) -> u16 {
         | Command::ReassignPartitions { .. }
         | Command::CordonDirectories { .. }
         | Command::Balance(_) => 6,
+        Command::AlterMirrors(_) => MIRRORS,
     }
 }
 

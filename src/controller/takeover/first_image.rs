@@ -23,7 +23,7 @@ pub fn first_image(kafka: &Image, cluster_id: &str, offset: Offset) -> Result<Im
         MetadataRecord::ClusterFormed { cluster_id: cluster_id.to_owned() },
         MetadataRecord::TakenOver,
     ];
-    records.extend(features::supported().into_iter().map(|feature| {
+    records.extend(features::of_kafka().into_iter().map(|feature| {
         // Producers that run have chosen their protocol by this level. The others only add something.
         let level = match feature.name.as_str() {
             TRANSACTION_VERSION => kafka.feature_level(TRANSACTION_VERSION).min(feature.max),
@@ -64,7 +64,8 @@ fn carried_over(record: MetadataRecord) -> Option<MetadataRecord> {
         | MetadataRecord::BrokerRemoved { .. }
         | MetadataRecord::TopicRemoved { .. }
         | MetadataRecord::CommandDone(_)
-        | MetadataRecord::Balancing(_) => None,
+        | MetadataRecord::Balancing(_)
+        | MetadataRecord::Mirror(_) => None,
     }
 }
 

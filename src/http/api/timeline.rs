@@ -52,7 +52,8 @@ pub(super) struct EventView {
     /// The event's id. Ids rise with time.
     id: i64,
     at_ms: i64,
-    /// `controller`, `broker`, `topic`, `leader`, `isr` or `config`.
+    /// `controller`, `broker`, `topic`, `leader`, `isr`, `config`, `feature`, `access`, `replicas`,
+    /// `balance` or `mirror`.
     kind: &'static str,
     topic: Option<String>,
     partition: Option<i32>,

@@ -137,6 +137,11 @@ pub enum Fact {
         /// In words.
         change: String,
     },
+    /// A mirror or its topics changed, or a node has given notice of trouble with them.
+    Mirror {
+        /// In words. It begins with [`crate::metadata::timeline::MIRROR_NOTICE`].
+        change: String,
+    },
 }
 
 impl Fact {
@@ -154,7 +159,7 @@ impl Fact {
             | Self::Config { .. } => OLDEST_METADATA_LEVEL,
             Self::Feature { .. } => FEATURE_EVENTS_ARE_STORED,
             Self::Access { .. } => ACCESS_IS_STORED,
-            Self::Replicas { .. } | Self::Balance { .. } => BALANCE_IS_STORED,
+            Self::Replicas { .. } | Self::Balance { .. } | Self::Mirror { .. } => BALANCE_IS_STORED,
         }
     }
 }
@@ -220,6 +225,7 @@ impl Event {
             Fact::Access { .. } => "access",
             Fact::Replicas { .. } => "replicas",
             Fact::Balance { .. } => "balance",
+            Fact::Mirror { .. } => "mirror",
         }
     }
 
@@ -241,7 +247,8 @@ impl Event {
             | Fact::Config { .. }
             | Fact::Feature { .. }
             | Fact::Access { .. }
-            | Fact::Balance { .. } => None,
+            | Fact::Balance { .. }
+            | Fact::Mirror { .. } => None,
         }
     }
 

@@ -18,7 +18,7 @@ const ROOM_FOR_TOUCHED: usize = 1 << 20;
 /// partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Weight {
-    /// Events about controllers, brokers and features.
+    /// Events about controllers, brokers, features and mirrors.
     Cluster,
     /// Leaders that were lost, and their successors.
     Elections,
@@ -43,7 +43,8 @@ impl Weight {
             Fact::Controller { .. }
             | Fact::Broker { .. }
             | Fact::Feature { .. }
-            | Fact::Balance { .. } => Self::Cluster,
+            | Fact::Balance { .. }
+            | Fact::Mirror { .. } => Self::Cluster,
             Fact::Replicas { .. } => Self::Moves,
             Fact::Leaders { .. } => match event.cause {
                 Some(
@@ -89,6 +90,7 @@ enum Subject<'a> {
     Resource(&'a ConfigResource),
     Feature(&'a str),
     Access,
+    Mirrors,
     /// An event about many topics is a subject of its own.
     Many(i64),
 }
@@ -101,6 +103,7 @@ impl Event {
             Fact::Config { resource, .. } => Subject::Resource(resource),
             Fact::Feature { name, .. } => Subject::Feature(name),
             Fact::Access { .. } => Subject::Access,
+            Fact::Mirror { .. } => Subject::Mirrors,
             _ => self.topic().map_or(Subject::Many(self.id), Subject::Topic),
         }
     }

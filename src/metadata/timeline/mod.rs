@@ -2,7 +2,8 @@
 //! same on every node.
 //!
 //! - `event`: the facts of an event; `sentence`: the same in words, and `access` for who may do what
-//! - `balance`: what the cluster does to balance and heal itself; `voters`: changes of the quorum
+//! - `balance`: what the cluster does to balance and heal itself; `voters`: changes of the quorum;
+//!   `mirror`: changes of mirrors
 //! - `observe`: finds the events in an entry's records; `burst`: joins the many like changes of one
 //!   client
 //! - `keep`: drops old events
@@ -16,6 +17,7 @@ mod event;
 mod keep;
 #[cfg(test)]
 mod kept_tests;
+mod mirror;
 mod observe;
 mod query;
 #[cfg(test)]
@@ -33,6 +35,7 @@ use serde::{Deserialize, Serialize};
 
 pub use burst::{Burst, InBurst};
 pub use event::{BrokerChange, Event, Fact, Touched, Whose};
+pub use mirror::MIRROR_NOTICE;
 pub(super) use observe::Observed;
 pub use query::{Existence, TimelinePage, TimelineQuery};
 pub use voters::{Voters, lost_vote, voter_changes};

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::metadata::features::METADATA_VERSION;
-use crate::metadata::timeline::{BrokerChange, FEW, Fact, Touched, Whose, access, balance};
+use crate::metadata::timeline::{
+    BrokerChange, FEW, Fact, MIRROR_NOTICE, Touched, Whose, access, balance, mirror,
+};
 use crate::metadata::{
-    BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord, Partition, Topic,
-    is_sensitive,
+    AccessRecord, BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord, MirrorRecord,
+    Partition, Topic, is_sensitive,
 };
 use crate::types::text::printable;
 use crate::types::{LeaderEpoch, NodeId, PartitionId, TopicId, TopicName, TopicPartition};
@@ -17,6 +19,9 @@ const FEW_IN_TOPIC: usize = 3;
 
 /// The longest name or value that is kept, in characters; the rest is cut off.
 const LONGEST_TEXT: usize = 200;
+
+/// The same for sentences about mirrors, which have a cause and a mend.
+const LONGEST_OF_MIRROR: usize = 600;
 
 /// The text in the place of a secret value.
 const HIDDEN: &str = "(hidden)";
@@ -36,6 +41,8 @@ pub(in crate::metadata) struct Observed {
     facts: Vec<(Option<Cause>, Fact)>,
     /// The growth of topics that are new or get partitions.
     grown: BTreeMap<TopicId, Growth>,
+    /// The new mirrored topics, by source.
+    mirrored: BTreeMap<String, BTreeSet<TopicName>>,
     leaders: BTreeMap<Cause, Vec<Moved>>,
     isrs: BTreeMap<Cause, Vec<Moved>>,
 }
@@ -110,6 +117,18 @@ impl Observed {
             | MetadataRecord::CommandDone(_) => {}
             MetadataRecord::Balancing(balancing) => {
                 self.facts.extend(balance::facts(image, balancing));
+            }
+            MetadataRecord::Mirror(MirrorRecord::Topic { topic_id, source_cluster_id, .. }) => {
+                let names = self.mirrored.entry(source_cluster_id.clone()).or_default();
+                names.extend(image.topic_name(*topic_id).cloned());
+            }
+            MetadataRecord::Mirror(record) => {
+                self.facts.extend(mirror::change(image, record).as_deref().map(about_mirror));
+            }
+            MetadataRecord::Access(AccessRecord::Notice(text))
+                if text.starts_with(MIRROR_NOTICE) =>
+            {
+                self.facts.push(about_mirror(text));
             }
             MetadataRecord::Access(record) => {
                 if let Some(change) = access::change(&image.access, record) {
@@ -196,6 +215,9 @@ impl Observed {
             };
             news.push(plain((None, fact)));
         }
+        for (source, names) in &self.mirrored {
+            news.push(plain(about_mirror(&mirror::new_topics(source, names))));
+        }
         for (cause, moved) in self.leaders {
             news.extend(gathered(moved).into_iter().map(|(whose, sum, touched)| {
                 let epochs = matches!(whose, Whose::Partition(_)).then_some(sum.epochs);
@@ -212,6 +234,10 @@ impl Observed {
         }
         news
     }
+}
+
+fn about_mirror(change: &str) -> (Option<Cause>, Fact) {
+    (None, Fact::Mirror { change: shortened_to(change, LONGEST_OF_MIRROR) })
 }
 
 fn broker_change(
@@ -301,9 +327,13 @@ fn named_shortly(resource: &ConfigResource) -> ConfigResource {
     }
 }
 
-/// Shortens text that clients choose and removes control characters, as it is printed to terminals.
 fn shortened(text: &str) -> String {
-    let is_long = text.chars().nth(LONGEST_TEXT).is_some();
-    let shown: String = text.chars().take(LONGEST_TEXT).chain(is_long.then_some('…')).collect();
+    shortened_to(text, LONGEST_TEXT)
+}
+
+/// Shortens text that clients choose and removes control characters, as it is printed to terminals.
+fn shortened_to(text: &str, longest: usize) -> String {
+    let is_long = text.chars().nth(longest).is_some();
+    let shown: String = text.chars().take(longest).chain(is_long.then_some('…')).collect();
     printable(&shown).into_owned()
 }

@@ -154,7 +154,8 @@ impl Image {
                 | Fact::Broker { .. }
                 | Fact::Feature { .. }
                 | Fact::Access { .. }
-                | Fact::Balance { .. } => continue,
+                | Fact::Balance { .. }
+                | Fact::Mirror { .. } => continue,
             };
             for partition in those {
                 let Some(state) = topic.partition(partition) else { continue };

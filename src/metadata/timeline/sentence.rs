@@ -94,7 +94,9 @@ impl Event {
                 };
                 write!(f, "cluster: {name} {} → {}", shown(*from), shown(*to))
             }
-            Fact::Access { change } | Fact::Balance { change } => f.write_str(change),
+            Fact::Access { change } | Fact::Balance { change } | Fact::Mirror { change } => {
+                f.write_str(change)
+            }
             Fact::Replicas { partition, from, to, replicas } => {
                 write!(f, "{partition}: ")?;
                 match (&from[..], &to[..]) {

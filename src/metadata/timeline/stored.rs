@@ -1,6 +1,8 @@
 //! The flat form of events, which snapshots and the protocol share.
 
-use crate::metadata::timeline::{BrokerChange, Burst, Event, Fact, InBurst, Touched, Whose};
+use crate::metadata::timeline::{
+    BrokerChange, Burst, Event, Fact, InBurst, MIRROR_NOTICE, Touched, Whose,
+};
 use crate::metadata::{Cause, ConfigResource};
 use crate::protocol::Str;
 use crate::protocol::own::describe_timeline::{TimelineEvent, ToldBurst, TouchedPartition};
@@ -139,7 +141,8 @@ impl Event {
                 (facts.from_nodes, facts.to_nodes) = (numbers(from), numbers(to));
                 facts.isr = numbers(replicas);
             }
-            Fact::Balance { change } => {
+            // A cluster may go back to 0.2.0 after its move, with these events in its snapshot.
+            Fact::Balance { change } | Fact::Mirror { change } => {
                 facts.kind = BALANCE;
                 facts.to_value = Some(text(change));
             }
@@ -253,7 +256,10 @@ fn fact(facts: TimelineEvent) -> Option<Fact> {
             to: nodes(&facts.to_nodes),
             replicas: nodes(&facts.isr),
         },
-        BALANCE => Fact::Balance { change: facts.to_value?.as_str().to_owned() },
+        BALANCE => match facts.to_value?.as_str().to_owned() {
+            change if change.starts_with(MIRROR_NOTICE) => Fact::Mirror { change },
+            change => Fact::Balance { change },
+        },
         code => {
             let (node_id, change) = (NodeId(facts.node_id), BrokerChange::from_code(code)?);
             Fact::Broker { node_id, change }

@@ -220,13 +220,13 @@ pub const BUGS: &[Bug] = &[
         edits: &[
             (
                 "src/controller/machine/features.rs",
-                "        if let Some(why) = lacks(&broker.features, name, *level) {",
-                "        if let Some(why) = lacks(&broker.features, name, *level).filter(|_| !PLANTED) {",
+                "        if let Some(why) = lacks(&broker.features, name, level) {",
+                "        if let Some(why) = lacks(&broker.features, name, level).filter(|_| !PLANTED) {",
             ),
             (
                 "src/controller/machine/features.rs",
-                "        if let Some(why) = lacks(known, name, *level) {",
-                "        if let Some(why) = lacks(known, name, *level).filter(|_| !PLANTED) {",
+                "        if let Some(why) = lacks(known, name, level) {",
+                "        if let Some(why) = lacks(known, name, level).filter(|_| !PLANTED) {",
             ),
         ],
     },

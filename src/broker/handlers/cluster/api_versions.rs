@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::metadata::MetadataSource;
-use crate::metadata::features::supported;
+use crate::metadata::features::{MIRROR_VERSION, supported};
 use crate::net::server::ClientSoftware;
 use crate::protocol::ApiKey;
 use crate::protocol::messages::api_versions::{
@@ -91,8 +91,12 @@ impl ApiVersions {
             max_version_level: level,
             min_version_level: level,
         });
+        // Kafka's tests and people's scripts compare the list, so a feature of Ottla's own shows once it is on.
         let readable = supported()
             .into_iter()
+            .filter(|feature| {
+                feature.name != MIRROR_VERSION || image.feature_level(MIRROR_VERSION) > 0
+            })
             .filter(|feature| feature.min > 0 || version >= LOWEST_LEVEL_MAY_BE_0);
         let supported = readable.map(|feature| SupportedFeatureKey {
             name: feature.name.into(),

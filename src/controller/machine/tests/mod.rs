@@ -9,6 +9,7 @@
 //! - `directories`: data directories fail and come back; the placement of replicas
 //! - `reassign`: replicas move to other brokers; `balancing`: the cluster does so by itself
 //! - `features`: feature levels are raised and lowered
+//! - `mirrors`: mirrors and promotions
 //! - `access`: access rules; `tokens`: delegation tokens
 //! - `random`: seeded histories
 
@@ -20,6 +21,7 @@ mod configs;
 mod directories;
 mod features;
 mod first_leaders;
+mod mirrors;
 mod random;
 mod reassign;
 mod recovery;
@@ -276,6 +278,11 @@ fn commands_and_replies_round_trip_between_nodes() {
         Command::ElectLeaders { election: ElectionType::Preferred, partitions: None },
         Command::DeleteTopics { topics: names },
         Command::Tick,
+        Command::AlterMirrors(AlterMirrors::Start {
+            mirror: mirrors::mirror("old", &["*"]),
+            topics: vec![mirrors::topic("a", 1)],
+            validate_only: false,
+        }),
     ];
     for command in commands {
         let bytes = bincode::serialize(&command).unwrap();

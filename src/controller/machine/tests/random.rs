@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
 use crate::metadata::{
-    Cause, ConfigResource, LeaderRecoveryState, MetadataRecord, Topic, broker_delta,
+    Cause, ConfigResource, LeaderRecoveryState, MetadataRecord, MirrorPhase, Topic, broker_delta,
 };
 use crate::types::random::SeededRandom;
 use crate::types::{LeaderEpoch, Random, TopicId};
@@ -103,7 +103,7 @@ fn step(world: &mut World, dice: &Dice, onlooker: &mut Onlooker) {
     let node_id = NodeId(node);
     let registered = world.image.broker(node_id).map(|broker| broker.broker_epoch);
     let broker_epoch = registered.unwrap_or(BrokerEpoch::NONE);
-    let command = match dice.below(21) {
+    let command = match dice.below(24) {
         0..=2 => {
             let run = match dice.below(4) {
                 0 => PreviousRun::Unclean,
@@ -196,6 +196,7 @@ fn step(world: &mut World, dice: &Dice, onlooker: &mut Onlooker) {
         16 => configure(dice),
         18 => reassign(world, dice),
         19 => balance(world, dice),
+        21.. => Command::AlterMirrors(mirror(world, dice)),
         17 if dice.below(3) == 0 => {
             let all = [directory(node), second(node)].into_iter();
             let directories = all.filter(|_| dice.below(3) == 0).collect();
@@ -242,6 +243,41 @@ fn balance(world: &World, dice: &Dice) -> Command {
         }
     });
     Command::Balance(BalanceStep::Move(moves.collect()))
+}
+
+/// Changes one of two mirrors, sometimes too early or too late.
+fn mirror(world: &World, dice: &Dice) -> AlterMirrors {
+    let source_cluster_id = ["old", "other"][dice.below(2)].to_owned();
+    let name = ["a", "m", "n"][dice.below(3)];
+    let partitions = 1 + dice.below(3) as i32;
+    let new = vec![mirrors::topic(name, partitions)];
+    let mirrored = world.image.mirrors.topics.iter().filter(|_| dice.below(3) > 0);
+    let (some, phases): (Vec<TopicId>, Vec<_>) = mirrored.map(|(id, it)| (*id, &it.phase)).unzip();
+    let seal = phases.iter().find_map(|phase| match phase {
+        MirrorPhase::Sealing { seal, .. } => Some(*seal),
+        _ => None,
+    });
+    match (dice.below(8), seal) {
+        (0, _) => {
+            let mirror = mirrors::mirror(&source_cluster_id, &["*"]);
+            AlterMirrors::Start { mirror, topics: new, validate_only: false }
+        }
+        (1, _) => AlterMirrors::AddTopics { source_cluster_id, topics: new },
+        (2, _) => {
+            let min = Some((1 + dice.below(3)).to_string());
+            let configs = BTreeMap::from([("min.insync.replicas".to_owned(), min)]);
+            let followed =
+                |topic_id| FollowedTopic { topic_id, partitions, configs: configs.clone() };
+            AlterMirrors::Follow { topics: some.into_iter().map(followed).collect() }
+        }
+        (3, _) => AlterMirrors::Stop { source_cluster_id },
+        (4, Some(seal)) => AlterMirrors::Resume { seal, reason: "it moved".to_owned() },
+        (5 | 6, Some(seal)) => AlterMirrors::Promote { seal, ends: mirrors::ends(&world.image) },
+        _ => {
+            let (is_forced, is_last) = (dice.below(3) == 0, dice.below(3) == 0);
+            AlterMirrors::Seal { topics: some, is_forced, is_last }
+        }
+    }
 }
 
 /// Reports the directories of some of a broker's replicas, sometimes one that is not online.
@@ -325,7 +361,7 @@ fn alter(world: &World, dice: &Dice, sender: NodeId, epoch: BrokerEpoch) -> Comm
 
 #[test]
 fn random_histories_keep_every_invariant_and_replay_to_the_same_image() {
-    let mut causes = BTreeSet::new();
+    let (mut causes, mut types) = (BTreeSet::new(), BTreeSet::new());
     for seed in 0..60 {
         let dice = Dice(SeededRandom::new(seed));
         let mut world = World::of(3);
@@ -344,6 +380,7 @@ fn random_histories_keep_every_invariant_and_replay_to_the_same_image() {
             }
         }
         causes.append(&mut onlooker.causes);
+        types.extend(world.records.iter().map(MetadataRecord::type_id));
         let stored =
             |record: &MetadataRecord| MetadataRecord::decode(record.encode().unwrap()).unwrap();
         let folded: Vec<MetadataRecord> = world.records.iter().map(stored).collect();
@@ -355,6 +392,7 @@ fn random_histories_keep_every_invariant_and_replay_to_the_same_image() {
         folded[position..].iter().for_each(|record| image.apply(record).unwrap());
         same_facts(&image, &world.image, seed);
     }
+    assert!((17..=22).all(|of_mirrors| types.contains(&of_mirrors)), "{types:?}");
     let expected = [
         "Balanced",
         "ConfigChanged",
@@ -407,6 +445,11 @@ fn check_delta(old: &Image, new: &Image) {
             partition.is_replica(node) && !left.is_some_and(|left| left.is_replica(node))
         });
         assert_eq!(delta.removed.len(), gone.count());
+        for topic in new.topics.values() {
+            let is_here = topic.partitions.values().any(|partition| partition.is_replica(node));
+            let has_changed = old.mirrors.phase(topic.id) != new.mirrors.phase(topic.id);
+            assert_eq!(delta.mirrors_changed.contains(&topic.name), is_here && has_changed);
+        }
         let set = |image: &Image| {
             let of = |resource| image.config(&resource).cloned().unwrap_or_default();
             (of(ConfigResource::DefaultBroker), of(ConfigResource::Broker(node)))

@@ -1,0 +1,69 @@
+//! The changes of mirrors that brokers ask for.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::metadata::Mirror;
+use crate::types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicName};
+
+/// A change of mirrors. It is accepted or refused as a whole.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AlterMirrors {
+    /// Stores the mirror, or updates one that exists (see [`Mirror::updated_by`]), and creates the
+    /// topics that it does not have yet. The first one sets the feature.
+    Start {
+        mirror: Mirror,
+        topics: Vec<NewMirroredTopic>,
+        /// Changes nothing and only reports the result.
+        validate_only: bool,
+    },
+    /// Creates topics that appeared at the source. The mirror's patterns must still include them.
+    AddTopics { source_cluster_id: String, topics: Vec<NewMirroredTopic> },
+    /// Topics at the source have other settings or more partitions. Only those that are `Mirroring`
+    /// follow.
+    Follow { topics: Vec<FollowedTopic> },
+    /// Begins a promotion, or forces one that has begun. The topics of each source get a new seal.
+    Seal {
+        topics: Vec<TopicId>,
+        is_forced: bool,
+        /// True if the mirror takes no new topics once these are promoted.
+        is_last: bool,
+    },
+    /// Gives up a promotion that is not forced.
+    Resume { seal: u64, reason: String },
+    /// Promotes all topics that have this seal. It needs the end of each of their partitions.
+    Promote { seal: u64, ends: Vec<SealedEnd> },
+    /// Forgets a source and its secrets, once all its topics are promoted or deleted.
+    Stop { source_cluster_id: String },
+}
+
+/// A topic of the source, to be created here under the same name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewMirroredTopic {
+    pub name: TopicName,
+    /// None if the source is too old to tell.
+    pub source_topic_id: Option<TopicId>,
+    pub partitions: i32,
+    pub configs: BTreeMap<String, String>,
+}
+
+/// What a mirrored topic is to be like.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FollowedTopic {
+    pub topic_id: TopicId,
+    /// The total number. A lower one than the topic has changes nothing.
+    pub partitions: i32,
+    /// The keys to change; none removes the key.
+    pub configs: BTreeMap<String, Option<String>>,
+}
+
+/// A leader's report of where a sealed partition ends.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedEnd {
+    pub topic_id: TopicId,
+    pub partition: PartitionId,
+    /// The report counts only while this is the partition's epoch: another leader may have another end.
+    pub leader_epoch: LeaderEpoch,
+    pub end: Offset,
+}

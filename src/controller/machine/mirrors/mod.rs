@@ -1,0 +1,39 @@
+//! Mirrors of other clusters. Brokers have looked at the source before they ask; here only what depends
+//! on the metadata is checked. Commands may come late or twice, from a broker that no longer drives the
+//! mirrors.
+//!
+//! - `sources`: mirrors are started and stopped
+//! - `topics`: mirrored topics are created, and follow their source
+//! - `promotion`: they are sealed, and then promoted or resumed
+
+mod promotion;
+mod sources;
+mod topics;
+
+use crate::controller::machine::{AlterMirrors, Decision, Reply, Situation};
+
+pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision {
+    let image = situation.image;
+    let groups = match change {
+        AlterMirrors::Start { mirror, topics, validate_only } => {
+            let groups = sources::start(situation, mirror, &topics);
+            if validate_only { groups.map(|_| Vec::new()) } else { groups }
+        }
+        AlterMirrors::AddTopics { source_cluster_id, topics } => {
+            sources::add_topics(situation, &source_cluster_id, &topics)
+        }
+        AlterMirrors::Follow { topics } => topics::follow(situation, topics),
+        AlterMirrors::Seal { topics, is_forced, is_last } => {
+            promotion::seal(image, &topics, is_forced, is_last)
+        }
+        AlterMirrors::Resume { seal, reason } => promotion::resume(image, seal, &reason),
+        AlterMirrors::Promote { seal, ends } => promotion::promote(image, seal, &ends),
+        AlterMirrors::Stop { source_cluster_id } => sources::stop(image, source_cluster_id),
+    };
+    let (mut groups, reply) = match groups {
+        Ok(groups) => (groups, Reply::Done),
+        Err(refusal) => (Vec::new(), Reply::Refused(refusal)),
+    };
+    groups.retain(|group| !group.is_empty());
+    Decision { groups, notes: Vec::new(), reply }
+}

@@ -1,0 +1,347 @@
+//! Mirrors: the other clusters from which topics are copied with their offsets, and how far each such
+//! topic is on its way to being this cluster's own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+
+use crate::types::{Offset, PartitionId, TopicId, TopicName};
+
+/// All mirrors of a cluster. `Image::mirrors`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Mirrors {
+    /// By the source's cluster id.
+    pub sources: OrdMap<String, Arc<Mirror>>,
+    /// The topics that are mirrored, or were. An entry goes with its topic.
+    pub topics: OrdMap<TopicId, Arc<MirroredTopic>>,
+    /// The sealing topics with whose promotion their mirror ceases to take new topics.
+    last: OrdSet<TopicId>,
+}
+
+/// One source cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mirror {
+    /// The source's `cluster.id`.
+    pub cluster_id: String,
+    pub connection: SourceConnection,
+    /// The topics that are mirrored when they appear at the source. Empty once all are promoted.
+    pub topics: NamePatterns,
+    /// The groups whose offsets are copied.
+    pub groups: NamePatterns,
+    /// The replication factor of new topics; none for this cluster's default.
+    pub replication_factor: Option<i16>,
+}
+
+/// How brokers reach a source. It has secrets: `Debug` shows only the addresses.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceConnection {
+    /// `HOST:PORT,HOST:PORT`.
+    pub bootstrap_servers: String,
+    /// A client's settings, by Kafka's names.
+    pub properties: BTreeMap<String, String>,
+    /// The contents of the files that the settings name, by those names. Brokers open no file for a mirror.
+    pub files: BTreeMap<String, Vec<u8>>,
+}
+
+/// Names, in which `*` stands for any characters.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamePatterns {
+    pub included: BTreeSet<String>,
+    pub excluded: BTreeSet<String>,
+}
+
+/// A topic whose first records come from a source.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MirroredTopic {
+    /// The key in [`Mirrors::sources`]. A promoted topic outlives its source.
+    pub source_cluster_id: String,
+    pub source_topic: TopicName,
+    /// None if the source is too old to tell.
+    pub source_topic_id: Option<TopicId>,
+    pub phase: MirrorPhase,
+}
+
+/// How far a topic is on its way.
+///
+/// | from | to | when |
+/// |---|---|---|
+/// | `Mirroring` | `Sealing` | a promotion begins |
+/// | `Sealing` | `Sealing` | it is forced, which makes a new seal |
+/// | `Sealing`, not forced | `Mirroring` | the source has got more records, or the promotion took too long |
+/// | `Sealing` | `Promoted` | every leader has reported its end |
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MirrorPhase {
+    /// The leaders fetch from the source.
+    Mirroring,
+    /// Nobody fetches or produces, so that the ends can be agreed on.
+    Sealing {
+        /// Tells this sealing from all others. Its topics have one source, and are promoted together.
+        seal: u64,
+        /// True if the leaders abort open transactions. Their markers take offsets, so there is no way back.
+        is_forced: bool,
+    },
+    /// Producers may write.
+    Promoted {
+        /// Where the mirrored records end, by partition. Producers' state is built only from there on.
+        ends: Vec<Offset>,
+    },
+}
+
+/// One change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MirrorRecord {
+    /// A mirror was started or changed: its whole new state.
+    Source(Arc<Mirror>),
+    /// A mirror was stopped.
+    SourceRemoved { cluster_id: String },
+    /// A topic is mirrored. This follows the topic's creation in the same entry, so that no producer
+    /// ever finds it writable.
+    Topic {
+        topic_id: TopicId,
+        source_cluster_id: String,
+        source_topic: TopicName,
+        source_topic_id: Option<TopicId>,
+    },
+    /// A promotion has begun, or is forced now.
+    Sealed {
+        topics: Vec<TopicId>,
+        seal: u64,
+        is_forced: bool,
+        /// True if the mirror takes no new topics once these are promoted.
+        is_last: bool,
+    },
+    /// A promotion was given up. The reason is for the timeline.
+    Resumed { topics: Vec<TopicId>, reason: String },
+    /// Topics are promoted, each with the ends of its partitions. Their names join those that their
+    /// mirror excludes: one that is deleted here must not come back.
+    Promoted { topics: Vec<(TopicId, Vec<Offset>)> },
+}
+
+impl Mirrors {
+    pub fn is_empty(&self) -> bool {
+        self.sources.is_empty() && self.topics.is_empty()
+    }
+
+    /// None for a topic that was never mirrored.
+    pub fn phase(&self, topic: TopicId) -> Option<&MirrorPhase> {
+        self.topics.get(&topic).map(|topic| &topic.phase)
+    }
+
+    /// True if only the mirror may write to the topic.
+    pub fn is_read_only(&self, topic: TopicId) -> bool {
+        self.topics.get(&topic).is_some_and(|topic| topic.is_read_only())
+    }
+
+    /// The end of the mirrored records of a promoted partition. One that was added later has none.
+    pub fn mirrored_end(&self, topic: TopicId, partition: PartitionId) -> Option<Offset> {
+        let MirrorPhase::Promoted { ends } = self.phase(topic)? else { return None };
+        ends.get(usize::try_from(partition.0).ok()?).copied()
+    }
+
+    /// The topics of one source, in any phase.
+    pub fn topics_of<'a>(
+        &'a self,
+        source_cluster_id: &'a str,
+    ) -> impl Iterator<Item = (TopicId, &'a MirroredTopic)> {
+        let all = self.topics.iter().map(|(id, topic)| (*id, &**topic));
+        all.filter(move |(_, topic)| topic.source_cluster_id == source_cluster_id)
+    }
+
+    /// Fails with the id of a topic that the record takes for mirrored, and that is not.
+    pub(super) fn apply(&mut self, record: &MirrorRecord) -> Result<(), TopicId> {
+        match record {
+            MirrorRecord::Source(mirror) => {
+                self.sources.insert(mirror.cluster_id.clone(), Arc::clone(mirror));
+            }
+            MirrorRecord::SourceRemoved { cluster_id } => drop(self.sources.remove(cluster_id)),
+            MirrorRecord::Topic { topic_id, source_cluster_id, source_topic, source_topic_id } => {
+                let topic = MirroredTopic {
+                    source_cluster_id: source_cluster_id.clone(),
+                    source_topic: source_topic.clone(),
+                    source_topic_id: *source_topic_id,
+                    phase: MirrorPhase::Mirroring,
+                };
+                self.last.remove(topic_id);
+                self.topics.insert(*topic_id, Arc::new(topic));
+            }
+            MirrorRecord::Sealed { topics, seal, is_forced, is_last } => {
+                for &id in topics {
+                    let phase = MirrorPhase::Sealing { seal: *seal, is_forced: *is_forced };
+                    self.set_phase(id, phase)?;
+                    if *is_last {
+                        self.last.insert(id);
+                    }
+                }
+            }
+            MirrorRecord::Resumed { topics, reason: _ } => {
+                topics.iter().try_for_each(|id| self.set_phase(*id, MirrorPhase::Mirroring))?;
+            }
+            MirrorRecord::Promoted { topics } => {
+                topics.iter().try_for_each(|(id, ends)| self.promote(*id, ends))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove_topic(&mut self, id: TopicId) {
+        self.topics.remove(&id);
+        self.last.remove(&id);
+    }
+
+    fn set_phase(&mut self, id: TopicId, phase: MirrorPhase) -> Result<(), TopicId> {
+        Arc::make_mut(self.topics.get_mut(&id).ok_or(id)?).phase = phase;
+        self.last.remove(&id);
+        Ok(())
+    }
+
+    fn promote(&mut self, id: TopicId, ends: &[Offset]) -> Result<(), TopicId> {
+        let topic = self.topics.get(&id).ok_or(id)?;
+        if let Some(mirror) = self.sources.get_mut(&topic.source_cluster_id) {
+            let patterns = &mut Arc::make_mut(mirror).topics;
+            patterns.excluded.insert(topic.source_topic.to_string());
+            if self.last.contains(&id) {
+                patterns.included.clear();
+            }
+        }
+        self.set_phase(id, MirrorPhase::Promoted { ends: ends.to_vec() })
+    }
+
+    /// The records that make this state. The sources come last, as promotions would change them.
+    pub(super) fn to_records(&self) -> impl Iterator<Item = MirrorRecord> + '_ {
+        let topics = self.topics.iter().flat_map(|(&topic_id, topic)| {
+            let mirrored = MirrorRecord::Topic {
+                topic_id,
+                source_cluster_id: topic.source_cluster_id.clone(),
+                source_topic: topic.source_topic.clone(),
+                source_topic_id: topic.source_topic_id,
+            };
+            let phase = match topic.phase.clone() {
+                MirrorPhase::Mirroring => None,
+                MirrorPhase::Sealing { seal, is_forced } => {
+                    let is_last = self.last.contains(&topic_id);
+                    Some(MirrorRecord::Sealed { topics: vec![topic_id], seal, is_forced, is_last })
+                }
+                MirrorPhase::Promoted { ends } => {
+                    Some(MirrorRecord::Promoted { topics: vec![(topic_id, ends)] })
+                }
+            };
+            [mirrored].into_iter().chain(phase)
+        });
+        topics.chain(self.sources.values().cloned().map(MirrorRecord::Source))
+    }
+}
+
+impl MirroredTopic {
+    /// True if only the mirror may write to the topic.
+    pub fn is_read_only(&self) -> bool {
+        !matches!(self.phase, MirrorPhase::Promoted { .. })
+    }
+}
+
+impl Mirror {
+    /// The mirror after it was started once more: with the new connection, and the patterns of both.
+    #[must_use]
+    pub fn updated_by(&self, newer: &Mirror) -> Mirror {
+        Mirror {
+            cluster_id: self.cluster_id.clone(),
+            connection: newer.connection.clone(),
+            topics: self.topics.updated_by(&newer.topics),
+            groups: self.groups.updated_by(&newer.groups),
+            replication_factor: newer.replication_factor.or(self.replication_factor),
+        }
+    }
+}
+
+impl fmt::Debug for SourceConnection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SourceConnection")
+            .field("bootstrap_servers", &self.bootstrap_servers)
+            .finish_non_exhaustive()
+    }
+}
+
+impl NamePatterns {
+    /// A name that is written out counts more than a pattern. Otherwise the excluded ones count more.
+    pub fn matches(&self, name: &str) -> bool {
+        let any = |patterns: &BTreeSet<String>| patterns.iter().any(|it| is_match(it, name));
+        !self.excluded.contains(name)
+            && (self.included.contains(name) || (any(&self.included) && !any(&self.excluded)))
+    }
+
+    /// What `newer` includes in the same words is no longer excluded.
+    fn updated_by(&self, newer: &NamePatterns) -> NamePatterns {
+        NamePatterns {
+            included: &self.included | &newer.included,
+            excluded: &(&self.excluded - &newer.included) | &newer.excluded,
+        }
+    }
+}
+
+fn is_match(pattern: &str, name: &str) -> bool {
+    let Some((first, others)) = pattern.split_once('*') else { return pattern == name };
+    let (between, last) = others.rsplit_once('*').unwrap_or(("", others));
+    let middle = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
+    // The earliest place of each part leaves most room for the next.
+    let rest = middle.and_then(|middle| {
+        between.split('*').try_fold(middle, |rest, part| Some(rest.split_once(part)?.1))
+    });
+    rest.is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn patterns(included: &[&str], excluded: &[&str]) -> NamePatterns {
+        let set = |names: &[&str]| names.iter().map(ToString::to_string).collect();
+        NamePatterns { included: set(included), excluded: set(excluded) }
+    }
+
+    #[test]
+    fn star_stands_for_any_characters_and_nothing_else_is_special() {
+        for (pattern, name, expected) in [
+            ("*", "", true),
+            ("**", "orders", true),
+            ("orders", "orders", true),
+            ("orders", "orders2", false),
+            ("a.c", "abc", false),
+            ("or*", "or", true),
+            ("*.eu", "orders.eu.old", false),
+            ("ab*ba", "aba", false),
+            ("a*b*b*c", "abc", false),
+            ("a*b*b*c", "a-b-b-bc", true),
+            ("*ß*", "straße", true),
+        ] {
+            assert_eq!(is_match(pattern, name), expected, "{pattern} {name}");
+        }
+    }
+
+    #[test]
+    fn name_that_is_written_out_counts_more_than_a_pattern() {
+        let chosen = patterns(&["*", "tmp1", "both"], &["tmp*", "old", "both"]);
+        let matched = ["orders", "tmp1", "tmp2", "old", "both"].map(|name| chosen.matches(name));
+        assert_eq!(matched, [true, true, false, false, false]);
+        assert!(!NamePatterns::default().matches("orders"));
+    }
+
+    #[test]
+    fn newer_patterns_are_added_and_take_back_an_exclusion_in_the_same_words() {
+        let updated =
+            patterns(&["a*"], &["a1", "a2"]).updated_by(&patterns(&["a1", "b*"], &["b1"]));
+        assert_eq!(updated, patterns(&["a*", "a1", "b*"], &["a2", "b1"]));
+    }
+
+    #[test]
+    fn debug_output_of_a_connection_has_no_secrets() {
+        let connection = SourceConnection {
+            bootstrap_servers: "old:9092".to_owned(),
+            properties: [("ssl.key.password".to_owned(), "secret".to_owned())].into(),
+            files: [("key.pem".to_owned(), vec![7])].into(),
+        };
+        let expected = r#"SourceConnection { bootstrap_servers: "old:9092", .. }"#;
+        assert_eq!(format!("{connection:?}"), expected);
+    }
+}
