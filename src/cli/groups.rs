@@ -98,6 +98,7 @@ mod tests {
     #[test]
     fn list_flags_filter_groups_by_type_and_protocol() {
         let group = |id: &str, group_type: &str, protocol: &str| AnyGroup {
+            state: String::new(),
             group_id: id.to_owned(),
             group_type: group_type.to_owned(),
             protocol: protocol.to_owned(),

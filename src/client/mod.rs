@@ -11,6 +11,7 @@
 //! - [`transactions`]: transactions, and the producers that partitions remember; [`waiting`]: who waits
 //!   for them
 //! - [`schemas`]: has the schema registry changed
+//! - [`mirrors`]: mirrors of other clusters
 //! - [`timeline`]: the events in the cluster
 //! - [`log_offsets`]: the start and end offsets of logs, and offsets by time; [`log_dirs`]: their
 //!   directories; [`log_sizes`]: their sizes
@@ -42,6 +43,7 @@ pub mod log_offsets;
 pub mod log_sizes;
 pub mod memory;
 mod metadata;
+pub mod mirrors;
 pub mod options;
 pub mod partitioner;
 pub mod producer;

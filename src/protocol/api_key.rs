@@ -128,6 +128,9 @@ api_keys! {
     10003 DescribeActivity;
     10004 SearchRecords;
     10005 AlterSchemas;
+    10006 DescribeMirrors;
+    10007 AlterMirrors;
+    10008 VerifyMirror;
 }
 
 impl ApiKey {

@@ -283,6 +283,7 @@ fn offset_commit_v10_matches_bytes_written_by_hand() {
         member_id: "m".into(),
         group_instance_id: None,
         retention_time_ms: -1,
+        mirror_version: -1,
         topics: vec![OffsetCommitRequestTopic {
             name: "".into(),
             topic_id: topic_id(),

@@ -11,6 +11,7 @@
 //! - [`topics`]: create, delete, describe; [`configuration`]: values that are set at run time
 //! - [`cluster`]: nodes, versions and events; `logs`: data directories, and the logs in them
 //! - `access`: ACLs, passwords, quotas, delegation tokens; `schemas`: the schema registry
+//! - `mirrors`: mirrors of other clusters
 //!
 //! What the folders share:
 //!
@@ -33,6 +34,7 @@ pub(crate) mod large;
 pub(crate) mod leaders;
 mod leadership;
 mod logs;
+mod mirrors;
 mod operations;
 mod parts;
 mod records;
@@ -68,6 +70,7 @@ impl Parts {
         rows.extend(cluster::rows(self, work));
         rows.extend(groups::rows(self, work, auto_create.clone()));
         rows.extend(logs::rows(self, work));
+        rows.extend(mirrors::rows(work));
         rows.extend(records::rows(self, work, searches));
         rows.extend(schemas::rows(self, work));
         rows.extend(topics::rows(self, work, auto_create));

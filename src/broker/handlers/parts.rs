@@ -10,6 +10,7 @@ use crate::broker::background::verification::Verifications;
 use crate::broker::config::{BrokerConfig, LiveConfig};
 use crate::broker::handlers::large::LargeResponses;
 use crate::broker::logging::loggers::Loggers;
+use crate::broker::mirror::MirrorDriver;
 use crate::broker::schemas::Schemas;
 use crate::broker::security::{Authority, Delegation, Limits};
 use crate::broker::start::controller_link::ControllerLink;
@@ -52,6 +53,7 @@ pub(crate) struct BrokerWork<'a> {
     pub verifications: &'a Arc<Verifications>,
     pub activity: &'a Arc<Activity>,
     pub schemas: &'a Arc<Schemas>,
+    pub mirror_driver: &'a Arc<MirrorDriver>,
 }
 
 impl Parts {

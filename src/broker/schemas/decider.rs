@@ -16,6 +16,11 @@ use crate::schema::registry::{Change, ChangeResponse, Record, RegistryError};
 use crate::storage::offload;
 use crate::types::{Clock, ErrorCode, Offset, TimestampMs, TopicPartition};
 
+/// The registry's code for a change that its mode does not allow.
+const NOT_PERMITTED: u32 = 42_205;
+const MIRRORED: &str = "the registry is mirrored from another cluster, so it is read-only here; change it there, \
+                        or run 'ottla mirror promote --topic _schemas'";
+
 /// Decides one change after the other.
 pub(crate) struct Decider {
     schemas: Arc<Schemas>,
@@ -68,6 +73,9 @@ impl Decider {
                 Ok(decided) if !decided.records.is_empty() => decided,
                 decided => return Ok((decided.map(|decided| decided.response), end)),
             };
+            if partition.is_read_only() {
+                return Ok((Err(RegistryError::new(NOT_PERMITTED, MIRRORED)), end));
+            }
             let batch = encode(&decided.records, self.clock.wall()).map_err(|error| {
                 tracing::error!(%error, "the records of a schema fit into no batch");
                 ErrorCode::RecordListTooLarge

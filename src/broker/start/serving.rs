@@ -13,6 +13,8 @@ use crate::broker::connections::BrokerConnections;
 use crate::broker::handlers::large::LargeResponses;
 use crate::broker::handlers::{BrokerWork, Parts};
 use crate::broker::history::group_history::{ADMIN_CLIENT, GroupHistory, Writer as HistoryWriter};
+use crate::broker::mirror::MirrorDriver;
+use crate::broker::own_client::OwnClient;
 use crate::broker::schemas::Schemas;
 use crate::broker::search::Searches;
 use crate::broker::security::http_authenticator::HttpAuthenticator;
@@ -27,8 +29,8 @@ use crate::broker::start::seams::Seams;
 use crate::broker::start::service::{Gate, NodeService};
 use crate::broker::start::start_error::StartError;
 use crate::controller::Controller;
-use crate::net::HostPort;
 use crate::net::server::{Class, Server as NetServer};
+use crate::net::{HostPort, Network};
 use crate::types::watch;
 
 /// The parts of the node that its services are built on.
@@ -38,6 +40,8 @@ pub(super) struct Serving<'a> {
     pub controller: &'a Arc<Controller>,
     pub directories: &'a Directories,
     pub seams: &'a Seams,
+    /// The network without this node's credentials.
+    pub plain_network: &'a Arc<dyn Network>,
     pub net: &'a Arc<NetServer>,
     /// None if this node is no broker.
     pub address_between_brokers: Option<&'a HostPort>,
@@ -168,6 +172,8 @@ impl Serving<'_> {
             controller: self.controller,
             directories: self.directories,
             seams,
+            plain_network: self.plain_network,
+            notices: self.notices,
         };
         let endpoints = of_brokers(bound).map(endpoint).collect();
         let broker = own.start(endpoints, history, self.net, self.failure, self.tasks);
@@ -178,6 +184,7 @@ impl Serving<'_> {
             own.start_fetching_far_ends(&broker, itself, self.tasks);
         }
         let searches = Searches::new(Arc::clone(&seams.offload), Arc::clone(&seams.clock));
+        let mirror_driver = self.mirror_driver(&broker, parts);
         let work = BrokerWork {
             lifecycle: &broker.lifecycle,
             replicas: &broker.replicas,
@@ -186,12 +193,37 @@ impl Serving<'_> {
             verifications: &verifications,
             activity: &activity,
             schemas: self.schemas,
+            mirror_driver: &mirror_driver,
         };
         let service = parts.broker_service(&work, searches);
         // Other members of the quorum reach a pure broker at the listener that brokers use.
         let peers = (!self.config.is_controller).then(|| Arc::clone(self.controller));
         self.bring_into_service(&broker, cordons, &gate);
+        self.tasks.spawn(mirror_driver.run(gate.clone()));
         (broker, Arc::new(NodeService::new(service, gate, peers)))
+    }
+
+    fn mirror_driver(&self, broker: &Broker, parts: &Parts) -> Arc<MirrorDriver> {
+        let client = OwnClient::new(
+            "ottla-mirror",
+            (self.config.node_id, self.address_between_brokers.cloned()),
+            self.config.listeners.inter_broker.clone(),
+            Arc::clone(&parts.metadata),
+            Arc::clone(&self.seams.network),
+            Arc::clone(&self.seams.clock),
+        );
+        Arc::new(MirrorDriver {
+            node_id: self.config.node_id,
+            live: self.live.clone(),
+            metadata: Arc::clone(&parts.metadata),
+            controller: Arc::clone(self.controller),
+            link: Arc::clone(&parts.link),
+            replicas: Arc::clone(&broker.replicas),
+            fetcher: Arc::clone(&broker.mirror_fetcher),
+            client,
+            clock: Arc::clone(&self.seams.clock),
+            findings: Default::default(),
+        })
     }
 
     /// Starts to write the rebalances of groups down.

@@ -9,6 +9,7 @@
 //! - `groups`: members of groups, and committed offsets
 //! - `large`: large responses, and clients that do not read them
 //! - `limits`: which requests count towards which quota
+//! - `mirrors`: one node mirrors another
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
 //!   them in every version; `successes`: the requests that succeed only after others
 //! - `searching`: a search finds the same, wherever it is interrupted
@@ -26,6 +27,7 @@ mod disks;
 mod groups;
 mod large;
 mod limits;
+mod mirrors;
 pub(crate) mod requests;
 mod responses;
 mod rights;

@@ -362,6 +362,15 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
     table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
         own::describe_activity::DescribeActivityRequest::default()
     });
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
+        own::describe_mirrors::DescribeMirrorsRequest::default()
+    });
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
+        own::alter_mirrors::AlterMirrorsRequest::default()
+    });
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
+        own::verify_mirror::VerifyMirrorRequest::default()
+    });
     table.row(Some(ErrorCode::TopicAuthorizationFailed), |_| {
         own::search_records::SearchRecordsRequest { topic: "t".into(), ..Default::default() }
     });

@@ -115,7 +115,7 @@ pub(super) const STARTING: [i16; 3] = [
 ];
 
 /// These cannot succeed on this connection to a single node with one disk. Other tests have them succeed.
-const NEVER_SUCCEEDING: [ApiKey; 9] = [
+const NEVER_SUCCEEDING: [ApiKey; 11] = [
     ApiKey::AddRaftVoter,
     ApiKey::RemoveRaftVoter,
     ApiKey::UnregisterBroker,
@@ -125,6 +125,8 @@ const NEVER_SUCCEEDING: [ApiKey; 9] = [
     ApiKey::SaslHandshake,
     ApiKey::SaslAuthenticate,
     ApiKey::AlterSchemas,
+    ApiKey::AlterMirrors,
+    ApiKey::VerifyMirror,
 ];
 
 const PATIENCE: Duration = Duration::from_secs(60);

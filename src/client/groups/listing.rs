@@ -19,6 +19,8 @@ pub struct AnyGroup {
     pub group_type: String,
     /// The protocol type of its members, e.g. `consumer` or `connect`; empty if nobody ever joined.
     pub protocol: String,
+    /// The state by Kafka's name; empty if the broker sent none.
+    pub state: String,
 }
 
 /// A group as listed by its coordinator.
@@ -55,6 +57,7 @@ impl Cluster {
                 group_id: group.group_id.to_string(),
                 group_type: group.group_type.to_string(),
                 protocol: group.protocol_type.to_string(),
+                state: group.group_state.to_string(),
             })
             .map(|group| (group.group_id.clone(), group))
             .collect();

@@ -3,12 +3,13 @@
 //! - [`Cluster::call_coordinators`]: sends requests to each group's coordinator, and retries while
 //!   it is loading or has moved
 //! - [`describe`]: groups of both protocols and their members
-//! - [`offsets`]: reads, writes and deletes committed offsets
+//! - [`offsets`]: reads, writes and deletes committed offsets; [`positions`]: the same for mirrors
 //! - [`listing`]: lists and deletes groups
 
 pub mod describe;
 pub mod listing;
 pub mod offsets;
+pub mod positions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

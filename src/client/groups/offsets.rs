@@ -21,9 +21,9 @@ use crate::protocol::messages::offset_fetch::{
 use crate::types::{LeaderEpoch, Offset, TopicName, TopicPartition};
 
 /// The last version with topic names.
-const NAMES: i16 = 9;
+pub(super) const NAMES: i16 = 9;
 /// From this version on, OffsetFetch takes several groups (KIP-709).
-const MANY_GROUPS: i16 = 8;
+pub(super) const MANY_GROUPS: i16 = 8;
 /// From this version on, OffsetFetch can refuse offsets of open transactions (KIP-447).
 const STABLE: i16 = 7;
 
@@ -150,7 +150,7 @@ pub async fn commit(
     check_commit(&connection.call_at(version, &request).await?)
 }
 
-fn by_topic<T>(
+pub(super) fn by_topic<T>(
     partitions: impl IntoIterator<Item = (TopicPartition, T)>,
 ) -> BTreeMap<TopicName, Vec<(i32, T)>> {
     let mut topics: BTreeMap<TopicName, Vec<(i32, T)>> = BTreeMap::new();
@@ -160,7 +160,7 @@ fn by_topic<T>(
     topics
 }
 
-fn fetch_request(
+pub(super) fn fetch_request(
     version: i16,
     group: &str,
     partitions: Option<&[TopicPartition]>,

@@ -19,6 +19,9 @@ message! {
         expire_timestamp: i64 [1..=1; ignorable] = -1;
         /// Nil if unknown, as in all versions before 4.
         topic_id: Uuid [4.., tag 0; ignorable];
+        /// Ottla's own. The version of the metadata on which a mirror copied the offset from another
+        /// cluster; -1: a client committed it.
+        mirror_version: i64 [4.., tag 10_000; ignorable] = -1;
     }
 
     /// Key 2: a classic group. Versions 0-4. We write 3, or 4 if a text is too long for it.

@@ -17,6 +17,9 @@ message! {
         /// -1: the broker's retention.
         retention_time_ms: i64 [2..=4; ignorable] = -1;
         topics: Vec<OffsetCommitRequestTopic> [0..];
+        /// Ottla's own. A mirror that copies the offsets from another cluster names the version of the
+        /// metadata on which it acts; -1: a client commits.
+        mirror_version: i64 [8.., tag 10_000] = -1;
     }
 
     /// One topic.

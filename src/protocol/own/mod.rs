@@ -7,12 +7,17 @@
 //! - [`describe_activity`]: a broker's recent throughput
 //! - [`search_records`]: searches a part of a log on its leader
 //! - [`alter_schemas`]: changes the schema registry on the leader of `_schemas`
+//! - [`describe_mirrors`]: how far the mirrors of other clusters are; [`alter_mirrors`]: starts, promotes, stops
+//! - [`verify_mirror`]: compares a mirrored partition with its source, on its leader
 
+pub mod alter_mirrors;
 pub mod alter_schemas;
 pub mod describe_activity;
+pub mod describe_mirrors;
 pub mod describe_timeline;
 pub mod search_records;
 pub mod verify_logs;
+pub mod verify_mirror;
 
 /// The topic that keeps the rebalances of groups.
 pub const GROUP_HISTORY: &str = "__ottla_group_history";

@@ -1,7 +1,7 @@
 //! OffsetCommit (key 8), versions 2-10; topics by id from version 10 (KIP-848).
 //!
 //! Unknown topics, ids and partitions are refused before the group is asked. The answer has the
-//! topics in the order of the request.
+//! topics in the order of the request. A tagged field of Ottla's own marks the commits of a mirror.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -93,8 +93,8 @@ impl TxnOffsetCommit {
             generation_id_or_member_epoch: request.generation_id_or_member_epoch,
             member_id: request.member_id,
             group_instance_id: request.group_instance_id,
-            retention_time_ms: -1,
             topics,
+            ..Default::default()
         };
         let may_commit = move || offsets.log().is_verified(producer.id, producer.epoch, guard);
         self.groups.commit_in_transaction(caller, body, producer, may_commit).await

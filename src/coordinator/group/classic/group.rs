@@ -456,6 +456,11 @@ impl ClassicGroup {
         self.phase == Phase::Empty
     }
 
+    /// True if the group exists only for its offsets.
+    pub fn was_never_joined(&self) -> bool {
+        self.protocol_type.is_none() && self.is_empty()
+    }
+
     /// True if a member subscribes to `topic`. If subscriptions are unknown, true for any group of
     /// consumers.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {

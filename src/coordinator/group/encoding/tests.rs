@@ -45,6 +45,7 @@ fn offset() -> OffsetCommitValue {
         commit_timestamp: 1234,
         expire_timestamp: -1,
         topic_id: TOPIC_ID,
+        mirror_version: -1,
     }
 }
 

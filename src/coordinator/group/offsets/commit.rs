@@ -7,6 +7,7 @@ use crate::coordinator::group::command::{GroupRequest, GroupResponse};
 use crate::coordinator::group::consumer::CommitCheck;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
+use crate::coordinator::group::offsets::mirrored;
 use crate::coordinator::group::record::GroupRecord;
 use crate::coordinator::group::state::Group;
 use crate::coordinator::group::stored::OffsetCommitValue;
@@ -42,6 +43,9 @@ pub(in crate::coordinator::group) fn commit(
 ) {
     let checked = match producer {
         Some(_) => check_in_transaction(draft, &request),
+        None if request.body.mirror_version >= 0 => {
+            mirrored::check_group(draft, &request.body.group_id).map(|()| CommitCheck::All)
+        }
         None => check(draft, &request),
     };
     let response = match checked {
@@ -120,22 +124,26 @@ fn accept(
             Some(name) if name.as_str() == &*topic.name => name.clone(),
             _ => name.insert(TopicName::new(&topic.name)).clone(),
         };
-        draft.record(GroupRecord::Offset {
-            group: group.clone(),
-            partition: TopicPartition {
-                topic: name,
-                partition: PartitionId(partition.partition_index),
-            },
-            value: Some(storable(OffsetCommitValue {
-                offset: partition.committed_offset,
-                leader_epoch: partition.committed_leader_epoch,
-                metadata,
-                commit_timestamp: now.0,
-                expire_timestamp: expires.0,
-                topic_id: topic.topic_id,
-            })),
-            producer,
+        let value = storable(OffsetCommitValue {
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata,
+            commit_timestamp: now.0,
+            expire_timestamp: expires.0,
+            topic_id: topic.topic_id,
+            mirror_version: body.mirror_version.max(-1),
         });
+        let partition =
+            TopicPartition { topic: name, partition: PartitionId(partition.partition_index) };
+        if value.mirror_version >= 0 {
+            match mirrored::is_news(draft, &group, &partition, &value) {
+                Ok(true) => {}
+                Ok(false) => return ErrorCode::None,
+                Err(error) => return error,
+            }
+        }
+        let (group, value) = (group.clone(), Some(value));
+        draft.record(GroupRecord::Offset { group, partition, value, producer });
         ErrorCode::None
     })
 }

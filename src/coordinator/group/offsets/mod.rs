@@ -2,7 +2,7 @@
 //!
 //! - `store`: [`Offsets`]: a compact store of committed offsets
 //! - `pending`: [`PendingOffsets`]: those that open transactions have committed
-//! - `commit`, `fetch`, `delete`: the three APIs
+//! - `commit`, `fetch`, `delete`: the three APIs; `mirrored`: commits of a mirror
 //! - `expiry`: the expiry of offsets (KIP-211), and the search for expired ones
 //! - `topics`: offsets of deleted topics; `sweep`: the progress and the limits of both
 //! - `lag`: the lag for metrics and tools
@@ -12,6 +12,7 @@ mod delete;
 mod expiry;
 mod fetch;
 mod lag;
+mod mirrored;
 pub(super) mod pending;
 pub(super) mod store;
 pub(super) mod sweep;

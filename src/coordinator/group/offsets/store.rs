@@ -23,6 +23,15 @@ pub(in crate::coordinator::group) struct Committed {
     pub expires_at: TimestampMs,
     /// The topic's id at the time of the commit; zero if unknown.
     pub topic_id: TopicId,
+    /// The version of the metadata on which a mirror copied it; -1 if a client committed it. Cut to
+    /// 32 bits, which fill the gap after the leader epoch.
+    pub mirror_version: i32,
+}
+
+impl Committed {
+    pub fn mirror_version_of(value: &OffsetCommitValue) -> i32 {
+        i32::try_from(value.mirror_version).unwrap_or(i32::MAX)
+    }
 }
 
 impl From<&OffsetCommitValue> for Committed {
@@ -34,6 +43,7 @@ impl From<&OffsetCommitValue> for Committed {
             committed_at: TimestampMs(value.commit_timestamp),
             expires_at: TimestampMs(value.expire_timestamp),
             topic_id: TopicId(value.topic_id),
+            mirror_version: Self::mirror_version_of(value),
         }
     }
 }

@@ -15,7 +15,7 @@ const RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// Stores group `g`, with a member that subscribes to `t`, or Empty since `START`.
-fn store(bench: &mut Bench, protocol_type: &str, has_member: bool) {
+pub(super) fn store(bench: &mut Bench, protocol_type: &str, has_member: bool) {
     let subscription =
         ConsumerProtocolSubscription { topics: vec!["t".into()], ..Default::default() };
     let member = StoredMember {

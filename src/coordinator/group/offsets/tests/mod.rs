@@ -3,6 +3,7 @@
 
 mod expiry;
 mod groups;
+mod mirrored;
 mod replay;
 mod requests;
 

@@ -1,0 +1,313 @@
+//! Two nodes, each a cluster, of which one mirrors the other: what the driver does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::world::{CONFIG, Node, seams};
+use crate::broker::Seams;
+use crate::client::admin::NewTopic;
+use crate::client::configs::{Resource, ResourceType};
+use crate::client::groups::offsets::Committed;
+use crate::client::mirrors::{
+    GroupState, MirrorStart, Promotion, PromotionProgress, PromotionReport,
+};
+use crate::client::{ClientFailure, Cluster, ClusterOptions};
+use crate::controller::Submitter;
+use crate::controller::machine::{AlterMirrors, Command};
+use crate::controller::test_network::{NodeNetwork, Switch};
+use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use crate::record::BatchBuilder;
+use crate::schema::registry::Change;
+use crate::types::{LeaderEpoch, Offset, TopicPartition};
+
+/// The longest that any step may take, even on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A cluster of one node, with a client.
+struct Side {
+    node: Node,
+    client: Cluster,
+    switch: Arc<Switch>,
+}
+
+/// Starts the cluster that mirrors, at 1:9092, and the source, at 2:9092, which keeps records for 30 days.
+async fn pair() -> (Side, Side) {
+    let switch = Arc::<Switch>::default();
+    tokio::join!(biased; Side::start(&switch, "1", ""), Side::start(&switch, "2", "log.retention.hours=720\n"))
+}
+
+async fn until<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
+    let polling = async {
+        loop {
+            if let Some(answer) = ask().await {
+                return answer;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("waited for {what}"))
+}
+
+fn mirror(from: &str, topics: &[&str]) -> MirrorStart {
+    MirrorStart {
+        bootstrap_servers: from.to_owned(),
+        topics: topics.iter().map(ToString::to_string).collect(),
+        groups: vec!["*".to_owned()],
+        ..Default::default()
+    }
+}
+
+impl Side {
+    async fn start(switch: &Arc<Switch>, host: &str, settings: &str) -> Side {
+        let network = Arc::new(NodeNetwork { switch: Arc::clone(switch), host: host.to_owned() });
+        let config = CONFIG.replace("1:909", &format!("{host}:909"));
+        let config = format!("{config}offsets.topic.num.partitions=1\n{settings}");
+        let node = Node::start_from(Seams { network, ..seams() }, &config).await;
+        let options = ClusterOptions::new(&format!("{host}:9092"), "test").unwrap();
+        let client =
+            Cluster::new(options, Arc::clone(&node.seams.network), Arc::clone(&node.seams.clock));
+        Side { node, client, switch: Arc::clone(switch) }
+    }
+
+    async fn create(&self, name: &str) {
+        let topic = NewTopic {
+            name: name.to_owned(),
+            partitions: Some(1),
+            replication_factor: None,
+            assignment: Vec::new(),
+            configs: Vec::new(),
+        };
+        self.client.create_topic(&topic).await.unwrap();
+    }
+
+    /// Writes one record to the first partition, and returns its offset.
+    async fn produce(&self, topic: &str) -> Result<i64, ClientFailure> {
+        let mut batch = BatchBuilder::new(Offset::ZERO);
+        batch.push(self.node.seams.clock.wall(), Some(b"key"), Some(b"value"), &[]).unwrap();
+        let partition_data =
+            vec![PartitionProduceData { index: 0, records: Some(batch.build().unwrap()) }];
+        let topic_data =
+            vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
+        let request =
+            ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data, ..Default::default() };
+        let attempt = || async {
+            let response = self.client.any().await?.call_at(9, &request).await?;
+            let partition = &response.responses[0].partition_responses[0];
+            ClientFailure::check(partition.error_code, None).map(|()| partition.base_offset)
+        };
+        self.client.retry("a produce", attempt).await
+    }
+
+    async fn commit(&self, group: &str, topic: &str, offset: i64) {
+        let committed = Committed { offset: Offset(offset), leader_epoch: LeaderEpoch(0) };
+        let offsets = [(TopicPartition::new(topic, 0), committed)].into();
+        self.client.commit_offsets(group, &offsets).await.unwrap();
+    }
+
+    /// The offset of a group that has one, and its leader epoch.
+    async fn committed(&self, group: &str) -> Option<(i64, i32)> {
+        let offsets = self.client.committed_offsets(group).await.unwrap();
+        offsets.values().next().map(|it| (it.offset.0, it.leader_epoch.0))
+    }
+
+    async fn setting(&self, topic: &str, key: &str) -> Option<String> {
+        let resource = Resource { resource_type: ResourceType::Topic, name: topic.to_owned() };
+        let configs = self.client.describe_config(&resource).await.ok()?;
+        configs.into_iter().find(|config| config.name == key)?.value
+    }
+
+    async fn caught_up(&self, topic: &str, end: i64) {
+        until("the records", async || {
+            let status = self.client.mirror_status().await.unwrap();
+            let partition = status.topics.get(topic)?.partitions.values().next()?;
+            (partition.high_watermark == Offset(end) && partition.is_compared).then_some(())
+        })
+        .await;
+    }
+
+    /// Returns once producers can write.
+    async fn promote(&self, promotion: &Promotion) -> PromotionReport {
+        let report = until("the promotion", async || {
+            let report = self.client.promote_mirrored(promotion).await.unwrap();
+            (report.progress == PromotionProgress::Promoted).then_some(report)
+        })
+        .await;
+        until("writable topics", async || {
+            let status = self.client.mirror_status().await.unwrap();
+            report.topics.iter().all(|topic| status.topics[topic].is_writable()).then_some(())
+        })
+        .await;
+        report
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn groups_stand_where_they_were_at_the_promotion_and_follow_until_they_are_used_here() {
+    let (here, source) = pair().await;
+    source.create("a").await;
+    for _ in 0..3 {
+        source.produce("a").await.unwrap();
+    }
+    for (group, offset) in [("moved", 1), ("ahead", 99), ("used", 1)] {
+        source.commit(group, "a", offset).await;
+    }
+    let started = here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
+    assert_eq!(started.groups, ["ahead", "moved", "used"]);
+    here.caught_up("a", 3).await;
+    here.commit("used", "a", 0).await;
+    source.commit("moved", "a", 2).await;
+    here.promote(&Promotion::default()).await;
+    for (group, expected) in [("moved", (2, -1)), ("ahead", (3, -1)), ("used", (0, 0))] {
+        assert_eq!(here.committed(group).await, Some(expected), "{group}");
+    }
+    assert_eq!(here.produce("a").await.unwrap(), 3);
+
+    source.commit("moved", "a", 3).await;
+    until("the group to follow", async || {
+        (here.committed("moved").await == Some((3, -1))).then_some(())
+    })
+    .await;
+    until("the groups' states", async || {
+        let status = here.client.mirror_status().await.unwrap();
+        let states = status.sources[0].groups.iter().map(|group| group.state);
+        states.eq([GroupState::Behind, GroupState::Copied, GroupState::InUseHere]).then_some(())
+    })
+    .await;
+    assert_eq!(here.committed("ahead").await, Some((3, -1)), "not into what was written here");
+    assert_eq!(here.client.stop_mirror(None).await.unwrap(), started.source_cluster_id);
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_topics_partitions_and_settings_follow_the_source() {
+    let (here, source) = pair().await;
+    source.create("in-a").await;
+    here.client.start_mirror(&mirror("2:9092", &["in-*"])).await.unwrap();
+    assert_eq!(here.setting("in-a", "retention.ms").await.unwrap(), "2592000000");
+    let resource = Resource { resource_type: ResourceType::Topic, name: "in-a".to_owned() };
+    let compacted = [("cleanup.policy".to_owned(), "compact".to_owned())].into();
+    source.client.alter_config(&resource, &compacted, &[]).await.unwrap();
+    source.client.create_partitions("in-a", 2, &[]).await.unwrap();
+    for name in ["out", "in-b"] {
+        source.create(name).await;
+    }
+    until("the topics", async || {
+        let status = here.client.mirror_status().await.unwrap();
+        let topics =
+            status.topics.iter().map(|(name, topic)| (name.as_str(), topic.partition_count));
+        topics.eq([("in-a", 2), ("in-b", 1)]).then_some(())
+    })
+    .await;
+    until("the setting", async || {
+        here.setting("in-a", "cleanup.policy").await.filter(|it| it == "compact")
+    })
+    .await;
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn start_that_cannot_work_is_refused_with_a_sentence_and_stores_nothing() {
+    let (here, source) = pair().await;
+    for (side, name) in [(&source, "a"), (&source, "both"), (&here, "both"), (&here, "ours")] {
+        side.create(name).await;
+    }
+    let refusal = async |side: &Side, start: MirrorStart| {
+        side.client.start_mirror(&start).await.unwrap_err().to_string()
+    };
+    for (start, expected) in [
+        (mirror("3:9092", &["a"]), "no broker of the source can be reached"),
+        (mirror("1:9092", &["ours"]), "the source is this cluster"),
+        (mirror("2:9092", &[]), "name the topics"),
+        (mirror("2:9092", &["a", "b"]), "the source has no such topics: b;"),
+        (mirror("2:9092", &["b-*"]), "no topic of the source matches b-*"),
+        (mirror("2:9092", &["__consumer_offsets"]), "never mirrored: __consumer_offsets"),
+        (mirror("2:9092", &["*"]), "have their names here: both;"),
+    ] {
+        let refusal = refusal(&here, start).await;
+        assert!(refusal.contains(expected), "{refusal}");
+    }
+    let dry_run = MirrorStart { is_dry_run: true, ..mirror("2:9092", &["a"]) };
+    let started = here.client.start_mirror(&dry_run).await.unwrap();
+    assert!(
+        started.topics[0].is_new && started.warnings[0].contains("lists no groups"),
+        "{started:?}"
+    );
+    let status = here.client.mirror_status().await.unwrap();
+    assert!(status.sources.is_empty() && status.topics.is_empty(), "{status:?}");
+
+    here.client.start_mirror(&mirror("2:9092", &["a"])).await.unwrap();
+    let mutual = refusal(&source, mirror("1:9092", &["ours"])).await;
+    assert!(mutual.contains("cannot mirror each other"), "{mutual}");
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn promotion_waits_for_a_source_that_is_gone_unless_it_is_forced() {
+    let (here, source) = pair().await;
+    source.create("a").await;
+    source.produce("a").await.unwrap();
+    here.client.start_mirror(&mirror("2:9092", &["a"])).await.unwrap();
+    here.caught_up("a", 1).await;
+    source.node.stop().await;
+    let waiting = here.client.promote_mirrored(&Promotion::default()).await.unwrap();
+    assert_eq!(waiting.progress, PromotionProgress::Waiting);
+    assert!(waiting.missing.iter().any(|it| it.sentence.contains("--now")), "{waiting:?}");
+    assert!(here.produce("a").await.is_err());
+    here.promote(&Promotion { is_forced: true, ..Default::default() }).await;
+    assert_eq!(here.produce("a").await.unwrap(), 1);
+    here.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mirrored_registry_knows_the_schemas_and_refuses_new_ones_until_its_promotion() {
+    let (here, source) = pair().await;
+    let register = async |side: &Side, subject: &str| {
+        let schema = serde_json::from_str(r#"{"schema": "\"int\""}"#).unwrap();
+        let change = Change::Register {
+            subject: subject.to_owned(),
+            schema,
+            normalize: false,
+            force: false,
+        };
+        side.client.alter_schemas(Some(&change)).await.unwrap().outcome.unwrap()
+    };
+    let known = register(&source, "old").await.unwrap();
+    here.client.start_mirror(&mirror("2:9092", &["_schemas"])).await.unwrap();
+    let end = source.client.span_of_schemas().await.unwrap().end;
+    here.caught_up("_schemas", end.0).await;
+    assert_eq!(register(&here, "old").await, Ok(known), "serializers register what is there");
+    let refusal = register(&here, "new").await.unwrap_err();
+    assert!(refusal.code == 42205 && refusal.message.contains("ottla mirror promote"), "{refusal}");
+    here.promote(&Promotion::default()).await;
+    register(&here, "new").await.unwrap();
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn promotion_is_given_up_if_the_source_gets_a_record_after_the_seal() {
+    let (here, source) = pair().await;
+    source.create("a").await;
+    source.produce("a").await.unwrap();
+    here.client.start_mirror(&mirror("2:9092", &["a"])).await.unwrap();
+    here.caught_up("a", 1).await;
+    // The driver cannot look at the source before the record is there.
+    here.switch.cut(1, 2);
+    let controller = here.node.server().controller();
+    let topics = controller.metadata().image().mirrors.topics.keys().copied().collect();
+    let seal = AlterMirrors::Seal { topics, is_forced: false, is_last: false };
+    let submitter = Submitter::internal(here.node.seams.clock.monotonic().plus(PATIENCE));
+    controller.submit(Command::AlterMirrors(seal), submitter).await.unwrap();
+    until("the sealed end", async || {
+        let status = here.client.mirror_status().await.unwrap();
+        status.topics.get("a")?.partitions.values().next()?.mirrored_end
+    })
+    .await;
+    source.produce("a").await.unwrap();
+    here.switch.heal();
+    here.caught_up("a", 2).await;
+    let status = here.client.mirror_status().await.unwrap();
+    let reason = status.sources[0].last_resumption.as_deref().unwrap();
+    assert!(reason.contains("a-0 (1, from 1 to 1"), "{reason}");
+    assert!(here.produce("a").await.is_err());
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}

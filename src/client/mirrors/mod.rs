@@ -1,0 +1,24 @@
+//! Mirrors of other clusters. The requests are Ottla's own.
+//!
+//! - `changes`: starts a mirror, promotes its topics, stops it
+//! - `status`: how far the mirrors are, merged from all brokers
+
+mod changes;
+mod status;
+
+pub use changes::{
+    MirrorStart, Missing, Promotion, PromotionProgress, PromotionReport, StartedMirror,
+    StartedTopic,
+};
+pub use status::{
+    GroupState, GroupStatus, MirrorStatus, PartitionStatus, Phase, SourceStatus, TopicStatus,
+};
+
+use crate::protocol::codec::Str;
+
+/// The only version of the requests, which are not advertised.
+const VERSION: i16 = 0;
+
+fn strings(list: &[Str]) -> Vec<String> {
+    list.iter().map(ToString::to_string).collect()
+}

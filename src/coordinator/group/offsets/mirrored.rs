@@ -1,0 +1,58 @@
+//! Offsets that a mirror copies from another cluster. They never replace what a client has committed here.
+//!
+//! A mirror's commit names the version of the metadata on which it acts, and the stored offset keeps it. So a
+//! broker that has ceased to drive the mirror cannot undo the work of the next one.
+
+use std::time::Duration;
+
+use crate::coordinator::group::draft::Draft;
+use crate::coordinator::group::offsets::store::Committed;
+use crate::coordinator::group::state::Group;
+use crate::coordinator::group::stored::OffsetCommitValue;
+use crate::types::{ErrorCode, TopicId, TopicPartition};
+
+/// The longest time for which an unchanged offset is not written again. Its retention counts from then.
+const RENEWAL: Duration = Duration::from_secs(3_600);
+
+/// Refuses a group that has had members here.
+pub(super) fn check_group(draft: &Draft<'_>, group: &str) -> Result<(), ErrorCode> {
+    match draft.group(group).map(|group| &**group) {
+        None => Ok(()),
+        Some(Group::Classic(group)) if group.was_never_joined() => Ok(()),
+        Some(Group::Classic(_) | Group::Consumer(_)) => Err(ErrorCode::NonEmptyGroup),
+    }
+}
+
+/// Returns true if `value` has to be written.
+///
+/// # Errors
+/// NON_EMPTY_GROUP if a client has committed for the partition, STALE_MEMBER_EPOCH if a mirror has that
+/// knew newer metadata.
+pub(super) fn is_news(
+    draft: &Draft<'_>,
+    group: &str,
+    partition: &TopicPartition,
+    value: &OffsetCommitValue,
+) -> Result<bool, ErrorCode> {
+    if draft.machine.pending.contains(group, partition) {
+        return Err(ErrorCode::NonEmptyGroup);
+    }
+    let Some(stored) = draft.machine.offsets.get(group, partition) else { return Ok(true) };
+    // The offset of an earlier topic of this name is left over if it had no coordinator at the deletion.
+    if stored.topic_id != TopicId::ZERO && stored.topic_id != TopicId(value.topic_id) {
+        return Ok(true);
+    }
+    if stored.mirror_version < 0 {
+        return Err(ErrorCode::NonEmptyGroup);
+    }
+    let version = Committed::mirror_version_of(value);
+    if stored.mirror_version > version {
+        return Err(ErrorCode::StaleMemberEpoch);
+    }
+    let age_ms = value.commit_timestamp.saturating_sub(stored.committed_at.0);
+    let age = Duration::from_millis(u64::try_from(age_ms).unwrap_or_default());
+    Ok(stored.mirror_version < version
+        || stored.offset.0 != value.offset
+        || *stored.metadata != *value.metadata
+        || age >= RENEWAL.min(draft.config().offsets_retention / 4))
+}

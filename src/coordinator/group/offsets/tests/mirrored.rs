@@ -1,0 +1,62 @@
+//! Offsets that a mirror commits.
+
+use super::groups::store;
+use super::*;
+use crate::types::ErrorCode;
+
+/// Commits `offset` for t-0 of group `g`; as a client if `mirror_version` is -1. Returns the error, and the
+/// number of records that were written.
+fn commit_as(bench: &mut Bench, mirror_version: i64, offset: i64) -> (i16, usize) {
+    let before = bench.log.len();
+    let body = OffsetCommitRequest { mirror_version, ..commit("g", "t", &[0], offset) };
+    let response = bench.commit(9, body);
+    (response.topics[0].partitions[0].error_code, bench.log.len() - before)
+}
+
+#[test]
+fn mirrored_offset_yields_to_clients_and_to_newer_mirrors_after_a_replay_too() {
+    let (stale, in_use) = (ErrorCode::StaleMemberEpoch.code(), ErrorCode::NonEmptyGroup.code());
+    let mut bench = Bench::new(GroupConfig::default());
+    for (version, offset, outcome, stored) in [
+        (10, 5, (0, 1), 5),
+        (10, 5, (0, 0), 5),
+        (10, 3, (0, 1), 3),
+        (11, 3, (0, 1), 3),
+        (10, 9, (stale, 0), 3),
+        (-1, 4, (0, 1), 4),
+        (12, 9, (in_use, 0), 4),
+    ] {
+        assert_eq!(commit_as(&mut bench, version, offset), outcome, "{version} {offset}");
+        assert_eq!(bench.offsets()[0].2, stored, "{version} {offset}");
+        bench.machine = bench.replayed();
+    }
+}
+
+#[test]
+fn mirror_leaves_a_group_alone_that_has_or_had_members() {
+    for has_member in [true, false] {
+        let mut bench = Bench::new(GroupConfig::default());
+        store(&mut bench, "consumer", has_member);
+        assert_eq!(commit_as(&mut bench, 1, 5), (ErrorCode::NonEmptyGroup.code(), 0));
+    }
+}
+
+#[test]
+fn unchanged_mirrored_offset_is_renewed_before_it_expires() {
+    let mut bench = Bench::new(GroupConfig::default());
+    for _ in 0..3 {
+        assert_eq!(commit_as(&mut bench, 1, 5), (0, 1));
+        bench.pass(Duration::from_secs(5 * 24 * 3_600));
+        bench.tick();
+        assert_eq!(bench.offsets().len(), 1);
+    }
+}
+
+#[test]
+fn mirror_replaces_the_offset_of_an_earlier_topic_of_the_same_name() {
+    let mut bench = Bench::new(GroupConfig::default());
+    let mut earlier = commit("g", "t", &[0], 99);
+    earlier.topics[0].topic_id = topic_id("earlier");
+    bench.commit(9, earlier);
+    assert_eq!(commit_as(&mut bench, 1, 5), (0, 1));
+}
