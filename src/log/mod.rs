@@ -9,6 +9,7 @@
 //! - `trim`: moves either end of the log: a follower truncates, retention deletes
 //! - [`compact`]: keeps only the last record of each key
 //! - `integrity`: verifies the data on the disk, and mends it
+//! - `mirrored_producers`: keeps the producers of mirrored records apart from this cluster's
 //! - `moving`: moves a log to another data directory of the same broker
 //! - [`takeover`]: makes a directory from the logs in one of Kafka's
 //! - [`to_kafka`]: makes a stopped node's directories Kafka's
@@ -34,6 +35,7 @@ mod flush;
 pub mod inspect;
 mod integrity;
 mod known;
+mod mirrored_producers;
 mod moving;
 mod partition_log;
 mod read;
@@ -48,6 +50,7 @@ mod trim;
 
 pub use append::AppendInfo;
 pub use append::leading::{COPIED_BYTES, Prepared};
+pub use append::mirrored::{MirrorAppendError, SourceRecords, Taken, UnfitBatch};
 pub use batches::validate::AppendOrigin;
 pub use compact::{CleanError, Cleanable, Cleaned, Cleaning, PassLimits, Step};
 pub use directory::free_space::kept_bytes;
@@ -75,7 +78,7 @@ pub use known::names::{
     METADATA_TOPIC, METADATA_TOPIC_ID, NEST, NESTED_ROOT, is_too_long_for_a_future,
 };
 pub use known::owner::LogOwner;
-pub use known::producers::ProducerState;
+pub use known::producers::{Mirrored, ProducerState};
 pub use known::recovery_summary::RecoverySummary;
 pub use known::transactions::AbortedTransaction;
 pub use known::verification::VerificationGuard;

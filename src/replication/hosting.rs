@@ -111,7 +111,9 @@ impl Replicas {
             None => self.create(image, replica, config.clone()).await?,
         };
         let (context, proposals) = (Arc::clone(&self.context), self.proposals.clone());
-        Ok((directory, Partition::new(log, context, proposals, &config, &throttled)))
+        let partition = Partition::new(log, context, proposals, &config, &throttled);
+        partition.follow_mirror(&image.mirrors).await;
+        Ok((directory, partition))
     }
 
     /// Finds the replica's log. A log of that name with another topic id belongs to a topic that is

@@ -8,11 +8,11 @@ use futures::StreamExt;
 
 use super::context::Brokers;
 use super::fetcher::Fetchers;
-use super::partition::Registration;
+use super::partition::{Partition, Registration};
 use super::replicas::{Hosted, Replicas};
 use super::throttle::ThrottledReplicas;
-use crate::metadata::{Image, LocalReplica, broker_delta};
-use crate::types::{TopicName, TopicPartition, watch};
+use crate::metadata::{Image, LocalReplica, Topic, broker_delta};
+use crate::types::{PartitionId, TopicName, TopicPartition, watch};
 
 /// The number of replicas that change their roles at a time. They share the syncs of the directory
 /// and of the catalog.
@@ -90,6 +90,8 @@ impl Replicas {
             let changed = delta.topic_configs_changed.iter().chain(&moved);
             changed.for_each(|topic| self.configure(image, topic));
         }
+        // So does a mirror's phase: a new leader must not append what the sealing has ruled out.
+        self.follow_mirrors(image, &delta.mirrors_changed).await;
         let replicas = delta.leaders.into_iter().chain(delta.followers);
         let changes = replicas.map(|replica| self.change(image, replica, fetchers));
         futures::stream::iter(changes)
@@ -109,9 +111,28 @@ impl Replicas {
         self.misplaced.note(self.context.node, &replica, lies_in);
         let Some(partition) = hosted else { return };
         partition.apply(Registration::of(image, &replica.partition)).await;
+        let index = replica.topic_partition.partition;
+        if let Some(end) = image.mirrors.mirrored_end(replica.topic_id, index) {
+            partition.reach_mirrored_end(end).await;
+        }
         if let Some(leader) = partition.followed_leader() {
             fetchers.add(leader, partition);
         }
+    }
+
+    async fn follow_mirrors(&self, image: &Image, topics: &[TopicName]) {
+        let partitions: Vec<Arc<Partition>> = topics
+            .iter()
+            .filter_map(|topic| image.topic(topic))
+            .flat_map(|topic| self.online_of(topic))
+            .collect();
+        let changes = partitions
+            .into_iter()
+            .map(|partition| async move { partition.follow_mirror(&image.mirrors).await });
+        futures::stream::iter(changes)
+            .buffer_unordered(ROLE_CHANGES_AT_A_TIME)
+            .for_each(|()| std::future::ready(()))
+            .await;
     }
 
     /// Updates which replicas are offline, if directories of brokers have come or gone.
@@ -131,12 +152,20 @@ impl Replicas {
         let Some(topic) = image.topic(topic) else { return };
         let config = self.context.host.topic_config(image, topic);
         let throttled = ThrottledReplicas::of(image, topic, self.context.node);
-        for index in topic.partitions.keys() {
-            let name = TopicPartition { topic: topic.name.clone(), partition: *index };
-            let hosted = self.hosted.read().get(&name).cloned();
-            if let Some(Hosted::Online(partition)) = hosted {
-                partition.configure(&config, &throttled);
-            }
+        for partition in self.online_of(topic) {
+            partition.configure(&config, &throttled);
         }
+    }
+
+    /// The replicas of a topic that this node serves.
+    fn online_of(&self, topic: &Topic) -> Vec<Arc<Partition>> {
+        let hosted = self.hosted.read();
+        let online = |index: &PartitionId| match hosted
+            .get(&TopicPartition { topic: topic.name.clone(), partition: *index })?
+        {
+            Hosted::Online(partition) => Some(Arc::clone(partition)),
+            Hosted::Offline | Hosted::Unmade => None,
+        };
+        topic.partitions.keys().filter_map(online).collect()
     }
 }

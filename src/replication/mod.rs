@@ -68,6 +68,7 @@ mod model;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use crate::log::SourceRecords;
 pub use deletions::Deletion;
 pub use directories::{DirectoryDescription, LogDescription};
 pub use gathered::FetchSpec;
@@ -75,8 +76,8 @@ pub use idle::IdleWatch;
 pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions};
 pub use partition::{
     CurrentLeader, FetchPartition, FetchedPartition, FollowerDescription, Isolation, ListOffset,
-    ListOffsetCaller, ListedOffset, Movements, Partition, PartitionDescription, ProduceError,
-    Produced,
+    ListOffsetCaller, ListedOffset, MirrorError, MirrorPosition, Movements, Partition,
+    PartitionDescription, ProduceError, Produced, Sealing,
 };
 pub use repair::{MendOutcome, SegmentMend};
 pub use replicas::{Replicas, ReplicasParts};

@@ -179,6 +179,7 @@ impl Log {
         if let Some(current) = latest.filter(|&current| current > epoch) {
             return Err(for_one(AppendError::StaleEpoch { got: epoch, current }));
         }
+        self.fill_to_mirrored_end(writer, epoch).map_err(for_one)?;
         let log_end = self.log_end_offset();
         if let Some(got) = rest[0].expected.filter(|expected| *expected != log_end) {
             return Err(for_one(AppendError::OffsetGap { expected: log_end, got }));

@@ -2,12 +2,14 @@
 //! their offsets; a leader's get theirs in `leading`.
 //!
 //! - `leading`: appends as a leader; `leader_epochs`: makes the leader epoch durable before that
+//! - `mirrored`: appends another cluster's batches as a leader, with their offsets
 //! - `rolling`: decides when a segment is sealed and another begins; `extent`: the part of a segment that
 //!   batches take
 
 pub(in crate::log) mod extent;
 pub(in crate::log) mod leader_epochs;
 pub(in crate::log) mod leading;
+pub(in crate::log) mod mirrored;
 pub(in crate::log) mod rolling;
 
 use std::io::IoSlice;
@@ -162,7 +164,15 @@ impl Log {
         self.publish_all(writer, active.segment(), self.latest_epoch(), published, now);
         let next_offset = extent.next_offset();
         self.ends.log_end.store(next_offset.0, Ordering::Release);
+        if writer.producers.has_passed_mirrored(next_offset) {
+            self.forget_mirrored(writer);
+        }
         self.note_change();
+        if extent.last_offset.since(active.segment().base_offset()) > i64::from(i32::MAX) {
+            // A batch that bridges a mirror's gap. Sealed, its segment goes as soon as the log starts behind it. If this
+            // fails, the next append seals it.
+            self.roll(writer, next_offset).ok();
+        }
         Ok(AppendInfo {
             base_offset: batches[0].header.base_offset,
             last_offset: extent.last_offset,

@@ -82,7 +82,10 @@ pub(crate) fn check_batch(
     if last_epoch.is_some_and(|last| epoch < last) {
         return damaged(format!("a batch of leader epoch {epoch} follows one of a later epoch"));
     }
-    if header.base_offset.since(segment.base_offset()) > i64::from(i32::MAX) {
+    // Only the empty batch that bridges a mirror's gap lies so far from its segment's name.
+    let may_bridge =
+        position == 0 && header.record_count == 0 && header.producer_id == ProducerId::NONE;
+    if header.base_offset.since(segment.base_offset()) > i64::from(i32::MAX) && !may_bridge {
         return damaged(format!("a batch at offset {} is out of place", header.base_offset));
     }
     let batch = match segment.batch_at(position, &header) {

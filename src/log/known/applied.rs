@@ -1,11 +1,13 @@
 //! Applies batches to the known producers and transactions of a log.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use crate::log::known::producers::{ProducerAppend, ProducerBatch, ProducerMarker, Producers};
 use crate::log::known::transactions::Transactions;
 use crate::record::{Batch, BatchHeader, EndTransactionMarker};
-use crate::types::TimestampMs;
+use crate::types::{Offset, TimestampMs};
 
 /// Applies one batch to the producers and transactions of a log. Recovery uses it too.
 pub(crate) fn note_producer(
@@ -15,6 +17,9 @@ pub(crate) fn note_producer(
     bytes: &Bytes,
     now: TimestampMs,
 ) {
+    if producers.pass_mirrored(header.base_offset) {
+        transactions.set_ongoing(producers.open_transactions());
+    }
     if header.is_control() {
         let batch = Batch { header: header.clone(), bytes: bytes.clone() };
         let Some(marker) = end_of_transaction(&batch) else { return };
@@ -31,6 +36,18 @@ pub(crate) fn note_producer(
         transactions.begin(header.producer_id, header.base_offset);
     }
     producers.apply(&append, now);
+}
+
+/// Forgets the producers of mirrored records that no longer matter in a log of these offsets, with their transactions.
+pub(crate) fn forget_mirrored(
+    producers: &mut Producers,
+    transactions: &mut Transactions,
+    offsets: Range<Offset>,
+) {
+    let has_passed = producers.pass_mirrored(offsets.end);
+    if producers.begin_mirrored_at(offsets.start) || has_passed {
+        transactions.set_ongoing(producers.open_transactions());
+    }
 }
 
 /// Returns the marker in a batch, with its producer.

@@ -138,18 +138,40 @@ pub struct Forgotten {
     pub incomplete: bool,
 }
 
+/// The records of a log that came from another cluster. Its producers have nothing to do with those of this one, whatever
+/// their ids (rule `promotion`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mirrored {
+    /// All of them.
+    All,
+    /// Those below this offset. No transaction is open there.
+    Below(Offset),
+}
+
+impl Mirrored {
+    fn has(self, offset: Offset) -> bool {
+        match self {
+            Mirrored::All => true,
+            Mirrored::Below(end) => offset < end,
+        }
+    }
+}
+
 /// All producers of one log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Producers {
     states: BTreeMap<ProducerId, ProducerState>,
     forgotten: Forgotten,
     changed: BTreeSet<ProducerId>,
+    mirrored: Option<Mirrored>,
+    /// False if no state began with a mirrored batch.
+    has_mirrored: bool,
 }
 
 impl Producers {
     /// Restores the stored producers.
     pub fn from_parts(states: BTreeMap<ProducerId, ProducerState>, forgotten: Forgotten) -> Self {
-        Self { states, forgotten, changed: BTreeSet::new() }
+        Self { states, forgotten, ..Self::default() }
     }
 
     pub fn states(&self) -> &BTreeMap<ProducerId, ProducerState> {
@@ -295,6 +317,7 @@ impl Producers {
         now: TimestampMs,
     ) -> &mut ProducerState {
         self.changed.insert(producer_id);
+        self.has_mirrored |= self.is_mirrored(first_offset);
         self.states.entry(producer_id).or_insert_with(|| ProducerState {
             epoch,
             // Many producers write only once.
@@ -323,9 +346,11 @@ impl Producers {
             .map(|(&id, _)| id)
             .collect();
         for id in expired {
-            self.states.remove(&id);
+            let state = self.states.remove(&id);
             self.changed.insert(id);
-            self.forgotten.highest = self.forgotten.highest.max(Some(id));
+            if state.is_some_and(|state| !self.is_mirrored(state.first_offset)) {
+                self.forgotten.highest = self.forgotten.highest.max(Some(id));
+            }
         }
     }
 
@@ -334,7 +359,8 @@ impl Producers {
     /// again.
     #[must_use]
     pub fn truncate_end(&mut self, log_end: Offset) -> bool {
-        let mut enough = true;
+        // The source's producers may have been forgotten, with transactions that are open at the new end.
+        let mut enough = !matches!(self.mirrored, Some(Mirrored::Below(end)) if log_end < end);
         let mut gone = Vec::new();
         for (&id, state) in &mut self.states {
             let last = state.batches.back().map(|batch| batch.last_offset);
@@ -363,6 +389,87 @@ impl Producers {
     pub fn clear(&mut self) {
         self.changed.extend(self.states.keys());
         self.states.clear();
+    }
+
+    /// The open transactions: the first offset of each, and its producer.
+    pub fn open_transactions(&self) -> impl Iterator<Item = (Offset, ProducerId)> {
+        self.states.iter().filter_map(|(&id, state)| Some((state.transaction_start?, id)))
+    }
+}
+
+/// The producers of mirrored records. They are known only to follow their transactions.
+impl Producers {
+    pub fn mirrored(&self) -> Option<Mirrored> {
+        self.mirrored
+    }
+
+    /// Notes which records are mirrored. It forgets nobody yet.
+    pub fn set_mirrored(&mut self, mirrored: Mirrored) {
+        self.mirrored = Some(mirrored);
+        self.has_mirrored = self.states.values().any(|state| mirrored.has(state.first_offset));
+    }
+
+    /// False if no producer's state began with a mirrored batch.
+    pub fn has_mirrored(&self) -> bool {
+        self.has_mirrored
+    }
+
+    fn is_mirrored(&self, offset: Offset) -> bool {
+        self.mirrored.is_some_and(|mirrored| mirrored.has(offset))
+    }
+
+    /// True if `offset` lies behind the mirrored records, and their producers may still be known.
+    pub fn has_passed_mirrored(&self, offset: Offset) -> bool {
+        self.has_mirrored && !self.is_mirrored(offset)
+    }
+
+    /// Forgets the source's producers if `offset` lies behind the mirrored records. Returns true if there may have been any.
+    pub fn pass_mirrored(&mut self, offset: Offset) -> bool {
+        if !self.has_passed_mirrored(offset) {
+            return false;
+        }
+        self.forget_mirrored_where(|_| true);
+        self.has_mirrored = false;
+        true
+    }
+
+    /// Notes that the log begins at `log_start`. A source's transaction of which no record is left is forgotten, as its
+    /// marker may never come. Returns true if there was one.
+    pub fn begin_mirrored_at(&mut self, log_start: Offset) -> bool {
+        if matches!(self.mirrored, Some(Mirrored::Below(end)) if log_start <= end) {
+            // Whatever the log lacks, no producer of this cluster wrote it (rule `sequences`).
+            self.forgotten.incomplete = false;
+        }
+        let is_gone = |state: &ProducerState| {
+            state.transaction_start.is_some()
+                && state.batches.back().is_none_or(|batch| batch.last_offset < log_start)
+        };
+        self.has_mirrored && self.forget_mirrored_where(is_gone)
+    }
+
+    fn forget_mirrored_where(&mut self, is_gone: impl Fn(&ProducerState) -> bool) -> bool {
+        let Some(mirrored) = self.mirrored else { return false };
+        let before = self.states.len();
+        self.states.retain(|&id, state| {
+            let goes = mirrored.has(state.first_offset) && is_gone(state);
+            if goes {
+                self.changed.insert(id);
+            }
+            !goes
+        });
+        self.states.len() < before
+    }
+
+    /// Replaces each state that began with a mirrored batch, if `own` has the same id. `own` must be built from the batches
+    /// behind the mirrored ones.
+    pub fn replace_mirrored(&mut self, own: &Producers) {
+        for (&id, state) in &own.states {
+            if self.states.get(&id).is_some_and(|known| self.is_mirrored(known.first_offset)) {
+                self.states.insert(id, state.clone());
+                self.changed.insert(id);
+            }
+        }
+        self.forgotten.incomplete |= own.forgotten.incomplete;
     }
 }
 

@@ -55,6 +55,11 @@ impl Transactions {
         self.ongoing.insert(first_offset, producer_id);
     }
 
+    /// Replaces the open transactions, after producers were forgotten.
+    pub fn set_ongoing(&mut self, ongoing: impl IntoIterator<Item = (Offset, ProducerId)>) {
+        self.ongoing = ongoing.into_iter().collect();
+    }
+
     /// Notes that the marker at `marker` ended the transaction that began at `first_offset`.
     pub fn end(
         &mut self,

@@ -113,6 +113,9 @@ impl LogDirectory {
             return Err(StorageError::Poisoned(reason));
         }
         log.set_high_watermark(source.high_watermark());
+        if let Some(mirrored) = source.mirrored() {
+            log.set_mirrored_blocking(mirrored)?;
+        }
         self.futures.write().remove(&name);
         self.logs.write().insert(name, Arc::clone(&log));
         Ok(log)

@@ -22,6 +22,7 @@
 //! - `restarting`: crashes, recovery, markers
 //! - `slow_disk`: appends and cached reads wait for no sync and no read of the disk
 //! - `aborted`: aborted transactions, in memory and in the catalog
+//! - `mirroring`: another cluster's batches, and its producers
 //! - `together`: appends that come at the same time
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
@@ -39,6 +40,7 @@ mod few_files;
 mod flushing;
 mod forgetting;
 mod mending;
+mod mirroring;
 mod model;
 mod moving;
 mod reading;

@@ -48,10 +48,11 @@ impl Log {
         removed.truncate(removed.partition_point(|segment| segment.next_offset() <= offset));
         self.store_log_start(offset, &removed)?;
         {
-            let _writer = self.writer.lock();
+            let mut writer = self.writer.lock();
             self.ends.high_watermark.fetch_max(offset.0, Ordering::AcqRel);
             self.ends.log_start.store(offset.0, Ordering::Release);
             self.transactions.lock().truncate_start(offset);
+            self.forget_mirrored(&mut writer);
             self.segments.store(Arc::new(self.segments.load()[removed.len()..].to_vec()));
         }
         self.note_change();

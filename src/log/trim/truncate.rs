@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use crate::log::error::{ReadError, StorageError, TruncateError};
 use crate::log::known::applied::{note_producer, seen_at};
 use crate::log::known::incidents::IncidentKind;
+use crate::log::known::producers::Producers;
 use crate::log::known::transactions::{AbortedTransaction, Transactions};
 use crate::log::partition_log::{Log, Trimming, Writer};
 use crate::log::segment::scan::Headers;
@@ -122,6 +123,7 @@ impl Log {
         let mut undone: Vec<AbortedTransaction> =
             self.transactions.lock().aborted().copied().collect();
         self.rewind_producers(writer, cut.log_end)?;
+        self.forget_mirrored(writer);
         // This includes transactions whose records compaction has removed: reading the log again
         // does not find them.
         undone.retain(|known| !self.transactions.lock().is_aborted_at(known.last_offset));
@@ -202,9 +204,28 @@ impl Log {
             writer.producers.set_incomplete();
         }
         let mut transactions = Transactions::default();
+        self.read_producers(Offset::ZERO, &mut writer.producers, &mut transactions)?;
+        transactions.replicated_to(self.high_watermark());
+        let mut current = self.transactions.lock();
+        *current = transactions;
+        self.publish_first_unstable(&current);
+        Ok(())
+    }
+
+    /// Applies the batches from `from` on to `producers` and `transactions`.
+    pub(crate) fn read_producers(
+        &self,
+        from: Offset,
+        producers: &mut Producers,
+        transactions: &mut Transactions,
+    ) -> Result<(), ReadError> {
         let now = self.shared.clock.wall();
-        for segment in self.segments.load().iter() {
-            for located in Headers::new(segment, 0, segment.size_bytes()) {
+        for segment in self.segments.load().iter().filter(|it| it.next_offset() > from) {
+            let headers = match segment.base_offset() < from {
+                true => segment.headers_from(from, ReadMode::Blocking),
+                false => Headers::new(segment, 0, segment.size_bytes()),
+            };
+            for located in headers {
                 let read = located.and_then(|located| {
                     let is_control = located.header.is_control();
                     let batch = || segment.batch_at(located.position, &located.header);
@@ -215,7 +236,7 @@ impl Log {
                     Ok(read) => read,
                     Err(error @ ReadError::Corrupt { .. }) => {
                         tracing::warn!(log = %self.topic_partition, %error, "a damaged batch is passed over: its producer's last batches are not known");
-                        writer.producers.set_incomplete();
+                        producers.set_incomplete();
                         continue;
                     }
                     Err(error) => return Err(error),
@@ -225,13 +246,9 @@ impl Log {
                     continue;
                 }
                 let seen = seen_at(header.max_timestamp, now);
-                note_producer(&mut writer.producers, &mut transactions, header, &bytes, seen);
+                note_producer(producers, transactions, header, &bytes, seen);
             }
         }
-        transactions.replicated_to(self.high_watermark());
-        let mut current = self.transactions.lock();
-        *current = transactions;
-        self.publish_first_unstable(&current);
         Ok(())
     }
 
@@ -331,6 +348,7 @@ impl Log {
             end.store(offset.0, Ordering::Release);
         }
         ends.log_end.store(offset.0, Ordering::Release);
+        self.forget_mirrored(writer);
         self.cuts.fetch_add(1, Ordering::AcqRel);
         self.note_change();
         self.sync_directory()?;

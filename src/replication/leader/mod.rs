@@ -214,6 +214,18 @@ impl LeaderState {
         self.min_isr = min_isr;
     }
 
+    /// True if everything below `end` is committed, and every replica that may be elected has shown in this leader epoch
+    /// that its log ends there. The high watermark alone does not tell: a follower may hold more from an earlier leader
+    /// (rule `promotion`).
+    pub fn all_end_at(&self, end: Offset) -> bool {
+        let ends_there = |node: &NodeId| {
+            *node == self.local || self.followers.get(node).is_some_and(|it| it.log_end() == end)
+        };
+        self.high_watermark >= end
+            && self.check_acks_all().is_ok()
+            && self.isr.committed().iter().all(ends_there)
+    }
+
     /// Handles a follower's fetch. Call it only if the fetch has our leader epoch and the
     /// follower's log does not diverge: any other fetch is no progress (rule `divergence`,
     /// KAFKA-13141).

@@ -57,7 +57,7 @@ impl Partition {
         Ok(removed)
     }
 
-    fn log_start_moved(&self) {
+    pub(super) fn log_start_moved(&self) {
         // Followers that wait for records hear of it at once.
         self.waiters.wake(Interest::LogEnd);
         self.waiters.wake(Interest::LowWatermark);

@@ -4,6 +4,7 @@
 //! - `produce`: appends as leader, and acknowledges
 //! - `read`: decides what consumers and followers may read, and finds offsets; `records`: reads it
 //! - `follow`: appends as follower
+//! - `mirror`: appends another cluster's records as leader, and seals them
 //! - `forget`: deletes the oldest records
 //! - `leadership`: one leader epoch of this node, as a coordinator sees it
 //! - `switch`: replaces the log by another
@@ -18,6 +19,7 @@ mod describe;
 mod follow;
 mod forget;
 mod leadership;
+mod mirror;
 mod produce;
 mod read;
 mod records;
@@ -46,6 +48,8 @@ use crate::types::{ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, TopicId, Topi
 pub use describe::{FollowerDescription, PartitionDescription};
 pub(super) use follow::{Followed, FollowedRecords};
 pub use leadership::Movements;
+use mirror::Intake;
+pub use mirror::{MirrorError, MirrorPosition, Sealing};
 use produce::Appends;
 pub use produce::{ProduceError, Produced};
 pub(super) use read::Reader;
@@ -85,6 +89,7 @@ pub struct Partition {
     changing: tokio::sync::Mutex<()>,
     waiters: Waiters,
     appends: Appends,
+    intake: Mutex<Intake>,
 }
 
 /// The replica's place in the metadata, and its role.
@@ -94,6 +99,18 @@ struct Standing {
     leader_epoch: LeaderEpoch,
     leader: Option<NodeId>,
     role: Role,
+    phase: Phase,
+}
+
+/// Who may write to the partition. It follows [`crate::metadata::MirrorPhase`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// Producers: the topic was never mirrored, or is promoted.
+    Writable,
+    /// The mirror.
+    Mirroring,
+    /// Nobody, except that a forced sealing aborts transactions.
+    Sealing { seal: u64, is_forced: bool },
 }
 
 /// | role     | leads (same epoch) | leads (new epoch) | follows  | log fails | removed |
@@ -166,10 +183,12 @@ impl Partition {
                 leader_epoch: LeaderEpoch::NONE,
                 leader: None,
                 role: Role::Waiting,
+                phase: Phase::Writable,
             }),
             changing: tokio::sync::Mutex::new(()),
             waiters: Waiters::default(),
             appends: Appends::default(),
+            intake: Mutex::default(),
         })
     }
 
@@ -198,6 +217,11 @@ impl Partition {
         let standing = self.role.read();
         standing.leading()?;
         Ok(standing.leader_epoch)
+    }
+
+    /// True if the topic is mirrored and, as far as this replica knows, not promoted yet.
+    pub fn is_read_only(&self) -> bool {
+        self.role.read().phase != Phase::Writable
     }
 
     /// True if the replica leads or follows, and so may be read from.

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::RwLockReadGuard;
 use smallvec::smallvec;
 
-use super::{Partition, Standing};
+use super::{Partition, Phase, Standing};
 use crate::log::{AppendError, AppendInfo, AppendOrigin, Prepared, Round, Rounds, Unserved};
 use crate::meters::Flow;
 use crate::replication::waiters::Interest;
@@ -49,6 +49,15 @@ pub struct ProduceError {
     pub message: String,
     /// The faulty records, by their index in the batch.
     pub record_errors: Vec<(i32, String)>,
+}
+
+impl ProduceError {
+    /// The refusal of a topic that is mirrored. Clients do not try again after this code.
+    fn read_only() -> Self {
+        let message = "The topic is mirrored from another cluster, and takes no records from \
+                       producers before `ottla mirror promote`.";
+        Self { message: message.to_owned(), ..ErrorCode::PolicyViolation.into() }
+    }
 }
 
 impl From<ErrorCode> for ProduceError {
@@ -171,12 +180,20 @@ impl Partition {
         standing: &Standing,
         acks: i16,
         required_epoch: Option<LeaderEpoch>,
-    ) -> Result<(), ErrorCode> {
+    ) -> Result<(), ProduceError> {
         let state = standing.leading()?;
         if required_epoch.is_some_and(|epoch| epoch != standing.leader_epoch) {
-            return Err(ErrorCode::NotLeaderOrFollower);
+            return Err(ErrorCode::NotLeaderOrFollower.into());
         }
-        if acks == -1 { state.lock().check_acks_all() } else { Ok(()) }
+        if standing.phase != Phase::Writable {
+            return Err(ProduceError::read_only());
+        }
+        if acks == -1 { Ok(state.lock().check_acks_all()?) } else { Ok(()) }
+    }
+
+    /// Fails as an append would that finds another leader or a read-only topic.
+    pub fn check_takes_producers(&self) -> Result<(), ProduceError> {
+        Self::judge(&self.role.read(), 1, None)
     }
 
     fn append(&self, pending: PendingAppend) -> Result<Produced, ProduceError> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Partition, ProduceError, Produced};
 use crate::log::{AppendOrigin, VerificationGuard};
 use crate::record::TransactionEnd;
-use crate::types::{ErrorCode, ProducerIdAndEpoch, TimestampMs};
+use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerIdAndEpoch, TimestampMs};
 
 impl Partition {
     /// Returns what a producer must have to write its first records of a transaction: see
@@ -19,10 +19,15 @@ impl Partition {
     ) -> Result<Option<VerificationGuard>, ErrorCode> {
         self.check_live()?;
         self.role.read().leading()?;
+        if self.is_read_only() {
+            // The append is refused, with its reason. A guard would outlive the marker, which is not written here.
+            return Ok(None);
+        }
         Ok(self.log().begin_verification(producer.id, producer.epoch))
     }
 
-    /// Writes the marker that ends a producer's transaction, with acks=all.
+    /// Writes the marker that ends a producer's transaction, with acks=all. A read-only partition has no record of the
+    /// transaction, and needs no marker.
     ///
     /// # Errors
     /// As [`Partition::produce`]; INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED if the
@@ -32,10 +37,27 @@ impl Partition {
         end: &TransactionEnd,
         now: TimestampMs,
     ) -> Result<Produced, ProduceError> {
+        if self.is_read_only() {
+            return Ok(self.nothing_produced(self.leading_epoch()?));
+        }
         let batch = end.batch(now).map_err(|error| {
             tracing::error!(%error, ?end, "a transaction's marker cannot be encoded");
             ProduceError::from(ErrorCode::UnknownServerError)
         })?;
         self.produce_as(batch, -1, AppendOrigin::Marker { raises_epoch: end.raises_epoch })
+    }
+
+    /// A result that waits for nothing.
+    fn nothing_produced(&self, leader_epoch: LeaderEpoch) -> Produced {
+        Produced {
+            base_offset: Offset::ZERO,
+            next_offset: Offset::ZERO,
+            log_append_time: None,
+            log_start_offset: self.log().log_start_offset(),
+            leader_epoch,
+            record_epoch: leader_epoch,
+            acks: 1,
+            duplicate: false,
+        }
     }
 }

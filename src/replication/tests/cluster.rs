@@ -42,7 +42,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The controller's part, shared by all nodes.
 pub(super) struct Controller {
-    image: Mutex<Image>,
+    pub(super) image: Mutex<Image>,
     nodes: Mutex<BTreeMap<NodeId, Arc<Seen>>>,
     /// The error that answers ISR changes, if they are refused.
     refuses: Mutex<Option<ErrorCode>>,

@@ -11,6 +11,7 @@
 //! - `slow_disk`: no commit waits for the disk work of others; `held_offload` holds that work up
 //! - `without_room`: full disks
 //! - `mending`: bit rot, found and mended
+//! - `mirroring`: partitions that a source writes to, until they are promoted
 //! - `seen`: the metadata that a test gives to a node
 //! - `directories`: several data directories: one fails, a replica moves
 //! - `hosting`: topics that are deleted and created again, directories that fail, syncs before
@@ -25,6 +26,7 @@ mod held_offload;
 mod hosting;
 mod leading;
 mod mending;
+mod mirroring;
 mod reading;
 mod replicating;
 pub(crate) mod seen;

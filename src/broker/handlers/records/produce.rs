@@ -208,6 +208,8 @@ impl Produce {
         }
         let records = data.records.unwrap_or_default();
         if partition.validates_schemas() {
+            // A mirrored topic says that it is read-only, whatever the records are.
+            partition.check_takes_producers()?;
             self.contracts.check(topic, &records).await?;
         }
         let origin = origins.get(&topic_partition).copied().unwrap_or(Ok(AppendOrigin::Client))?;
