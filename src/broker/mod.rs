@@ -12,6 +12,7 @@
 //! - [`history`]: writes and reads the rebalances of groups
 //! - [`health`]: the node's state; [`metrics`]: its numbers; `activity`: its traffic of the last
 //!   half hour
+//! - [`mirror`]: copies topics and groups from another cluster, with their offsets
 //! - [`search`]: searches logs for records
 //! - [`schemas`]: the schema registry's state, and its changes
 //! - `auto_create`, `reported_deletions`: topics that are created on first use; `producer_ids`:
@@ -30,6 +31,7 @@ pub mod health;
 pub mod history;
 pub mod logging;
 pub mod metrics;
+pub mod mirror;
 pub mod own_client;
 mod producer_ids;
 mod reported_deletions;

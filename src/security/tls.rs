@@ -35,6 +35,16 @@ impl fmt::Debug for Secret {
     }
 }
 
+/// Bytes that are never shown.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SecretBytes(pub Vec<u8>);
+
+impl fmt::Debug for SecretBytes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[hidden]")
+    }
+}
+
 /// A key store or trust store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Store {
@@ -49,6 +59,11 @@ pub enum StorePlace {
     File(PathBuf),
     /// In the settings themselves, as PEM.
     Inline(Secret),
+    /// In memory: another process has read the file of that name.
+    Held {
+        name: String,
+        bytes: SecretBytes,
+    },
 }
 
 /// Whether clients have to show a certificate.

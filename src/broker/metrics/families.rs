@@ -101,5 +101,10 @@ families! {
     TRANSACTIONS Gauge "ottla_transactions" ["state"] "Transactional ids coordinated here, by the state of their last transaction.";
     OLDEST_TRANSACTION Gauge "ottla_oldest_transaction_seconds" [] "How long the oldest transaction coordinated here has been open; 0 if none is. Readers of committed records wait for it.";
 
+    MIRROR_LAG Gauge "ottla_mirror_lag_records" ["topic"] "Offsets of a mirrored topic that its source has and this cluster lacks, in the partitions led here, by what the source last told.";
+    MIRROR_LAG_SECONDS Gauge "ottla_mirror_lag_seconds" ["topic"] "The longest time by which a mirrored partition led here is behind its source. It grows while the source is silent.";
+    MIRROR_HALTED Gauge "ottla_mirror_halted_partitions" [] "Mirrored partitions led here that take no more records: the source has other ones, or some that cannot be stored.";
+    MIRROR_WAITING Gauge "ottla_mirror_waiting_partitions" [] "Mirrored partitions led here that get no records for a reason that may pass, such as a source that cannot be reached.";
+
     LEFT_OUT Gauge "ottla_metrics_left_out" [] "Samples that this page had no room for: a family has 20,000 at most.";
 }

@@ -1,8 +1,8 @@
 //! A node's metrics, in Prometheus' text format.
 //!
 //! - `families`: every metric there is; `page`: writes them
-//! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `transactions`, `process`: the values, by
-//!   their source
+//! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `transactions`, `mirrors`, `process`: the
+//!   values, by their source
 //! - `rebalances`: counts the rebalances of groups by cause
 //!
 //! States are read when somebody asks; events were counted where they happened ([`crate::meters`]).
@@ -12,6 +12,7 @@ mod cluster;
 mod families;
 mod groups;
 mod logs;
+mod mirrors;
 mod page;
 mod process;
 mod rebalances;
@@ -30,6 +31,7 @@ use prometheus_client::encoding::prometheus_text;
 use prometheus_client::registry::Registry;
 
 use crate::broker::health::{HealthProbe, HealthState};
+use crate::broker::mirror::MirrorFetcher;
 use crate::broker::security::{Entrances, Limits};
 use crate::broker::start::directories::Directories;
 use crate::coordinator::group_coordinator::GroupCoordinator;
@@ -66,6 +68,7 @@ pub(super) struct BrokerSources {
     pub groups: Arc<GroupCoordinator>,
     pub transactions: Arc<TransactionCoordinator>,
     pub rebalances: Arc<Rebalances>,
+    pub mirror_fetcher: Arc<MirrorFetcher>,
 }
 
 impl fmt::Debug for Sources {
@@ -102,6 +105,7 @@ impl Collector for Sources {
         requests::write_throttling(page, self.limits.as_deref())?;
         groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
+        mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))?;
         let left_out = page.left_out();
         page.gauge(&LEFT_OUT, left_out)
     }

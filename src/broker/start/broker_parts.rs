@@ -20,6 +20,9 @@ use crate::broker::connections::BrokerConnections;
 use crate::broker::health::watch_catching_up;
 use crate::broker::history::group_history::GroupHistory;
 use crate::broker::metrics::Rebalances;
+use crate::broker::mirror::MirrorFetcher;
+use crate::broker::mirror::source::SourceSeams;
+use crate::broker::security::Notices;
 use crate::broker::start::directories::Directories;
 use crate::broker::start::open_files;
 use crate::broker::start::seams::Seams;
@@ -37,8 +40,8 @@ use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::shard::ShardSeams;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::Endpoint;
-use crate::net::HostPort;
 use crate::net::server::Server as NetServer;
+use crate::net::{HostPort, Network};
 use crate::replication::{ReplicaOptions, Replicas, ReplicasParts};
 use crate::types::watch;
 
@@ -50,6 +53,7 @@ pub(super) struct Broker {
     pub transaction_services: TransactionServices,
     pub rebalances: Arc<Rebalances>,
     pub caught_up: watch::Receiver<bool>,
+    pub mirror_fetcher: Arc<MirrorFetcher>,
 }
 
 /// The parts of the node that a broker is built on.
@@ -59,6 +63,9 @@ pub(super) struct BrokerParts<'a> {
     pub controller: &'a Arc<Controller>,
     pub directories: &'a Directories,
     pub seams: &'a Seams,
+    /// The network without this node's credentials.
+    pub plain_network: &'a Arc<dyn Network>,
+    pub notices: &'a Arc<Notices>,
 }
 
 impl BrokerParts<'_> {
@@ -86,7 +93,33 @@ impl BrokerParts<'_> {
         let rebalances = Arc::new(Rebalances::default());
         let groups = self.groups(&replicas, history, Arc::clone(&rebalances));
         let transaction_services = self.transactions(&replicas, &groups, tasks);
-        Broker { lifecycle, replicas, groups, transaction_services, rebalances, caught_up }
+        let mirror_fetcher = self.mirror_fetcher(&replicas, tasks);
+        Broker {
+            lifecycle,
+            replicas,
+            groups,
+            transaction_services,
+            rebalances,
+            caught_up,
+            mirror_fetcher,
+        }
+    }
+
+    /// Starts to fetch the mirrored partitions that this broker leads, once there are any.
+    fn mirror_fetcher(
+        &self,
+        replicas: &Arc<Replicas>,
+        tasks: &mut JoinSet<()>,
+    ) -> Arc<MirrorFetcher> {
+        let seams = SourceSeams {
+            network: Arc::clone(self.plain_network),
+            clock: Arc::clone(&self.seams.clock),
+            random: Arc::clone(&self.seams.random),
+            offload: Arc::clone(&self.seams.offload),
+        };
+        let fetcher = MirrorFetcher::new(Arc::clone(replicas), seams, Arc::clone(self.notices));
+        tasks.spawn(Arc::clone(&fetcher).run());
+        fetcher
     }
 
     /// Starts to record the broker's traffic for the console.
@@ -169,7 +202,7 @@ impl BrokerParts<'_> {
     }
 
     fn replicas(&self, lifecycle: &Arc<BrokerLifecycle>) -> Arc<Replicas> {
-        let Self { config, live, controller, directories, seams } = self;
+        let Self { config, live, controller, directories, seams, .. } = self;
         Replicas::new(ReplicasParts {
             node: config.node_id,
             directories: directories.data.clone(),
@@ -274,7 +307,7 @@ impl BrokerParts<'_> {
         replicas: &Arc<Replicas>,
         tasks: &mut JoinSet<()>,
     ) {
-        let Self { config, live, controller, directories, seams } = self;
+        let Self { config, live, controller, directories, seams, .. } = self;
         let reports = LogEndReports {
             node_id: config.node_id,
             directories: directories.data.clone(),

@@ -17,6 +17,7 @@ use crate::broker::config::internal_replicas::InternalReplicas;
 use crate::broker::config::{BrokerConfig, LiveConfig, ignored};
 use crate::broker::health::{BrokerProbe, HealthProbe};
 use crate::broker::metrics::{self, MetricsProbe};
+use crate::broker::mirror::MirrorFetcher;
 use crate::broker::own_client::OwnClient;
 use crate::broker::schemas::Schemas;
 use crate::broker::security::entrances::{self, EntranceParts};
@@ -104,7 +105,7 @@ impl Server {
             metadata: controller.metadata(),
             clock: Arc::clone(&seams.clock),
             random: Arc::clone(&seams.random),
-            network: plain_network,
+            network: Arc::clone(&plain_network),
             notices: Arc::new(Notices::new(config.node_id)),
         };
         let notices = Arc::clone(&parts.notices);
@@ -151,7 +152,7 @@ impl Server {
         let (controller, clock) = (Arc::clone(&server.controller), Arc::clone(&server.clock));
         server.tasks.spawn(notices.deliver(controller, clock));
         server.balance(&seams);
-        server.serve(bound, &seams)?;
+        server.serve(bound, &seams, &plain_network)?;
         server.watch_failures();
         server.bootstrap(file, seams);
         Ok(server)
@@ -210,13 +211,19 @@ impl Server {
     }
 
     /// Starts the broker, if this node is one, and serves the listeners.
-    fn serve(&mut self, bound: Vec<Bound>, seams: &Seams) -> Result<(), StartError> {
+    fn serve(
+        &mut self,
+        bound: Vec<Bound>,
+        seams: &Seams,
+        plain_network: &Arc<dyn Network>,
+    ) -> Result<(), StartError> {
         let serving = Serving {
             config: &self.config,
             live: &self.live,
             controller: &self.controller,
             directories: &self.directories,
             seams,
+            plain_network,
             net: &self.net,
             address_between_brokers: between_brokers(&self.config, &self.listeners),
             schemas: &self.schemas,
@@ -310,6 +317,12 @@ impl Server {
         self.broker.as_ref().map(|broker| &broker.replicas)
     }
 
+    /// Returns this node's mirror fetcher, for code in the same process that inspects a node. `None` if
+    /// it is no broker.
+    pub fn mirror_fetcher(&self) -> Option<&Arc<MirrorFetcher>> {
+        self.broker.as_ref().map(|broker| &broker.mirror_fetcher)
+    }
+
     /// Returns this node's part in the quorum, for code in the same process that inspects a node.
     pub fn controller(&self) -> &Arc<Controller> {
         &self.controller
@@ -366,6 +379,7 @@ impl Server {
                 groups: Arc::clone(&broker.groups),
                 transactions: Arc::clone(&broker.transaction_services.transactions),
                 rebalances: Arc::clone(&broker.rebalances),
+                mirror_fetcher: Arc::clone(&broker.mirror_fetcher),
             }),
             clock: Arc::clone(&self.clock),
             entrances: Arc::clone(&self.entrances),

@@ -406,8 +406,9 @@ fn open<T>(
 fn bytes(store: &Store) -> Result<Vec<u8>, TlsError> {
     match &store.place {
         StorePlace::Inline(text) => Ok(text.0.clone().into_bytes()),
+        StorePlace::Held { bytes, .. } => Ok(bytes.0.clone()),
         StorePlace::File(path) => {
-            read_file(path).map_err(|error| TlsError::Unreadable { place: place(store), error })
+            read_store(path).map_err(|error| TlsError::Unreadable { place: place(store), error })
         }
     }
 }
@@ -415,6 +416,7 @@ fn bytes(store: &Store) -> Result<Vec<u8>, TlsError> {
 fn place(store: &Store) -> String {
     match &store.place {
         StorePlace::Inline(_) => "the certificates in the settings".to_owned(),
+        StorePlace::Held { name, .. } => name.clone(),
         StorePlace::File(path) => path.display().to_string(),
     }
 }
@@ -422,7 +424,11 @@ fn place(store: &Store) -> String {
 /// The largest store that is read.
 const MAX_STORE_BYTES: u64 = 16 << 20;
 
-fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+/// Reads the file of a key store or trust store.
+///
+/// # Errors
+/// It cannot be read, or is too large for a store.
+pub fn read_store(path: &Path) -> io::Result<Vec<u8>> {
     let length = std::fs::metadata(path)?.len();
     if length > MAX_STORE_BYTES {
         return Err(io::Error::other(format!("it has {length} bytes, which no key store has")));

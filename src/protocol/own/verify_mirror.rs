@@ -1,0 +1,45 @@
+//! VerifyMirror (key 10008), version 0: has the leader of a mirrored partition compare a stretch of it
+//! with the source, record by record.
+
+use crate::message;
+use crate::protocol::ApiKey;
+use crate::protocol::codec::Str;
+
+message! {
+    /// Compares the next stretch of a partition.
+    pub request VerifyMirrorRequest: ApiKey::VerifyMirror, (0..=0, flexible 0) => VerifyMirrorResponse {
+        topic: Str [0..];
+        partition: i32 [0..];
+        /// 0 at first, then the `next_offset` of the last response.
+        from_offset: i64 [0..];
+        /// -1 at first, then the `end_offset` of the last response.
+        to_offset: i64 [0..] = -1;
+    }
+
+    /// What was found in one stretch.
+    pub message VerifyMirrorResponse (flexible 0) {
+        throttle_time_ms: i32 [0..];
+        error_code: i16 [0..];
+        error_message: Option<Str> [0..];
+        /// The offset after the stretch. The partition is done once that is `end_offset`.
+        next_offset: i64 [0..];
+        /// The offset after the last mirrored record that is compared.
+        end_offset: i64 [0..];
+        /// The end of the partition at the source.
+        source_end_offset: i64 [0..] = -1;
+        /// The number of records that are the same on both sides.
+        equal_records: i64 [0..];
+        /// The size of the source's batches.
+        bytes: i64 [0..];
+        /// The number of records that only the source has compacted.
+        only_here: i64 [0..];
+        /// The number of records that only this cluster has compacted.
+        only_at_source: i64 [0..];
+        /// The number of offsets that only one side has deleted from the start of its log.
+        skipped_offsets: i64 [0..];
+        /// The offset of the first difference; -1 if there is none.
+        difference_offset: i64 [0..] = -1;
+        /// What differs there. Nothing behind it is compared.
+        difference: Option<Str> [0..];
+    }
+}
