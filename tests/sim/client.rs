@@ -64,6 +64,20 @@ impl Client {
         result
     }
 
+    /// The same in that version.
+    pub async fn ask_at<R: Request>(
+        &mut self,
+        address: &HostPort,
+        version: i16,
+        request: &R,
+    ) -> Result<R::Response, ClientError> {
+        let result = self.connect(address).await?.call_at(version, request).await;
+        if result.is_err() {
+            self.hang_up(address);
+        }
+        result
+    }
+
     /// Returns the connection to the broker at `address`, and opens it if need be.
     pub async fn connect(&mut self, address: &HostPort) -> Result<&Connection, ClientError> {
         if self.connections.get(address).is_none_or(Connection::is_closed) {

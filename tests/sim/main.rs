@@ -6,6 +6,7 @@
 //! - [`checker`]: checks the histories of clients for the anomalies that Jepsen names
 //! - [`faults`]: the faults
 //! - [`round_trip`]: to Kafka and back, with crashes on the way
+//! - [`mirror`]: a move from another cluster, with faults on both sides
 //! - [`invariants`]: conditions that must hold at every moment
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
 //!   the logs
@@ -33,6 +34,7 @@ mod client;
 mod ending;
 mod faults;
 mod invariants;
+mod mirror;
 mod panics;
 mod planted;
 mod round_trip;
@@ -89,4 +91,9 @@ fn slow_disks_cost_no_election_no_fencing_and_no_commit_waits() {
 #[test]
 fn round_trips_to_kafka_lose_nothing() {
     seeds::run_all(Options::round_trips, 1);
+}
+
+#[test]
+fn mirrored_topics_keep_their_offsets() {
+    seeds::run_all(Options::mirror, 2);
 }

@@ -12,6 +12,8 @@ use crate::checker::{self, report::Report};
 use crate::ending;
 use crate::faults::Faults;
 use crate::invariants::Invariants;
+use crate::mirror::plan::MirrorPlan;
+use crate::mirror::{self, Mirroring};
 use crate::panics;
 use crate::round_trip::RoundTrips;
 use crate::trace::{self, Trace};
@@ -81,6 +83,8 @@ pub struct Options {
     pub mixed: bool,
     /// The number of times that the cluster goes to Kafka and back, while nothing else fails.
     pub round_trips: u32,
+    /// The move, if the clients' topic is mirrored from another cluster.
+    pub mirror: Option<MirrorPlan>,
 }
 
 impl Options {
@@ -184,6 +188,7 @@ impl Options {
             disk,
             mixed,
             round_trips: 0,
+            mirror: None,
         }
     }
 
@@ -232,6 +237,35 @@ impl Options {
             disk: Duration::from_micros([0, 300, 3_000][mix(seed ^ 0xd15c) as usize % 3]),
             round_trips: 2,
             ..Options::steady(seed)
+        }
+    }
+
+    /// Returns a run in which the clients' topic is mirrored from another cluster, and promoted.
+    pub fn mirror(seed: u64) -> Options {
+        let drawn = Options::drawn(seed);
+        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
+        let plan = Plan {
+            partitions: drawn.plan.partitions.min(2),
+            members: drawn.plan.members.iter().copied().take(1).collect(),
+            transactional: vec![generation],
+            moves: drawn.plan.moves,
+            reassigns: drawn.plan.reassigns,
+            leisure: 15,
+            ..Plan::quiet()
+        };
+        Options {
+            nodes: drawn.nodes.min(4),
+            plan,
+            // It lasts until a while after the promotion.
+            working: Duration::ZERO,
+            faults: !seed.is_multiple_of(16),
+            scripted: false,
+            fills: false,
+            walled: false,
+            copied: false,
+            mixed: false,
+            mirror: Some(MirrorPlan::of(seed)),
+            ..drawn
         }
     }
 
@@ -301,6 +335,7 @@ struct Run<'a> {
     /// Copies of the nodes, in runs that start them.
     copies: Option<Copies>,
     round_trips: Option<RoundTrips>,
+    mirroring: Option<Mirroring>,
 }
 
 impl Run<'_> {
@@ -338,13 +373,14 @@ impl Run<'_> {
             links.set_power(late, Power::ProcessDead);
             trace.quietly(|| sim.crash(late.as_str()));
         }
+        let source = options.mirror.map(|_| mirror::SOURCE);
         let around = Surroundings {
             seed: options.seed,
             nodes: options.nodes,
             plan: options.plan.clone(),
             flush: options.flush,
             machine: String::new(),
-            clients: clients::MACHINES.map(str::to_owned).to_vec(),
+            clients: clients::MACHINES.into_iter().chain(source).map(str::to_owned).collect(),
             links,
             trace: Arc::clone(trace),
             recorder: Arc::clone(recorder),
@@ -352,9 +388,12 @@ impl Run<'_> {
             schemas: Arc::default(),
             producer_ids: Arc::default(),
         };
-        for machine in clients::MACHINES {
-            let around = Surroundings { machine: machine.to_owned(), ..around.clone() };
-            sim.client(machine, clients::run(around, options.working));
+        let mirroring = options.mirror.map(|plan| Mirroring::start(plan, &mut sim, &around));
+        if mirroring.is_none() {
+            for machine in clients::MACHINES {
+                let around = Surroundings { machine: machine.to_owned(), ..around.clone() };
+                sim.client(machine, clients::run(around, options.working));
+            }
         }
         let invariants = Invariants::new(&around.responses, options);
         let round_trips = (options.round_trips > 0)
@@ -370,27 +409,34 @@ impl Run<'_> {
             restarts: BTreeMap::new(),
             copies,
             round_trips,
+            mirroring,
         }
     }
 
     fn finish(&mut self) -> Result<Report, String> {
         let working = self.options.working;
         let is_away = |run: &Self| run.round_trips.as_ref().is_some_and(|trips| !trips.are_over());
+        let mut was_calm = false;
         while !self.step()? || self.around.trace.now() < working || is_away(self) {
+            let is_calm = self.mirroring.as_ref().is_some_and(Mirroring::needs_calm);
             match &mut self.round_trips {
                 Some(trips) => {
                     trips.act(&mut self.sim, &mut self.invariants).map_err(|it| it.to_string())?
                 }
-                None => self.faults.act(&mut self.sim, &self.machines, &self.around),
+                None if !is_calm => self.faults.act(&mut self.sim, &self.machines, &self.around),
+                None if !was_calm => self.faults.end(&mut self.sim, &self.machines, &self.around),
+                None => {}
             }
+            was_calm = is_calm;
         }
         self.faults.end(&mut self.sim, &self.machines, &self.around);
         self.upgrade();
         self.around.trace.note("run", "nothing fails any more");
         let patience = self.around.trace.now() + HEALING;
         let copies = loop {
+            let has_moved = self.mirroring.as_ref().map_or(Ok(()), Mirroring::is_complete);
             // Reading the logs finds rotten records, which are mended then.
-            match ending::healed(&self.machines) {
+            match has_moved.and_then(|()| ending::healed(&self.machines)) {
                 Ok(copies) => break copies,
                 Err(unhealed) if self.around.trace.now() > patience => {
                     return Err(format!("{HEALING:?} after the last fault: {unhealed}"));
@@ -402,7 +448,10 @@ impl Run<'_> {
             trips.check_files().map_err(|complaint| complaint.to_string())?;
         }
         let reads = ending::same_on_all(copies, &self.around.recorder)?;
-        let history = self.around.recorder.history(reads);
+        let mut history = self.around.recorder.history(reads);
+        if let Some(mirroring) = &self.mirroring {
+            mirroring.take_out(&mut history, &self.invariants)?;
+        }
         let report = checker::check(&history);
         match report.failures()[..] {
             [] => Ok(report),
@@ -442,6 +491,9 @@ impl Run<'_> {
         let now = self.around.trace.now();
         for (machine, news) in self.invariants.look(&self.machines, now)? {
             self.around.trace.note(&machine, news);
+        }
+        if let Some(mirroring) = &self.mirroring {
+            mirroring.look(&self.invariants)?;
         }
         if let Some(copies) = &mut self.copies {
             if now >= COPIED && !copies.are_started() {

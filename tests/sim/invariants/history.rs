@@ -58,6 +58,9 @@ pub struct History {
     /// The time since which a leader's records below that offset are not committed, and its leader epoch.
     stuck: Option<(Duration, LeaderEpoch, Offset)>,
     writers: Writers,
+    /// The end of the batches that come from another cluster, if the topic is mirrored or was. Their producers
+    /// are not this cluster's.
+    mirrored_end: Option<Offset>,
     /// The step at which the latest leader epoch was first seen, and the end of its leader's log then.
     reign_seen: (u64, Offset),
 }
@@ -72,7 +75,18 @@ struct Known {
     next: Offset,
     epoch: LeaderEpoch,
     crc: u32,
+    has_data: bool,
     written: Option<Written>,
+}
+
+/// The part of a committed batch that is the same in every cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CommittedBatch {
+    pub base: Offset,
+    pub next: Offset,
+    pub crc: u32,
+    /// False if it is empty, or a marker.
+    pub has_data: bool,
 }
 
 /// A replica as it was seen last.
@@ -128,8 +142,24 @@ impl History {
             waiting: None,
             stuck: None,
             writers: Writers::default(),
+            mirrored_end: None,
             reign_seen: (0, Offset::ZERO),
         }
+    }
+
+    pub fn committed(&self) -> Offset {
+        self.committed
+    }
+
+    /// Returns the committed batches that begin at `from` or later.
+    pub fn batches_from(&self, from: Offset) -> impl Iterator<Item = CommittedBatch> + use<'_> {
+        let later = &self.batches[self.batches.partition_point(|known| known.base < from)..];
+        later.iter().map(|&Known { base, next, crc, has_data, .. }| CommittedBatch {
+            base,
+            next,
+            crc,
+            has_data,
+        })
     }
 
     /// Checks one replica. Returns news for the timeline.
@@ -146,6 +176,11 @@ impl History {
         let (ends, led_epoch) = (Ends::of(&log), partition.leadership_epoch());
         if led_epoch.is_some() {
             self.look_at_leader(node, partition, ends, moment)?;
+        }
+        if let Some(mirrors) = moment.newest.map(|image| &image.mirrors) {
+            let topic = partition.topic_id();
+            let endless = mirrors.is_read_only(topic).then_some(Offset(i64::MAX));
+            self.mirrored_end = endless.or(mirrors.mirrored_end(topic, self.name.partition));
         }
         let process = Arc::downgrade(moment.server);
         self.writers.begins_at(ends.start, !log.damage().is_empty());
@@ -286,18 +321,22 @@ impl History {
     /// which it did.
     fn compare(&mut self, log: &Log, ends: Ends, compared: Offset) -> Result<Offset, String> {
         let mut from = compared.min(ends.end).max(ends.start);
-        let is_compacted = log.config().cleanup_compact && log.segment_count() > 1;
+        // Only the source compacts a mirrored topic.
+        let is_compacted =
+            log.config().cleanup_compact && log.segment_count() > 1 && self.mirrored_end.is_none();
         while from < ends.high_watermark && !is_compacted {
             // Rotten records are not this check's concern.
             let Ok(slice) = log.read(from, ends.high_watermark, 1 << 20, true) else { break };
             for batch in batches(&slice.records) {
                 let header = batch.map_err(|error| error.to_string())?.header;
+                let is_own = self.mirrored_end.is_none_or(|end| header.base_offset >= end);
                 self.compare_batch(Known {
                     base: header.base_offset,
                     next: header.next_offset(),
                     epoch: header.partition_leader_epoch,
                     crc: header.crc,
-                    written: Written::by(&header),
+                    has_data: header.record_count > 0 && !header.is_control(),
+                    written: Written::by(&header).filter(|_| is_own),
                 })?;
             }
             if slice.records.is_empty() {

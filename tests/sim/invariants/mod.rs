@@ -32,6 +32,7 @@ use crate::run::Options;
 use crate::world::machine::Machine;
 use fencings::Fencings;
 use full_disk::FullDisk;
+pub use history::CommittedBatch;
 use history::{History, Moment};
 use metadata::Metadata;
 use responses::Responses;
@@ -92,6 +93,16 @@ impl Invariants {
     pub fn forget_quorum(&mut self) {
         self.controllers.clear();
         self.metadata = Metadata::default();
+    }
+
+    /// Returns the newest metadata that any node has had.
+    pub fn newest_image(&self) -> Option<&Arc<Image>> {
+        self.metadata.newest()
+    }
+
+    /// Returns what was seen of a partition.
+    pub fn history(&self, key: PartitionKey) -> Option<&History> {
+        self.histories.get(&key)
     }
 
     /// Checks all nodes. Returns the changes since the last look, by machine, for the timeline.

@@ -8,7 +8,7 @@
 //! - [`transactions`]: transactions, and those who read them
 //! - [`schemas`]: the schema registry
 //! - [`access`]: access rules; [`reassigning`]: reassignments
-//! - [`takeover`]: Kafka's directories, and the way back
+//! - [`takeover`]: Kafka's directories, and the way back; [`mirroring`]: a move from a running cluster
 //! - [`plant`]: a copy of this package in which all of them can be chosen
 //!
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
@@ -18,6 +18,7 @@ mod deciding;
 mod following;
 mod leading;
 mod logs;
+mod mirroring;
 mod plant;
 mod reassigning;
 mod schemas;
@@ -44,9 +45,13 @@ struct Bug {
 impl Bug {
     /// Returns the test whose seeds have to find it.
     fn test(&self) -> &'static str {
-        match takeover::BUGS.iter().any(|bug| bug.name == self.name) {
-            true => "round_trips_to_kafka",
-            false => "acknowledged_records_survive",
+        let is_among = |bugs: &[Bug]| bugs.iter().any(|bug| bug.name == self.name);
+        if is_among(takeover::BUGS) {
+            "round_trips_to_kafka"
+        } else if is_among(mirroring::BUGS) {
+            "mirrored_topics_keep"
+        } else {
+            "acknowledged_records_survive"
         }
     }
 }
@@ -63,6 +68,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         access::BUGS,
         reassigning::BUGS,
         takeover::BUGS,
+        mirroring::BUGS,
     ];
     rooms.into_iter().flatten()
 }

@@ -19,7 +19,7 @@ use crate::checker::history::{Action, Log, Outcome, Polled, Process, Value};
 use crate::client::Client;
 
 /// The timestamps that stand in ListOffsets for the start of the log and for its end.
-const EARLIEST: i64 = -2;
+pub const EARLIEST: i64 = -2;
 pub const LATEST: i64 = -1;
 
 /// Reads `partition` until `until`, each record once.
