@@ -222,7 +222,7 @@ impl Link {
         let mut found = BTreeMap::new();
         for topic in &response.topics {
             for it in &topic.partitions {
-                let offset = checked(it.error_code).and_then(|()| match it.offset {
+                let offset = checked(it.error_code).and(match it.offset {
                     0.. => Ok(Offset(it.offset)),
                     _ => Err(ErrorCode::OffsetNotAvailable),
                 });
