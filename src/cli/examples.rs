@@ -106,6 +106,12 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla takeover --check --config server.properties",
             "ottla takeover --finish --config server.properties",
         ],
+        "mirror" => &[
+            "ottla mirror start --from old-kafka:9092 --command-config old.properties --topic '*'",
+            "ottla mirror status --wait",
+            "ottla mirror verify",
+            "ottla mirror promote",
+        ],
         "dump-log" => &[
             "ottla dump-log --files ottla-data/broker-1/orders-0",
             "ottla dump-log --files ottla-data/broker-1/orders-0/00000000000000000000.log --print-data-log",

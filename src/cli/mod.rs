@@ -4,11 +4,11 @@
 //!   [`console_consumer`], [`consumer_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dump_log`], [`log_dirs`], [`timeline`],
-//!   [`storage`], [`takeover`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
+//!   [`storage`], [`takeover`], [`mirror`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
 //!   by Kafka's names; [`container`]: a node in the place of Kafka's container
-//! - [`perf`], [`date_format`], [`quorum_table`]: formatting of output only
+//! - [`perf`], [`date_format`], [`table`], [`quorum_table`]: formatting of output only
 //!
 //! Output goes to stdout as Kafka prints it. An error is one line on stderr that begins with
 //! `Error: ` and says what to do, and the exit code is 1. (An invalid configuration has one line
@@ -43,6 +43,7 @@ mod leader_election;
 mod log_dirs;
 mod manual;
 mod metadata_quorum;
+mod mirror;
 mod missing_topic;
 mod perf;
 mod producer_perf;
@@ -50,6 +51,7 @@ mod quorum_table;
 mod reassign_partitions;
 mod schemas;
 mod storage;
+mod table;
 mod takeover;
 mod timeline;
 mod topics;
@@ -129,6 +131,7 @@ enum Command {
     #[command(alias = "kafka-storage")]
     Storage(storage::StorageArgs),
     Takeover(takeover::TakeoverArgs),
+    Mirror(mirror::MirrorArgs),
     #[command(alias = "kafka-dump-log")]
     DumpLog(dump_log::DumpLogArgs),
     #[command(alias = "kafka-log-dirs")]
@@ -195,6 +198,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Cluster(args) => cluster::run(args).await,
         Command::Storage(args) => storage::run(args).await,
         Command::Takeover(args) => takeover::run(&args),
+        Command::Mirror(args) => mirror::run(args).await,
         Command::DumpLog(args) => dump_log::run(&args),
         Command::LogDirs(args) => log_dirs::run(args).await,
         Command::Timeline(args) => timeline::run(args).await,

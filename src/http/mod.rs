@@ -44,5 +44,6 @@ mod tests;
 mod threads;
 mod users;
 
+pub(crate) use api::mirrors::view as mirrors;
 pub use node::Node;
 pub use server::HttpServer;

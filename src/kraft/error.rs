@@ -22,19 +22,20 @@ pub enum KraftError {
     /// A record is whole, but unknown, or does not fit those before it.
     #[error(
         "the record at offset {offset} of {file} {reason}. Ottla reads what Kafka 3.3 to 4.4 write; \
-         from any other, copy the topics with a mirror"
+         from any other, mirror the topics into a new cluster with 'ottla mirror start'"
     )]
     Record { file: String, offset: i64, reason: String },
     /// A feature is at a level of a later Kafka.
     #[error(
         "Kafka's {feature} is at level {level}, and Ottla knows it up to {known}, as Kafka 4.4 \
-         does. Use a newer Ottla, or copy the topics with a mirror"
+         does. Use a newer Ottla, or mirror the topics into a new cluster with 'ottla mirror start'"
     )]
     TooNew { feature: String, level: i16, known: i16 },
     /// Some records are not on the disks.
     #[error(
-        "Ottla cannot read tiered storage, which is on for {topics}. Copy such topics with a mirror, \
-         or give up their remote records in Kafka: kafka-configs.sh --alter --topic TOPIC \
+        "Ottla cannot read tiered storage, which is on for {topics}. Mirror the topics into a new \
+         cluster with 'ottla mirror start', or give up their remote records in Kafka: \
+         kafka-configs.sh --alter --topic TOPIC \
          --add-config remote.storage.enable=false,remote.log.delete.on.disable=true"
     )]
     Tiered { topics: String },

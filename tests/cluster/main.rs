@@ -36,6 +36,7 @@
 //! - `upgrade`: a running cluster of the last release is upgraded node by node; `old_data`: data
 //!   that the last release stored opens completely
 //! - `kafka_disks`: a node takes over a directory that Kafka wrote
+//! - `mirror`: a move from one cluster to another, with the same offsets
 //! - `schemas`: the schema registry while its leaders are killed
 //! - `operator`: a broker that must not be unregistered, a throttled client, `ottla health`
 //! - `start_errors`: a start that cannot succeed says why in one line
@@ -70,6 +71,7 @@ mod log_dirs;
 mod logs;
 mod lost_majority;
 mod members;
+mod mirror;
 mod namespaces;
 mod networks;
 mod old_data;

@@ -20,6 +20,7 @@ PAGES = [
     (f"groups/{GROUP}", ".facts", "2 behind"),
     ("cluster", ".list td", "leader"),
     ("cluster", ".facts", "metadata.version 4.4-IV2"),
+    ("mirrors", ".empty", "ottla mirror start"),
     ("timeline", ".story", TOPIC),
 ]
 

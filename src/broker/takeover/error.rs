@@ -66,7 +66,7 @@ pub enum TakeoverError {
     #[error(
         "these directories are from ZooKeeper's time, and this broker was one of several ({0}); \
          only ZooKeeper knows their replicas and leaders: migrate the cluster to KRaft with \
-         Kafka 3.9 first, or mirror its topics into a new cluster"
+         Kafka 3.9 first, or mirror its topics into a new cluster with 'ottla mirror start'"
     )]
     SeveralWithZooKeeper(String),
     #[error(transparent)]

@@ -44,4 +44,4 @@ pub use journal::{Stage, nested_root};
 pub use locks::lock_out_kafka;
 pub use owner::{Owner, directories, own_root, owner};
 pub use start::{Prepared, prepare};
-pub(crate) use summary::some_of;
+pub(crate) use summary::{count, size, some_of};

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use crate::cli::consumer_groups::args::ConsumerGroupsArgs;
 use crate::cli::consumer_groups::reset::scope::{self, TopicArg};
-use crate::cli::consumer_groups::table::Table;
 use crate::cli::kafka_name;
+use crate::cli::table::Table;
 use crate::client::groups::PerGroup;
 use crate::client::{ClientFailure, Cluster};
 use crate::types::{ErrorCode, TopicPartition};

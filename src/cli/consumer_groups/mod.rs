@@ -5,14 +5,12 @@
 //!
 //! - [`args`]: the flags and their valid combinations
 //! - [`list`], [`describe`], [`delete`], [`reset`]: one for each action
-//! - [`table`](table::Table): aligned columns
 
 mod args;
 mod delete;
 mod describe;
 mod list;
 mod reset;
-mod table;
 
 use std::io::Write;
 use std::process::ExitCode;

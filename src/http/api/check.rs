@@ -8,6 +8,8 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use crate::client::Cluster;
+use crate::http::api::attention::{Attention, Severity};
+use crate::http::api::mirrors::view::{MirrorProblemKind, MirrorsView};
 use crate::http::node::Node;
 use crate::protocol::messages::describe_quorum::ReplicaState;
 use crate::protocol::own::describe_activity::DescribeActivityRequest;
@@ -15,6 +17,8 @@ use crate::types::NodeId;
 
 /// The longest wait for a broker to tell its time.
 const CLOCK_PATIENCE: Duration = Duration::from_secs(2);
+/// The most problems of mirrors in the overview.
+const MAX_MIRROR_PROBLEMS: usize = 3;
 
 /// Starts a check if one is due.
 pub(super) fn begin(node: &Arc<Node>) {
@@ -28,7 +32,28 @@ pub(super) fn begin(node: &Arc<Node>) {
         let image = node.image();
         let fenced = image.brokers.values().filter(|it| it.fenced).map(|it| it.node_id);
         node.vitals.take(&voters, &fenced.collect(), &sizes, &clocks);
+        node.vitals.take_mirrors(mirrors(&node).await);
     });
+}
+
+/// The first problems of mirrors. Their page has all. Brokers that are away are reported as such.
+async fn mirrors(node: &Node) -> Vec<Attention> {
+    if node.image().mirrors.sources.is_empty() {
+        return Vec::new();
+    }
+    let Ok(cluster) = node.cluster() else { return Vec::new() };
+    let Ok(status) = cluster.mirror_status().await else { return Vec::new() };
+    let problems = MirrorsView::of(&status, false).problems.into_iter().filter_map(|problem| {
+        let severity = match problem.kind {
+            MirrorProblemKind::Halted => Severity::Error,
+            MirrorProblemKind::Source | MirrorProblemKind::Partition | MirrorProblemKind::Group => {
+                Severity::Warning
+            }
+            MirrorProblemKind::Broker => return None,
+        };
+        Some(Attention::new(severity, format!("Mirror: {}", problem.sentence)))
+    });
+    problems.take(MAX_MIRROR_PROBLEMS).collect()
 }
 
 async fn voters(node: &Node) -> Vec<ReplicaState> {

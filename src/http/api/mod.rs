@@ -18,6 +18,7 @@
 //! - `quorum`, `log_dirs`, `features`: the nodes themselves, and the releases that they run
 //! - `brokers`: what each broker has; `plans`: spreads that evenly, or takes a broker away; `reassignments`:
 //!   carries plans out, and shows how far they are, by the `pace` of the copying
+//! - `mirrors`: topics on their way here from another cluster
 //! - `timeline`, `throughput`: the events in the cluster, and its traffic
 //! - `age`: a header for responses that may be out of date
 //! - `events`: a stream of changes in the cluster
@@ -43,6 +44,7 @@ mod groups;
 mod log_dirs;
 mod message;
 mod messages;
+pub(super) mod mirrors;
 mod offsets;
 pub(super) mod pace;
 mod page_reader;
@@ -114,6 +116,9 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
             )
             .layer(DefaultBodyLimit::max(reassignments::MAX_PLAN_BYTES)),
         )
+        .routes(routes!(mirrors::routes::show))
+        .routes(routes!(mirrors::routes::promote))
+        .routes(routes!(mirrors::routes::stop))
         .routes(routes!(timeline::show))
         .routes(routes!(throughput::show))
         .routes(routes!(events::follow))

@@ -30,6 +30,8 @@ pub(super) struct TopicView {
     name: String,
     topic_id: String,
     internal: bool,
+    /// The addresses of the cluster from which it is mirrored; null if it takes producers.
+    mirrored_from: Option<String>,
     partitions: Vec<PartitionView>,
     /// The topic's configuration, including defaults.
     configs: Vec<ConfigView>,
@@ -107,10 +109,17 @@ pub(super) async fn show(
     Ok(Json(TopicView {
         topic_id: topic.id.to_string(),
         internal: is_internal(&name),
+        mirrored_from: mirrored_from(&image, &topic),
         partitions: partitions.collect(),
         configs: configs?,
         name,
     }))
+}
+
+fn mirrored_from(image: &Image, topic: &Topic) -> Option<String> {
+    let mirrored = image.mirrors.topics.get(&topic.id).filter(|it| it.is_read_only())?;
+    let mirror = image.mirrors.sources.get(&mirrored.source_cluster_id)?;
+    Some(mirror.connection.bootstrap_servers.clone())
 }
 
 fn partition_view(

@@ -28,6 +28,8 @@ struct TopicSummary {
     name: String,
     /// True if it is an internal topic of the brokers.
     internal: bool,
+    /// True if it is mirrored from another cluster, and takes no producers yet.
+    mirrored: bool,
     partitions: usize,
     replication_factor: usize,
     /// The number of partitions with replicas that are not in sync.
@@ -56,6 +58,7 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> Json<Topics> {
         TopicSummary {
             name: topic.name.as_str().to_owned(),
             internal: is_internal(topic.name.as_str()),
+            mirrored: image.mirrors.is_read_only(topic.id),
             partitions: counts.total,
             replication_factor: topic.replication_factor(),
             under_replicated: counts.under_replicated,

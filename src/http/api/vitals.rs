@@ -1,5 +1,5 @@
 //! Problems that the metadata does not show: controllers that do not answer, disks that are nearly
-//! full, clocks that are wrong.
+//! full, clocks that are wrong, mirrors that get no further.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,7 +32,8 @@ struct Seen {
     /// The time of the last check.
     at: Option<Monotonic>,
     attention: Vec<Attention>,
-    /// Rises with each change of `attention`.
+    of_mirrors: Vec<Attention>,
+    /// Rises with each change of `attention` or `of_mirrors`.
     version: u64,
     /// Controllers that the active one has never heard from. After an election these are all
     /// others, so only controllers that are in this set twice in a row are reported.
@@ -42,7 +43,17 @@ struct Seen {
 impl Vitals {
     /// The problems that need attention.
     pub(super) fn attention(&self) -> Vec<Attention> {
-        self.0.lock().attention.clone()
+        let seen = self.0.lock();
+        seen.attention.iter().chain(&seen.of_mirrors).cloned().collect()
+    }
+
+    /// Takes over the problems of mirrors, which take longer to find than the others.
+    pub(super) fn take_mirrors(&self, attention: Vec<Attention>) {
+        let mut seen = self.0.lock();
+        if attention != seen.of_mirrors {
+            seen.of_mirrors = attention;
+            seen.version += 1;
+        }
     }
 
     /// A number that changes with the problems.

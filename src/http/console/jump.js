@@ -8,7 +8,7 @@ import { link } from './router.js';
 const MOST = 12;
 
 export function jump() {
-  let places = ['Overview', 'Topics', 'Groups', 'Cluster', 'Timeline'].map((name) =>
+  let places = ['Overview', 'Topics', 'Groups', 'Cluster', 'Mirrors', 'Timeline'].map((name) =>
     ({ name, kind: 'page', path: name === 'Overview' ? [] : [name.toLowerCase()] }));
   let matches = [];
   let chosen = 0;

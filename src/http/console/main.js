@@ -5,6 +5,7 @@
 //   marks what was searched, long draws what is long
 // - whole topics: copying, purge
 // - brokers: their list; moving shows what a plan for them costs, and how far it is
+// - mirrors: topics on their way here from another cluster; promotion makes them writable
 // - parts: table, chart, story, dialog, notices; dom draws them, format writes numbers and times
 // - what is asked and heard: api (requests), live (events), fresh (both, for what is shown)
 // - who uses the console: session, signin
@@ -26,6 +27,7 @@ const PAGES = {
   groups: () => import('./groups.js'),
   group: () => import('./group.js'),
   cluster: () => import('./cluster.js'),
+  mirrors: () => import('./mirrors.js'),
   timeline: () => import('./timeline.js'),
 };
 const ONE = { topics: 'topic', groups: 'group' };

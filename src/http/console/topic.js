@@ -75,9 +75,9 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
     show: (topic) => {
       tabs.hidden = false;
       draw(facts, summary(topic));
-      draw(moving, underWay(topic));
+      draw(moving, mirrored(topic), underWay(topic));
       draw(actions, canChange() && !topic.internal && [
-        h('button', { type: 'button', onclick: () => grow(topic, again) }, 'Add partitions'),
+        !topic.mirrored_from && h('button', { type: 'button', onclick: () => grow(topic, again) }, 'Add partitions'),
         h('button', { type: 'button', onclick: () => replicate(topic, again) }, 'Replicas'),
         h('button', { type: 'button', onclick: () => copy(topic) }, 'Copy'),
         h('button.danger', { type: 'button', onclick: () => purge(topic, renew) }, 'Purge'),
@@ -112,6 +112,12 @@ function summary(topic) {
 /** How many each partition has, or will have once its new ones have everything. */
 function replicas({ partitions: [first] }) {
   return first ? first.replicas.length - first.removing.length : 0;
+}
+
+function mirrored({ mirrored_from: source }) {
+  return source && h('div.notice.calm', { role: 'status' },
+    h('span', null, `Mirrored from ${source}. Producers are refused until it is promoted. `,
+      h('a', { href: link(['mirrors']) }, 'How far that is')));
 }
 
 function underWay({ partitions: all }) {

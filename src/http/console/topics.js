@@ -29,7 +29,7 @@ export function show(main, { query }, signal) {
     label: 'Topics', signal, key: (topic) => topic.name, href: (topic) => link(['topics', topic.name]),
     sort: { name: 'Topic', down: false }, empty: () => topics && nothing(topics.length, text.value),
     columns: [
-      { name: 'Topic', by: (topic) => topic.name, cell: (topic) => topic.name },
+      { name: 'Topic', by: (topic) => topic.name, cell: (topic) => [topic.name, topic.mirrored && [' ', badge('mirrored', 'ink')]] },
       {
         name: 'Health', width: '7.5rem', live: true, cell: health,
         by: (topic) => -topic.offline * 1e6 - topic.under_replicated,

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use crate::broker::history::rebalances::rebalances;
 use crate::cli::consumer_groups::args::ConsumerGroupsArgs;
-use crate::cli::consumer_groups::table::Table;
 use crate::cli::perf::format_time;
+use crate::cli::table::Table;
 use crate::client::options::ConsumerOptions;
 use crate::client::properties::Properties;
 use crate::client::{ClientFailure, Cluster};

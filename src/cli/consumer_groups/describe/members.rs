@@ -1,7 +1,7 @@
 //! The table of members.
 
 use crate::cli::consumer_groups::describe::{MISSING, assignment_text, or_missing};
-use crate::cli::consumer_groups::table::Table;
+use crate::cli::table::Table;
 use crate::client::groups::describe::{GroupDescription, MemberDescription};
 
 /// The members of a group. `GROUP-INSTANCE-ID` is shown only if a member is static, `UPGRADED` only

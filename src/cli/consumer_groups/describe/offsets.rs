@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cli::consumer_groups::describe::{MISSING, or_missing};
-use crate::cli::consumer_groups::table::Table;
+use crate::cli::table::Table;
 use crate::client::groups::describe::{GroupDescription, MemberDescription};
 use crate::client::groups::offsets::Offsets;
 use crate::types::{LeaderEpoch, Offset, TopicPartition};

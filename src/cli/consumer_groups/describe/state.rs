@@ -1,7 +1,7 @@
 //! The table of coordinators and states, one table for each group, as Kafka prints it.
 
 use crate::cli::consumer_groups::describe::{MISSING, or_missing};
-use crate::cli::consumer_groups::table::Table;
+use crate::cli::table::Table;
 use crate::client::groups::describe::GroupDescription;
 
 pub(super) fn table(group: &GroupDescription, is_verbose: bool) -> String {

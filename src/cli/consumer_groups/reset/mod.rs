@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use anyhow::{Context, anyhow, bail};
 
 use crate::cli::consumer_groups::args::ConsumerGroupsArgs;
-use crate::cli::consumer_groups::table::Table;
+use crate::cli::table::Table;
 use crate::client::groups::describe::GroupDescription;
 use crate::client::groups::offsets::{Committed, Offsets};
 use crate::client::log_offsets::LogPoint;

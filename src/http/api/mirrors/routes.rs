@@ -1,0 +1,150 @@
+//! Shows the mirrors, promotes their topics, and stops them. A mirror is started only from the command
+//! line, which has the source's secrets and files.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::client::mirrors::{Promotion, PromotionProgress};
+use crate::http::api::mirrors::view::MirrorsView;
+use crate::http::error::{ApiError, Refused};
+use crate::http::extract::{Body, Named, Params};
+use crate::http::node::Node;
+
+/// How much to show.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http::api) struct MirrorsParams {
+    /// True for the figures of each partition.
+    #[serde(default)]
+    #[param(required = false)]
+    partitions: bool,
+}
+
+/// Shows how far each mirrored topic and group is, and what is not taken along.
+#[utoipa::path(
+    get,
+    path = "/api/v1/mirrors",
+    operation_id = "show_mirrors",
+    tag = "mirrors",
+    params(MirrorsParams),
+    responses((status = 200, body = MirrorsView), (status = "default", body = Refused))
+)]
+pub(in crate::http::api) async fn show(
+    State(node): State<Arc<Node>>,
+    Params(params): Params<MirrorsParams>,
+) -> Result<Json<MirrorsView>, ApiError> {
+    let image = node.image();
+    // Brokers of the last release close the connection at the request.
+    if image.mirrors.is_empty() {
+        return Ok(Json(MirrorsView::default()));
+    }
+    let status = node.cluster()?.mirror_status().await?;
+    Ok(Json(MirrorsView::of(&status, params.partitions)))
+}
+
+/// What to promote.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http::api) struct PromotionBody {
+    /// Names in which `*` stands for any characters; null: all topics, and the mirror takes no new ones.
+    topics: Option<Vec<String>>,
+    /// True to go ahead without what is missing.
+    #[serde(default)]
+    now: bool,
+    /// True to change nothing.
+    #[serde(default)]
+    dry_run: bool,
+}
+
+/// How far a promotion is.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http::api) struct PromotionView {
+    state: PromotionState,
+    topics: Vec<String>,
+    /// What it waits for. With `now`: what it leaves behind or aborts.
+    missing: Vec<MissingView>,
+    warnings: Vec<String>,
+}
+
+/// The step that a promotion has reached.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum PromotionState {
+    /// Something is missing, and nothing has changed.
+    Waiting,
+    /// It would begin, but this is a dry run.
+    Ready,
+    /// The brokers complete it, or go back to mirroring if the source gets more records.
+    Promoting,
+    Promoted,
+}
+
+/// Something that a promotion lacks.
+#[derive(Debug, Serialize, ToSchema)]
+struct MissingView {
+    sentence: String,
+    /// True if waiting does not help.
+    lasting: bool,
+}
+
+/// Begins to make mirrored topics writable, if nothing is missing. Repeat it until they are promoted.
+#[utoipa::path(
+    post,
+    path = "/api/v1/mirrors/promotion",
+    tag = "mirrors",
+    params(("X-Ottla-Console" = String, Header)),
+    request_body = PromotionBody,
+    responses((status = 200, body = PromotionView), (status = "default", body = Refused))
+)]
+pub(in crate::http::api) async fn promote(
+    State(node): State<Arc<Node>>,
+    Body(body): Body<PromotionBody>,
+) -> Result<Json<PromotionView>, ApiError> {
+    if body.topics.as_ref().is_some_and(Vec::is_empty) {
+        return Err(ApiError::invalid("say which topics, or null for all"));
+    }
+    let promotion = Promotion {
+        source: None,
+        topics: body.topics.unwrap_or_default(),
+        is_forced: body.now,
+        is_dry_run: body.dry_run,
+    };
+    let report = node.cluster()?.promote_mirrored(&promotion).await?;
+    let missing = report.missing.into_iter();
+    let missing = missing.map(|it| MissingView { sentence: it.sentence, lasting: it.is_lasting });
+    Ok(Json(PromotionView {
+        state: match report.progress {
+            PromotionProgress::Waiting => PromotionState::Waiting,
+            PromotionProgress::Ready => PromotionState::Ready,
+            PromotionProgress::Sealing => PromotionState::Promoting,
+            PromotionProgress::Promoted => PromotionState::Promoted,
+        },
+        topics: report.topics.iter().map(|name| name.as_str().to_owned()).collect(),
+        missing: missing.collect(),
+        warnings: report.warnings,
+    }))
+}
+
+/// Forgets a source whose topics are all promoted. Its groups' offsets are no longer copied.
+#[utoipa::path(
+    delete,
+    path = "/api/v1/mirrors/sources/{cluster_id}",
+    operation_id = "stop_mirror",
+    tag = "mirrors",
+    params(("X-Ottla-Console" = String, Header), ("cluster_id" = String, Path)),
+    responses((status = 204), (status = "default", body = Refused))
+)]
+pub(in crate::http::api) async fn stop(
+    State(node): State<Arc<Node>>,
+    Named(cluster_id): Named<String>,
+) -> Result<StatusCode, ApiError> {
+    let stopped = node.cluster()?.stop_mirror(Some(&cluster_id)).await?;
+    node.until(|image| !image.mirrors.sources.contains_key(&stopped)).await;
+    Ok(StatusCode::NO_CONTENT)
+}
