@@ -11,7 +11,7 @@ from sides import PASSWORD, RIGHTS, Move, eventually, expect_equal, expect_words
 
 def expect_nothing_taken(move: Move, but: tuple = ()) -> None:
     expect_equal("the partitions here", tuple(move.here.partitions()), but)
-    expect_words(move.mirror("status"), "no mirror|mirrors no")
+    expect_words(move.mirror("status"), "Nothing is mirrored")
 
 
 def rights(version: str, folder: Path) -> None:
@@ -21,22 +21,23 @@ def rights(version: str, folder: Path) -> None:
         for topic in ("orders", "taken"):
             kafka.create(topic)
             kafka.write(f"{topic}-0", 5)
+        expect_words(move.start("--dry-run"), "no group.*(right|DESCRIBE)")
         kafka.tool("consumer-groups", "--group", "readers", "--topic", "orders", "--reset-offsets", "--to-offset", 3, "--execute")
-        move.start("--dry-run")
 
         move.link.cut()
         expect_words(move.start(code=1), re.escape(kafka.for_mirror[1]))
         move.link.mend()
         expect_words(move.start(password="wrong", code=1), "password|credentials")
         expect_words(move.mirror("start", "--from", kafka.for_mirror[1], "--topic", "*", code=1), "TLS|security.protocol")
+        # READ brings DESCRIBE with it. Without both, Kafka hides the topics.
+        kafka.change_right("--remove", "topic", "Read")
+        eventually("a word on hidden topics", lambda: expect_words(move.start("--dry-run", code=1), "no topic.*may describe"), 30)
+        kafka.change_right("--add", "topic", "Describe")
         for resource, operation in RIGHTS:
             kafka.change_right("--remove", resource, operation)
             name = operation.replace("Configs", "_?Configs")
-            # Without the right on groups Kafka lists none, or keeps their offsets to itself. That is no reason to refuse.
-            code = 0 if resource == "group" else 1
-            eventually(f"a word on {operation} on the {resource}", lambda: expect_words(move.start("--dry-run", code=code), rf"\b{name}\b.*{resource}"), 30)
-            if code:
-                move.start(code=code)
+            eventually(f"a word on {operation} on the {resource}", lambda: expect_words(move.start("--dry-run", code=1), rf"\b{name}\b.*{resource}"), 30)
+            move.start(code=1)
             kafka.change_right("--add", resource, operation)
         eventually("the rights to be back", lambda: move.start("--dry-run"))
         expect_nothing_taken(move)

@@ -101,7 +101,7 @@ public class Mover {
         var producer = cluster.producer("transactional.id", id, "transaction.timeout.ms", "900000");
         producer.initTransactions();
         producer.beginTransaction();
-        producer.send(new ProducerRecord<>(topic, 0, "key", value)).get();
+        producer.send(new ProducerRecord<>(topic, 0, value, value)).get();
         transactions.put(id, producer);
     }
 
