@@ -3,7 +3,7 @@
 import functools
 import sys
 
-from clients import equal_producer_ids, groups_in_use, open_transaction, schemas, streams
+from clients import compacted_marker, equal_producer_ids, groups_in_use, open_transaction, schemas, streams
 from moves import whole_move
 from runner import run_cases
 from sources import emptied, made_again, old_formats, rights, slow_link, unclean_election
@@ -23,7 +23,7 @@ CASES |= {
     for case in (rights, unclean_election, made_again, emptied, open_transaction, streams)
     for version in VERSIONS
 }
-CASES |= {name_of(case): case for case in (slow_link, old_formats, equal_producer_ids, groups_in_use, schemas)}
+CASES |= {name_of(case): case for case in (slow_link, old_formats, equal_producer_ids, groups_in_use, compacted_marker, schemas)}
 
 if __name__ == "__main__":
     run_cases(CASES, sys.argv[1:])

@@ -70,6 +70,33 @@ def open_transaction(version: str, folder: Path) -> None:
         move.status()
 
 
+def compacted_marker(folder: Path) -> None:
+    """While the link is cut, Kafka aborts a transaction that is open here, and its cleaner removes the marker."""
+    with two_clusters(folder, "4.4") as move:
+        program = move.program()
+        settings = ("cleanup.policy=compact", "segment.ms=100", "delete.retention.ms=100", "min.cleanable.dirty.ratio=0")
+        move.kafka.create("payments", *(word for setting in settings for word in ("--config", setting)))
+        program.do("begin payer payments aborted")
+        move.start()
+        move.wait_for_ends("payments-0", 0, 1)
+        move.link.cut()
+        # The producer's next run aborts what the last one has left open.
+        program.do("begin payer payments committed")
+        program.do("commit payer")
+
+        def expect_marker_gone() -> None:
+            there = move.kafka.partition("payments-0")
+            there.produce(wire.batch_of(b"filler", b"other"))
+            expect_equal("the first offset that Kafka has", there.fetch(0).batches[0].base, 2)
+
+        eventually("Kafka's cleaner", expect_marker_gone)
+        move.link.mend()
+        move.mirror("promote")
+        move.mirror("verify")
+        read = move.here.tool("console-consumer", "--topic", "payments", "--from-beginning", "--isolation-level", "read_committed", "--max-messages", 1)
+        expect_equal("the first committed record", read.split()[0], "committed")
+
+
 def commit(side: Side, group: str, offset: int) -> None:
     eventually(f"a commit of {group}", lambda: side.tool("consumer-groups", "--group", group, "--topic", "orders", "--reset-offsets", "--to-offset", offset, "--execute"))
 

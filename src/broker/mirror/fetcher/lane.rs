@@ -244,7 +244,9 @@ impl Lane {
             let round = Round { number: rounds.number, has_records, tells_of_elections };
             match part {
                 Some(Ok(fetched)) => {
-                    if let Some(records) = ticket.fetched(fetched, round).await {
+                    if let Some(records) = ticket.fetched(fetched, round).await
+                        && let Some(records) = ticket.with_lost_markers(link, records).await
+                    {
                         rounds.pending.push((ticket, records));
                     }
                 }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
+use super::lost_markers;
 use super::progress::{Halt, Progress, Step};
 use crate::broker::mirror::compare::{Difference, Scope, Tally, compare, whole_batches};
-use crate::broker::mirror::link::{Fetched, Route, refusal};
+use crate::broker::mirror::link::{Fetched, Link, Route, refusal};
 use crate::broker::security::Notices;
 use crate::log::{Log, UnfitBatch};
 use crate::metadata::MirroredTopic;
@@ -266,7 +267,23 @@ impl Ticket {
         })
     }
 
-    /// Appends what [`Ticket::fetched`] has returned.
+    /// Completes what [`Ticket::fetched`] has returned. None if it has to be fetched again.
+    pub async fn with_lost_markers(
+        &self,
+        link: &Link,
+        records: SourceRecords,
+    ) -> Option<SourceRecords> {
+        let (log, now) = (self.led.partition.log(), self.led.around.clock.wall());
+        match lost_markers::restore((link, &self.route), &log, now, records).await {
+            Ok(records) => Some(records),
+            Err(reason) => {
+                self.progress()?.fail(self.led.now(), &reason);
+                None
+            }
+        }
+    }
+
+    /// Appends what [`Ticket::with_lost_markers`] has returned.
     pub async fn append(&self, records: &SourceRecords) {
         if self.progress().is_none() {
             return;

@@ -3,6 +3,7 @@
 //!
 //! - `progress`: the steps of one partition, its pauses and halts (pure)
 //! - `led`: what the source's answers mean for a partition: comparing, appending, halting
+//! - `lost_markers`: ends transactions whose markers the source has compacted away
 //! - `lane`: the fetches from one broker of a source
 //! - `router`: follows the leaders of a source, and keeps its lanes
 //!
@@ -11,6 +12,7 @@
 
 mod lane;
 mod led;
+mod lost_markers;
 mod progress;
 mod router;
 #[cfg(test)]

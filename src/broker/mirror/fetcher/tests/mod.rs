@@ -18,9 +18,12 @@ use crate::controller::Submitter;
 use crate::controller::machine::{AlterMirrors, Command, NewMirroredTopic, Reply};
 use crate::metadata::{Mirror, NamePatterns, SourceConnection};
 use crate::protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
-use crate::record::{BatchBuilder, CRC_FROM};
+use crate::record::{
+    Batch, BatchBuilder, BatchHeader, CRC_FROM, EndTransactionMarker, assign, emptied,
+};
 use crate::types::{
-    ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicName, TopicPartition,
+    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicName,
+    TopicPartition,
 };
 
 use stand_in::{ADDRESS, CLUSTER_ID, SourceLog, SourceState, StandIn, TOPIC};
@@ -365,5 +368,87 @@ async fn forced_promotion_aborts_and_verify_leaves_its_markers_out() {
     let verified = world.verify().await;
     let ends = (verified.end_offset, verified.source_end_offset);
     assert_eq!((ends, verified.equal_records, verified.difference), ((6, 8), 6, None));
+    world.node.stop().await;
+}
+
+/// What compaction at the source has left of a transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Left {
+    Nothing,
+    MarkersHeader,
+    SecondBatchAndMarker,
+}
+
+impl SourceLog {
+    fn push_in_transaction(&mut self, producer_id: i64, sequence: i32) {
+        let builder = BatchBuilder::new(Offset(self.end)).transactional();
+        let mut builder = builder.producer(ProducerId(producer_id), ProducerEpoch(0), sequence);
+        builder.push(TimestampMs(1_000), Some(b"key"), Some(b"value"), &[]).unwrap();
+        self.push_raw(1, builder.build().unwrap());
+    }
+
+    fn push_commit(&mut self, producer_id: i64) {
+        let commit = EndTransactionMarker { committed: true, coordinator_epoch: LeaderEpoch(0) };
+        let batch = commit.batch(TimestampMs(1_000), ProducerId(producer_id), ProducerEpoch(0));
+        let mut bytes = batch.unwrap().to_vec();
+        assign(&mut bytes, Offset(self.end), LeaderEpoch(self.epoch), None).unwrap();
+        self.push_raw(1, bytes.into());
+    }
+}
+
+#[tokio::test]
+async fn transaction_whose_marker_the_source_has_compacted_is_not_committed_by_the_next_marker() {
+    for (left, expected) in [
+        (Left::Nothing, &[(2, false), (5, true)][..]),
+        (Left::MarkersHeader, &[(2, false), (5, true)]),
+        (Left::SecondBatchAndMarker, &[(3, true), (5, true)]),
+    ] {
+        let mut log = SourceLog::default();
+        (0..2).for_each(|sequence| log.push_in_transaction(3, sequence));
+        let world = World::new(NEWEST, vec![log]).await;
+        world.caught_up(2).await;
+        world.change(|log| {
+            if left == Left::MarkersHeader {
+                log.push_commit(3);
+                let (_, marker) = &mut log.batches[2];
+                *marker = emptied(&BatchHeader::parse(marker).unwrap()).unwrap().1.into();
+                log.push(&["other"]);
+            } else {
+                log.end += 1;
+                log.push_commit(3);
+            }
+            log.push_in_transaction(3, 2);
+            log.push_commit(3);
+            let removed = match left {
+                Left::Nothing => 3,
+                Left::MarkersHeader => 2,
+                Left::SecondBatchAndMarker => 1,
+            };
+            log.batches.drain(..removed);
+        });
+        assert_eq!(world.caught_up(6).await.last_stable, Offset(6), "{left:?}");
+        let marker = |(next, mut bytes): (i64, Bytes)| {
+            let batch = Batch::split_from(&mut bytes).ok().filter(|it| it.header.is_control())?;
+            let marker = EndTransactionMarker::of(batch.records().unwrap().first()?).unwrap()?;
+            Some((next - 1, marker.committed))
+        };
+        let markers: Vec<(i64, bool)> = world.batches().into_iter().filter_map(marker).collect();
+        assert_eq!(markers, expected, "{left:?}");
+        assert_eq!(world.verify().await.difference, None, "{left:?}");
+        world.node.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn gap_too_small_for_the_compacted_transactions_takes_no_more_records() {
+    let mut log = SourceLog::default();
+    [3, 4].into_iter().for_each(|producer_id| log.push_in_transaction(producer_id, 0));
+    let world = World::new(NEWEST, vec![log]).await;
+    world.caught_up(2).await;
+    world.change(|log| {
+        (log.batches, log.end) = (Vec::new(), 3);
+        log.push_commit(4);
+    });
+    assert_eq!(world.problem(false, "cannot all be ended").await.log_end, Offset(2));
     world.node.stop().await;
 }
