@@ -7,6 +7,7 @@
 //!   answers the requests
 //! - [`secure`]: TLS and SASL, on both sides
 //! - [`client`]: [`client::Connection`], typed requests to another broker
+//! - [`watched`]: notes whether anything arrives on a connection
 //! - [`fetch`]: one request over HTTP
 //! - `admission`: the limits on connections and requests, and their use; `pace`, the rate of new
 //!   connections
@@ -35,5 +36,6 @@ pub mod server;
 mod service;
 mod stopwatch;
 pub mod transport;
+pub mod watched;
 
 pub use transport::{BoxStream, HostPort, Listener, Network, TcpNetwork};

@@ -2,21 +2,18 @@
 //! a response as long as bytes of it arrive: over a slow link a large batch may take any time.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::broker::mirror::source::check_cluster_id;
 use crate::client::ClusterOptions;
 use crate::net::client::{ClientError, ClientOptions, Connection};
-use crate::net::{BoxStream, HostPort, Listener, Network};
+use crate::net::watched::WatchedNetwork;
+use crate::net::{HostPort, Network};
 use crate::protocol::Request;
 use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use crate::protocol::messages::list_offsets::{
@@ -312,62 +309,4 @@ fn fetched(data: &PartitionData) -> Result<Fetched, ErrorCode> {
         last_stable: Offset(data.last_stable_offset),
         high_watermark: Offset(data.high_watermark),
     })
-}
-
-/// A network whose connections raise a flag when they receive something.
-#[derive(Debug)]
-struct WatchedNetwork {
-    inner: Arc<dyn Network>,
-    has_received: Arc<AtomicBool>,
-}
-
-impl Network for WatchedNetwork {
-    fn connect<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<BoxStream>> {
-        Box::pin(async move {
-            let inner = self.inner.connect(address).await?;
-            let has_received = Arc::clone(&self.has_received);
-            Ok(Box::new(WatchedStream { inner, has_received }) as BoxStream)
-        })
-    }
-
-    fn bind<'a>(&'a self, address: &'a HostPort) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        self.inner.bind(address)
-    }
-}
-
-struct WatchedStream {
-    inner: BoxStream,
-    has_received: Arc<AtomicBool>,
-}
-
-impl AsyncRead for WatchedStream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let polled = Pin::new(&mut self.inner).poll_read(context, buffer);
-        if polled.is_ready() {
-            self.has_received.store(true, Ordering::Relaxed);
-        }
-        polled
-    }
-}
-
-impl AsyncWrite for WatchedStream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.inner).poll_write(context, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_shutdown(context)
-    }
 }
