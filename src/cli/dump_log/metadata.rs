@@ -8,7 +8,7 @@ use openraft::EntryPayload;
 
 use crate::controller::raft::{entry, snapshot};
 use crate::kraft;
-use crate::metadata::MetadataRecord;
+use crate::metadata::{MetadataRecord, MirrorRecord};
 use crate::record::{Batch, BatchHeader, HEADER_BYTES, Record};
 
 /// The records in an entry of the metadata log, as text; or one record of Kafka's metadata log.
@@ -27,6 +27,18 @@ pub(super) fn lines(batch: &Batch, stored: &Record) -> Vec<String> {
         EntryPayload::Membership(membership) => vec![format!("{membership:?}")],
         EntryPayload::Normal(data) => data.records.into_iter().map(record).collect(),
     }
+}
+
+/// True for an entry with the passwords and keys for a mirror's source.
+pub(super) fn has_mirror_secrets(batch: &Batch) -> bool {
+    if batch.header.record_count != 1 {
+        return false;
+    }
+    let Ok(EntryPayload::Normal(data)) = entry::decode(batch).map(|it| it.payload) else {
+        return false;
+    };
+    let mut records = data.records.into_iter().map(MetadataRecord::decode);
+    records.any(|it| matches!(it, Ok(MetadataRecord::Mirror(MirrorRecord::Source(_)))))
 }
 
 fn record(bytes: Bytes) -> String {

@@ -6,7 +6,8 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use crate::cli::dump_log::DumpLogArgs;
+use crate::cli::dump_log::decoder::Contents;
+use crate::cli::dump_log::{DumpLogArgs, metadata};
 use crate::kraft;
 use crate::log::inspect::{DamagedBytes, InspectedBatch, Piece, SegmentReader};
 use crate::record::{
@@ -120,6 +121,9 @@ fn print_records(
         Ok(records) => records,
         Err(error) => return writeln!(out, "| cannot be read: {error}"),
     };
+    // Only the decoder of the metadata leaves secrets out.
+    let has_secrets = args.prints_data() && metadata::has_mirror_secrets(batch);
+    let contents = if has_secrets { Contents::Metadata } else { args.contents() };
     for record in &records {
         jumps.note(record.offset);
         write!(out, "|")?;
@@ -127,7 +131,7 @@ fn print_records(
             print_metadata(out, batch, record)?;
         }
         if args.prints_data() && !batch.header.is_control() {
-            write!(out, "{}", args.contents().text(batch, record))?;
+            write!(out, "{}", contents.text(batch, record))?;
         }
         writeln!(out)?;
     }

@@ -1,10 +1,15 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clap::Parser;
+use openraft::EntryPayload;
 
 use super::*;
+use crate::controller::raft::entry;
+use crate::controller::raft::types::{Entry, EntryData, log_id};
 use crate::log::{AppendOrigin, LogDirectory, LogDirectoryOptions, LogEnvironment};
+use crate::metadata::{MetadataRecord, Mirror, MirrorRecord, NamePatterns, SourceConnection};
 use crate::record::{BatchBuilder, BatchHeader, EndTransactionMarker, Header};
 use crate::storage::{Catalog, FileDisk, InlineOffload, SledCatalog};
 use crate::topic_config::TopicConfig;
@@ -114,6 +119,30 @@ fn cluster_metadata_decoder_prints_metadata_log_entries() {
     assert_eq!(blank[2], "| payload: a new leader's first entry");
     let other = dumped_segment(&batch_at(5), flags);
     assert!(other[2].starts_with("| payload: cannot be read: "), "{}", other[2]);
+}
+
+#[test]
+fn password_for_the_source_of_a_mirror_is_never_printed() {
+    let mirror = Mirror {
+        cluster_id: "old".to_owned(),
+        connection: SourceConnection {
+            bootstrap_servers: "old:9092".to_owned(),
+            properties: [("ssl.key.password".to_owned(), "hunter2".to_owned())].into(),
+            files: BTreeMap::new(),
+        },
+        topics: NamePatterns::default(),
+        groups: NamePatterns::default(),
+        replication_factor: None,
+    };
+    let record = MetadataRecord::Mirror(MirrorRecord::Source(Arc::new(mirror)));
+    let records = vec![record.encode().unwrap()];
+    let data = EntryData { records, decided_in_term: 1, decided_on_version: 0, occasion: None };
+    let stored = Entry { log_id: log_id(1, 5), payload: EntryPayload::Normal(data) };
+    let bytes = entry::encode(&stored, TimestampMs(1)).unwrap();
+    for flags in ["--print-data-log", "--cluster-metadata-decoder"] {
+        let printed = dumped_segment(&bytes, flags).concat();
+        assert!(printed.contains("old:9092") && !printed.contains("hunter2"), "{printed}");
+    }
 }
 
 #[test]

@@ -125,9 +125,11 @@ impl Goals {
 }
 
 fn text(view: &MirrorsView) -> String {
+    let problems = list("Problems", view.problems.iter().map(|it| &it.sentence));
     if view.sources.is_empty() && view.topics.is_empty() {
-        return "Nothing is mirrored. To begin: ottla mirror start --from HOST:PORT --topic '*'\n"
-            .to_owned();
+        return format!(
+            "Nothing is mirrored. To begin: ottla mirror start --from HOST:PORT --topic '*'\n{problems}"
+        );
     }
     let mut parts = Vec::new();
     let mut former: Vec<&MirroredTopicView> = view.topics.iter().collect();
@@ -148,7 +150,7 @@ fn text(view: &MirrorsView) -> String {
         let tables = topics(&former) + &partitions(&former);
         parts.push(format!("From mirrors that were stopped:\n{tables}"));
     }
-    parts.join("\n") + &list("Problems", view.problems.iter().map(|it| &it.sentence))
+    parts.join("\n") + &problems
 }
 
 fn heading(source: &SourceView) -> String {
@@ -264,6 +266,14 @@ mod tests {
     use super::*;
     use crate::client::mirrors::{GroupState, GroupStatus};
     use crate::http::mirrors::tests::{mirroring, orders};
+    use crate::types::NodeId;
+
+    #[test]
+    fn silent_broker_is_named_although_nothing_is_mirrored() {
+        let status = MirrorStatus { silent: [NodeId(3)].into(), ..Default::default() };
+        let printed = text(&MirrorsView::of(&status, false));
+        assert!(printed.contains("broker 3: no answer"), "{printed}");
+    }
 
     #[test]
     fn status_shows_topics_groups_and_what_is_not_taken_along() {

@@ -199,24 +199,19 @@ impl Cluster {
         &self,
         request: &AlterMirrorsRequest,
     ) -> Result<AlterMirrorsResponse, ClientFailure> {
-        let attempt = || async {
+        // A broker that closes the connection at the request has died, or does not know it. One that has
+        // died does not get as far a second time.
+        for _ in 0..2 {
             let address = self.any().await?.address().clone();
-            let response =
-                self.dial_for(&address, PATIENCE).await?.call_at(VERSION, request).await?;
+            let broker = self.dial_for(&address, PATIENCE).await?;
+            let response = match broker.call_at(VERSION, request).await {
+                Err(ClientError::Closed { .. }) => continue,
+                outcome => outcome?,
+            };
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;
-            Ok(response)
-        };
-        // A broker that closes the connection has died, or does not know the request.
-        let is_closed = |failure: &ClientFailure| {
-            matches!(failure, ClientFailure::Connection(ClientError::Closed { .. }))
-        };
-        match attempt().await {
-            Err(failure) if is_closed(&failure) => match attempt().await {
-                Err(failure) if is_closed(&failure) => Err(ClientFailure::Unsupported(NEEDED)),
-                outcome => outcome,
-            },
-            outcome => outcome,
+            return Ok(response);
         }
+        Err(ClientFailure::Unsupported(NEEDED))
     }
 }
 

@@ -104,9 +104,14 @@ impl MirrorDriver {
                 self.controller.submit(command, Submitter::internal(deadline)).await
             }
         };
-        match reply? {
-            Reply::Refused(refusal) => Err(refusal),
-            _ => Ok(()),
+        match reply {
+            Ok(Reply::Refused(refusal)) => Err(refusal),
+            Ok(_) => Ok(()),
+            Err(code @ ErrorCode::UnsupportedVersion) => Err(ControllerRefusal::new(
+                code,
+                "The active controller does not support mirrors: start every node with a release that does.",
+            )),
+            Err(code) => Err(code.into()),
         }
     }
 }

@@ -326,6 +326,11 @@ fn judge_groups(source: &SourceStatus, is_forced: bool, verdict: &mut Verdict) {
         ids(|state, is_active| is_active && state == GroupState::InUseHere),
         "",
     ));
+    verdict.warnings.extend(sentence(
+        "groups that were used here keep their offsets, and do not get the source's",
+        ids(|state, is_active| !is_active && state == GroupState::InUseHere),
+        "; if that was only a trial, delete them here and wait until they are copied",
+    ));
     let given_up = source
         .last_resumption
         .as_ref()
@@ -367,5 +372,28 @@ fn response(
         missing: missing.collect(),
         warnings: verdict.warnings.into_iter().map(Into::into).collect(),
         ..Default::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::mirrors::GroupStatus;
+
+    #[test]
+    fn group_that_was_used_here_is_named_although_it_has_stopped_at_the_source() {
+        let group = |id: &str, state: GroupState| GroupStatus {
+            group_id: id.to_owned(),
+            state,
+            partitions: 1,
+            is_active_at_source: false,
+            problem: None,
+        };
+        let groups = vec![group("tried", GroupState::InUseHere), group("b", GroupState::Copied)];
+        let mut verdict = Verdict::default();
+        judge_groups(&SourceStatus { groups, ..Default::default() }, false, &mut verdict);
+        assert!(verdict.missing.is_empty());
+        assert_eq!(verdict.warnings.len(), 1);
+        assert!(verdict.warnings[0].contains("source's: tried;"), "{:?}", verdict.warnings);
     }
 }

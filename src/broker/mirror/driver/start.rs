@@ -229,7 +229,7 @@ async fn survey_groups(
     mirror: &Mirror,
     survey: &mut Survey,
 ) -> Result<Option<String>, String> {
-    if mirror.groups.included.is_empty() {
+    if mirror.groups.included.is_subset(&mirror.groups.excluded) {
         return Ok(None);
     }
     let listed = source.groups().await?;
