@@ -135,8 +135,10 @@ fn follows_in(
     if old.isr.contains(&elected) || old.elr.contains(&elected) {
         return Ok(());
     }
+    // Rule `takeover`: the greatest log may be one that was not in sync, and then that has to be said.
+    let is_clean = is_first && old.last_known_elr.contains(&elected);
     let recovery =
-        if is_first { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering };
+        if is_clean { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering };
     if !old.is_lost() || new.recovery != recovery {
         return Err("its leader was neither in sync nor eligible");
     }
