@@ -234,6 +234,12 @@ fn back_up_under_load(cluster: &Cluster, to: &Path) -> (usize, usize) {
             }
         });
         await_work(30);
+        // The first orders may all be of other partitions, and an empty copy is the beginning of any segment.
+        let first_totals =
+            cluster.node(1).replica(TOTALS, 0).unwrap().join(format!("{:020}.log", 0));
+        eventually("the first total of partition 0", || {
+            std::fs::metadata(&first_totals).ok().filter(|file| file.len() > 0)
+        });
         on_all(cluster, &["backup", "--to", to]);
         for topic in [SCRATCH, TOTALS] {
             let first = format!("{topic}-0/{:020}.log", 0);
