@@ -1,0 +1,123 @@
+//! Ottla beside Kafka 4.4, and beside what the machine itself can do at the same moment.
+//!
+//!     cargo bench --bench beside_kafka [-- [--rounds N] [--disk-seconds N] [--without-kafka] [PART...]]
+//!
+//! The parts are `one`, `three` and `disk`: one broker and three with their logs in memory (`/dev/shm`),
+//! and three with their logs in `target`. The clusters run in turn, each from the same properties, and
+//! share the machine with their client, librdkafka. Kafka needs a JDK and Maven.
+//!
+//! `OTTLA` names the binaries to measure instead of this build's, with `:` between them.
+//!
+//! - `brokers`: starts a cluster; `loads`: the clients; `bare`: the machine's limits; `table`: the report
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+
+mod bare;
+mod brokers;
+#[allow(dead_code)]
+#[path = "../../tests/cluster/harness.rs"]
+mod harness;
+mod loads;
+mod table;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{Parser, ValueEnum};
+
+use brokers::{Brokers, Product};
+use table::Table;
+
+const MEMORY: &str = "/dev/shm";
+const DISK: &str = env!("CARGO_TARGET_TMPDIR");
+
+/// The time of each measurement in memory.
+const MEASURED: Duration = Duration::from_secs(5);
+
+#[derive(Parser)]
+struct Options {
+    #[arg(long, default_value_t = 2)]
+    rounds: usize,
+    #[arg(long, default_value_t = 600)]
+    disk_seconds: u64,
+    #[arg(long)]
+    without_kafka: bool,
+    #[arg(default_values = ["one", "three", "disk"])]
+    parts: Vec<Part>,
+    /// Cargo passes it.
+    #[arg(long, hide = true)]
+    bench: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Part {
+    One,
+    Three,
+    Disk,
+}
+
+fn main() {
+    let options = Options::parse();
+    let programs = std::env::var_os("OTTLA").unwrap_or(env!("CARGO_BIN_EXE_ottla").into());
+    let mut products: Vec<Product> = std::env::split_paths(&programs).map(Product::Ottla).collect();
+    if !options.without_kafka {
+        products.push(Product::kafka());
+    }
+    for part in &options.parts {
+        let mut table = Table::default();
+        for product in &products {
+            match part {
+                Part::One => one_broker(product, options.rounds, &mut table),
+                Part::Three => three_brokers(product, options.rounds, &mut table),
+                Part::Disk => on_disk(product, options.disk_seconds, &mut table),
+            }
+        }
+        table.print();
+    }
+}
+
+/// The folder in memory. A system without one has only its temporary folder.
+fn memory() -> PathBuf {
+    if Path::new(MEMORY).is_dir() { MEMORY.into() } else { std::env::temp_dir() }
+}
+
+fn one_broker(product: &Product, rounds: usize, table: &mut Table) {
+    let brokers = Brokers::start(product, 1, &memory());
+    loads::warm_up(&brokers, "1");
+    let filled = loads::fill(&brokers);
+    for _ in 0..rounds {
+        let (writing, sending) =
+            (bare::receive_and_write(&memory()), bare::read_and_send(&memory()));
+        let produced = loads::produce(&brokers, "1", 1024, MEASURED);
+        table.throughput("one replica, acks=1, 1 KiB", product, produced, writing);
+        let consumed = loads::consume(&brokers, &filled, MEASURED);
+        table.throughput("one replica, consumed", product, consumed, sending);
+        let paced = loads::paced(&brokers, 1_000, 2 * MEASURED);
+        table.latency("one replica, 1,000 records/s", product, &paced);
+    }
+}
+
+fn three_brokers(product: &Product, rounds: usize, table: &mut Table) {
+    let brokers = Brokers::start(product, 3, &memory());
+    loads::warm_up(&brokers, "all");
+    for _ in 0..rounds {
+        let (writing, sending) =
+            (bare::receive_and_write(&memory()), bare::read_and_send(&memory()));
+        let replicating = bare::replicating(writing, sending);
+        let large = loads::produce(&brokers, "all", 1024, MEASURED);
+        table.throughput("three replicas, acks=all, 1 KiB", product, large, replicating);
+        let small = loads::produce(&brokers, "all", 100, MEASURED);
+        table.throughput("three replicas, acks=all, 100 B", product, small, replicating);
+        let paced = loads::paced(&brokers, 1_000, 2 * MEASURED);
+        table.latency("three replicas, 1,000 records/s", product, &paced);
+    }
+}
+
+fn on_disk(product: &Product, seconds: u64, table: &mut Table) {
+    let brokers = Brokers::start(product, 3, Path::new(DISK));
+    loads::warm_up(&brokers, "all");
+    rustix::fs::sync();
+    let limit = bare::write_and_sync(Path::new(DISK));
+    println!("the disk takes {limit:.0} MB/s; three replicas of 10,000 records/s write 31 MB/s");
+    let paced = loads::paced(&brokers, 10_000, Duration::from_secs(seconds));
+    table.latency("three replicas on a disk, 10,000 records/s", product, &paced);
+}
