@@ -84,6 +84,7 @@ def scraping(here: Machines) -> None:
     until("a user without the right to be refused", lambda: here.get(1, "/metrics", signed_in)[0] == 403)
     here.run(METRICS.line("ottla acls"))
     until("the metrics", lambda: "ottla_node_ready 1" in here.get(1, "/metrics", signed_in)[1])
+    here.run(METRICS.line("ottla mirror status"), "Nothing is mirrored")
 
 
 def plain(here: Machines) -> None:
