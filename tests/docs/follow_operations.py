@@ -265,6 +265,8 @@ follow(
 PAGE.assert_all_followed(
     # tests/compose/run.sh has the containers.
     "./scripts/docker-base-images.sh", "export OTTLA_BUILD_IMAGE", "ottla topics --describe",
+    # tests/cluster/mirror.rs has a second cluster to mirror.
+    "ottla mirror",
     # Only named.
-    "ottla transactions abort", "ottla delete-records", "ottla topics --create",
+    "ottla features disable --feature ottla.mirror.version", "ottla transactions abort", "ottla delete-records", "ottla topics --create",
 )
