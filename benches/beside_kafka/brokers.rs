@@ -9,7 +9,7 @@ use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 
-use crate::harness::{PATIENCE, eventually_within, free_port};
+use crate::harness::{PATIENCE, cpu_seconds_of, eventually_within, free_port};
 
 /// The topic that producers write to.
 pub const TOPIC: &str = "load";
@@ -135,7 +135,7 @@ impl Brokers {
 
     /// The processor time of all brokers so far.
     pub fn cpu_seconds(&self) -> f64 {
-        self.processes.iter().map(|process| cpu_seconds(&process.id().to_string())).sum()
+        self.processes.iter().map(Child::id).map(cpu_seconds_of).sum()
     }
 }
 
@@ -145,13 +145,4 @@ impl Drop for Brokers {
             process.kill().and_then(|()| process.wait()).expect("the end of a broker");
         }
     }
-}
-
-/// The processor time of the process with that folder in `/proc`.
-pub fn cpu_seconds(process: &str) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
-    // The name may contain spaces. The times are fields 14 and 15.
-    let fields = stat.rsplit(')').next().unwrap().split_whitespace();
-    let ticks: f64 = fields.skip(11).take(2).map(|field| field.parse::<f64>().unwrap()).sum();
-    ticks / rustix::param::clock_ticks_per_second() as f64
 }

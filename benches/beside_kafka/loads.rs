@@ -10,8 +10,8 @@ use rdkafka::producer::{
 };
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 
-use crate::brokers::{Brokers, TOPIC, cpu_seconds};
-use crate::harness::PATIENCE;
+use crate::brokers::{Brokers, TOPIC};
+use crate::harness::{PATIENCE, cpu_seconds_of};
 use crate::table::{Latency, Throughput};
 
 const RECORD_BYTES: usize = 1024;
@@ -52,13 +52,13 @@ impl ProducerContext for Acknowledgements {
 /// Measures `work`, which returns the number of its records.
 fn throughput(brokers: &Brokers, record_bytes: usize, work: impl FnOnce() -> usize) -> Throughput {
     let (began, brokers_before, client_before) =
-        (Instant::now(), brokers.cpu_seconds(), cpu_seconds("self"));
+        (Instant::now(), brokers.cpu_seconds(), cpu_seconds_of(std::process::id()));
     let bytes = (work() * record_bytes) as f64;
     let seconds = began.elapsed().as_secs_f64();
     Throughput {
         mb_per_s: bytes / 1e6 / seconds,
         cpu_s_per_gb: (brokers.cpu_seconds() - brokers_before) / (bytes / 1e9),
-        client_cores: (cpu_seconds("self") - client_before) / seconds,
+        client_cores: (cpu_seconds_of(std::process::id()) - client_before) / seconds,
     }
 }
 

@@ -66,6 +66,17 @@ pub fn free_port() -> u16 {
     }
 }
 
+/// Returns the CPU time that a process has used, in seconds.
+#[allow(dead_code)] // for benches
+pub fn cpu_seconds_of(pid: u32) -> f64 {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process's stat");
+    // The fields after the name, which may contain spaces: state is field 3, times are 14 and 15.
+    let fields: Vec<&str> =
+        stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
+    let ticks = fields[11].parse::<f64>().unwrap() + fields[12].parse::<f64>().unwrap();
+    ticks / rustix::param::clock_ticks_per_second() as f64
+}
+
 /// The place where a node's process runs.
 #[derive(Debug, Clone)]
 pub struct Host {
@@ -371,16 +382,7 @@ impl Cluster {
     /// Returns the CPU time that the running nodes have used, in seconds.
     #[allow(dead_code)] // for benches
     pub fn cpu_seconds(&self) -> f64 {
-        let ticks = rustix::param::clock_ticks_per_second() as f64;
-        let of = |pid: u32| {
-            let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process's stat");
-            // The fields after the name, which may contain spaces: state is field 3, times are 14
-            // and 15.
-            let fields: Vec<&str> =
-                stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
-            fields[11].parse::<f64>().unwrap() + fields[12].parse::<f64>().unwrap()
-        };
-        self.pids().map(of).sum::<f64>() / ticks
+        self.pids().map(cpu_seconds_of).sum()
     }
 
     /// Returns the resident memory of each running node, in bytes.
