@@ -21,6 +21,7 @@ use crate::net::secure::sessions::{SaslReply, Session};
 use crate::net::service::{Handled, RequestContext, Service, ServiceResponse};
 use crate::net::stopwatch::Stopwatch;
 use crate::net::transport::BoxStream;
+use crate::net::when_woken::WhenWoken;
 use crate::protocol::codec::Reader;
 use crate::protocol::header::{RequestHeader, decode_request_header};
 use crate::security::ANONYMOUS;
@@ -203,6 +204,7 @@ impl Connection {
     }
 
     async fn serve(&mut self) -> Result<Ended, Ended> {
+        let mut stage_change = next_change(&self.stage);
         loop {
             self.begin_requests().await?;
             if let Some(ended) = self.finished()? {
@@ -232,7 +234,11 @@ impl Connection {
                 }
                 () = when(&mut self.throttle) => self.throttle = None,
                 reason = self.slot.evicted() => return Err(Ended::Evicted(reason)),
-                changed = self.stage.changed() => self.note_stage(changed.is_err())?,
+                changed = &mut stage_change => {
+                    self.stage.borrow_and_update();
+                    stage_change = next_change(&self.stage);
+                    self.note_stage(changed.is_err())?;
+                }
                 _ = self.ticks.tick() => self.note_tick()?,
             }
             self.stopwatch.waited();
@@ -432,6 +438,13 @@ impl Connection {
         }
         Ok(())
     }
+}
+
+/// Waits for a stage that `stage` has not seen. All connections share one list of waiters for that, so the wait must not
+/// begin anew with every request.
+fn next_change(stage: &watch::Receiver<Stage>) -> WhenWoken<Result<(), watch::Closed>> {
+    let mut stage = stage.clone();
+    WhenWoken::new(Box::pin(async move { stage.changed().await }))
 }
 
 /// Waits for the future, or for ever if there is none.

@@ -17,6 +17,7 @@
 //! - `connection`: the loop of one connection, with `frames` (bytes in), `responses` (in request
 //!   order) and `output` (bytes out); `stopwatch`, the time that requests take; `rewound`, a stream
 //!   whose first bytes were put back
+//! - `when_woken`: polls one of a task's many futures only after it was woken
 
 mod admission;
 pub mod budget;
@@ -37,5 +38,6 @@ mod service;
 mod stopwatch;
 pub mod transport;
 pub mod watched;
+pub(crate) mod when_woken;
 
 pub use transport::{BoxStream, HostPort, Listener, Network, TcpNetwork};

@@ -13,10 +13,11 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 
 use crate::net::service::{Begins, ServiceResponse};
+use crate::net::when_woken::WhenWoken;
 
 /// A response that is not ready.
 struct Waiting {
-    future: BoxFuture<'static, ServiceResponse>,
+    future: WhenWoken<ServiceResponse>,
     begins: Begins,
     has_begun: bool,
     /// The size of its request, if it begins in turn.
@@ -57,7 +58,7 @@ impl ResponseQueue {
         self.in_turn_request_bytes += request_bytes;
         self.waiting += 1;
         self.slots.push_back(Slot::Waiting(Waiting {
-            future,
+            future: WhenWoken::new(future),
             begins,
             has_begun: false,
             request_bytes,

@@ -4,8 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
-
 use super::Peers;
 use super::link::Link;
 use super::request::{
@@ -13,6 +11,7 @@ use super::request::{
 };
 use super::session::SessionFields;
 use crate::net::client::{ClientError, ClientOptions, Connection};
+use crate::net::when_woken::WhenWoken;
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
 use crate::types::{ErrorCode, Monotonic, NodeId, Offset};
 
@@ -57,7 +56,7 @@ pub(super) struct InFlightFetch {
     pub(super) fetches: Arc<Vec<PartitionFetch>>,
     pub(super) since: Monotonic,
     is_incremental: bool,
-    coming: BoxFuture<'static, FetchReply>,
+    coming: WhenWoken<FetchReply>,
 }
 
 /// The result of a fetch.
@@ -127,8 +126,8 @@ impl Lane {
             Arc::clone(&fetches),
             (session_fields, limits),
         );
-        self.flight =
-            Some(InFlightFetch { fetches, since, is_incremental, coming: Box::pin(coming) });
+        let coming = WhenWoken::new(Box::pin(coming));
+        self.flight = Some(InFlightFetch { fetches, since, is_incremental, coming });
     }
 
     /// Waits for the fetch under way, or for ever if there is none. The future may be dropped.
@@ -189,7 +188,8 @@ async fn connect_and_fetch(
 ) -> FetchReply {
     let link = match link {
         Some(link) => link,
-        None => match connect(&peers, leader).await {
+        // Boxed, or every fetch would allocate and copy the room for it.
+        None => match Box::pin(connect(&peers, leader)).await {
             Ok(link) => link,
             Err(error) => {
                 return FetchReply { link: None, response: Err(error), was_prompt: false };
