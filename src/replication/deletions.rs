@@ -83,8 +83,10 @@ async fn wait_for_all(deletions: &[Deletion], outcomes: &mut [Option<Result<Offs
     let waiter = Arc::new(Waiter::default());
     let open: Vec<usize> =
         (0..deletions.len()).filter(|&index| outcomes[index].is_none()).collect();
-    let partitions = open.iter().map(|&index| (index, &deletions[index].partition));
-    let _entered = Entered::enter(&waiter, Interest::LowWatermark, partitions);
+    let mut entered = Entered::default();
+    for &index in &open {
+        entered.enter(&deletions[index].partition, Interest::LowWatermark, &waiter, index);
+    }
     // Partitions that moved before the waiter was entered woke nobody, so begin with all.
     let mut moved = open.clone();
     loop {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::OptionFuture;
+use smallvec::SmallVec;
 
 use super::gathered::{FetchSpec, Gathered};
 use super::idle::IdleWatch;
@@ -12,23 +13,24 @@ use super::partition::{
     FetchPartition, FetchedPartition, ListOffset, ListedOffset, Partition, Produced,
 };
 use super::replicas::Replicas;
-use super::waiters::{Interest, Waiter};
+use super::waiters::{Interest, Waiter, WaiterKey};
 use crate::storage::offload_bulk;
 use crate::types::{ErrorCode, TopicPartition};
 
 /// A waiter's entries in partitions, which are removed when the wait is over or given up.
-pub(super) struct Entered(Vec<(Arc<Partition>, u64)>);
+#[derive(Default)]
+pub(super) struct Entered(SmallVec<[(Arc<Partition>, WaiterKey); 1]>);
 
 impl Entered {
-    pub(super) fn enter<'a>(
-        waiter: &Arc<Waiter>,
+    /// Has `waiter` woken with `index` when the partition moves.
+    pub(super) fn enter(
+        &mut self,
+        partition: &Arc<Partition>,
         interest: Interest,
-        partitions: impl IntoIterator<Item = (usize, &'a Arc<Partition>)>,
-    ) -> Self {
-        let enter = |(index, partition): (usize, &Arc<Partition>)| {
-            (Arc::clone(partition), partition.waiters().enter(interest, waiter, index))
-        };
-        Self(partitions.into_iter().map(enter).collect())
+        waiter: &Arc<Waiter>,
+        index: usize,
+    ) {
+        self.0.push((Arc::clone(partition), partition.waiters().enter(interest, waiter, index)));
     }
 }
 
@@ -61,7 +63,7 @@ impl Replicas {
         let mut joining = std::mem::take(&mut spec.partitions);
         let waits = !spec.max_wait.is_zero() && (!joining.is_empty() || idle.is_some());
         let mut gathered = Gathered::new(&spec, self.context.clock.monotonic(), &*self.offload);
-        let (waiter, mut entered) = (Arc::new(Waiter::default()), Vec::new());
+        let (waiter, mut entered) = (Arc::new(Waiter::default()), Entered::default());
         let mut moved = Vec::new();
         loop {
             let known = gathered.len();
@@ -72,13 +74,14 @@ impl Replicas {
             if !waits || gathered.is_enough() {
                 break;
             }
-            if known < gathered.len() {
-                let new = known..gathered.len();
-                let found =
-                    new.clone().filter_map(|index| Some((index, gathered.partition(index)?)));
-                entered.push(Entered::enter(&waiter, spec.interest(), found));
-                // Partitions that moved before the waiter was entered woke nobody.
-                moved.extend(new);
+            for index in known..gathered.len() {
+                if let Some(partition) = gathered.partition(index) {
+                    entered.enter(partition, spec.interest(), &waiter, index);
+                }
+                // What moved before the waiter was entered woke nobody.
+                if gathered.has_moved_since_added(index) {
+                    moved.push(index);
+                }
             }
             for index in moved.drain(..) {
                 gathered.refresh(index).await;
@@ -144,11 +147,14 @@ async fn wait_for_all(
 ) {
     let waiter = Arc::new(Waiter::default());
     let open: Vec<usize> = (0..produced.len()).filter(|&index| results[index].is_none()).collect();
-    let partitions = open.iter().map(|&index| (index, &produced[index].0));
-    let _entered = Entered::enter(&waiter, Interest::HighWatermark, partitions);
+    let mut entered = Entered::default();
+    for &index in &open {
+        let (partition, produced) = &produced[index];
+        entered.enter(partition, Interest::Committed(produced.next_offset), &waiter, index);
+    }
     let synced = flush_where_needed(produced, &open);
     tokio::pin!(synced);
-    let mut all_synced = false;
+    let mut all_synced = !open.iter().any(|&index| produced[index].0.flushes_before_ack());
     let mut moved = open.clone();
     loop {
         for index in moved {

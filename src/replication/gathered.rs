@@ -66,6 +66,8 @@ impl FetchSpec {
 struct Part {
     wanted: FetchPartition,
     found: Result<Arc<Partition>, ErrorCode>,
+    /// The partition's count of wakes before its first read.
+    wakes: u64,
     response: FetchedPartition,
     /// What counts towards `min_bytes`. It includes records that have come since the answer was read.
     ready_bytes: usize,
@@ -129,9 +131,11 @@ impl<'a> Gathered<'a> {
         found: Result<Arc<Partition>, ErrorCode>,
     ) {
         let response = FetchedPartition::failed(ErrorCode::None, None);
+        let wakes = found.as_ref().map_or(0, |it| it.waiters().wakes(self.spec.interest()));
         self.parts.push(Part {
             wanted,
             found,
+            wakes,
             response,
             ready_bytes: 0,
             counted_to: Offset::UNKNOWN,
@@ -146,6 +150,12 @@ impl<'a> Gathered<'a> {
     /// The partition with this index, if this node has it.
     pub(super) fn partition(&self, index: usize) -> Option<&Arc<Partition>> {
         self.parts[index].found.as_ref().ok()
+    }
+
+    /// True if the first read of the partition with this index may be out of date.
+    pub(super) fn has_moved_since_added(&self, index: usize) -> bool {
+        let Part { found, wakes, .. } = &self.parts[index];
+        found.as_ref().is_ok_and(|it| it.waiters().wakes(self.spec.interest()) != *wakes)
     }
 
     /// True if the response should not wait any longer.

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::partition::Partition;
-use super::waiters::{Interest, Waiter};
+use super::waiters::{Interest, Waiter, WaiterKey};
 
 /// Watches the partitions of one session, each under a number that the session gave it.
 #[derive(Debug)]
 pub struct IdleWatch {
     is_for_replica: bool,
     waiter: Arc<Waiter>,
-    watched: Mutex<BTreeMap<usize, (Arc<Partition>, u64)>>,
+    watched: Mutex<BTreeMap<usize, (Arc<Partition>, WaiterKey)>>,
 }
 
 impl IdleWatch {

@@ -1,39 +1,51 @@
 //! Wakes the requests that wait for a partition to move: long polls for new records, producers for
 //! the high watermark. They do not poll.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 use tokio::sync::Notify;
 
-/// The event that a waiter waits for. A change of role wakes all waiters.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+use crate::types::Offset;
+
+/// The event that a waiter waits for. A change of role wakes all waiters. They are sorted in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Interest {
     /// Followers read to the log's end.
     LogEnd,
-    /// Consumers read to the high watermark; acks=all waits for it.
-    HighWatermark,
     /// DeleteRecords waits until every replica has dropped the records.
     LowWatermark,
+    /// Consumers read to the high watermark.
+    HighWatermark,
+    /// acks=all waits until the high watermark has reached this offset.
+    Committed(Offset),
 }
 
 /// One request that waits on several partitions, and knows each by a number.
 #[derive(Debug, Default)]
 pub(super) struct Waiter {
     woken: Notify,
-    moved: Mutex<BTreeSet<usize>>,
+    /// Sorted, and each once.
+    moved: Mutex<Vec<usize>>,
 }
 
 impl Waiter {
     pub(super) fn wake(&self, index: usize) {
-        self.moved.lock().insert(index);
+        {
+            let mut moved = self.moved.lock();
+            if let Err(at) = moved.binary_search(&index) {
+                moved.insert(at, index);
+            }
+        }
         self.woken.notify_one();
     }
 
     /// Takes the numbers of the partitions that have moved.
     pub(super) fn take_moved(&self) -> Vec<usize> {
-        std::mem::take(&mut *self.moved.lock()).into_iter().collect()
+        std::mem::take(&mut *self.moved.lock())
     }
 
     /// Waits until partitions have moved, and takes their numbers. The future may be dropped.
@@ -48,49 +60,126 @@ impl Waiter {
     }
 }
 
+/// A waiter's entry in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WaiterKey(Interest, u64);
+
 /// The waiters of one partition.
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
     registered: Mutex<Registered>,
+    /// The wakes for [`Interest::LogEnd`], and those for the others. They are counted under the lock.
+    wakes: [AtomicU64; 2],
 }
 
 #[derive(Debug, Default)]
 struct Registered {
-    next_key: u64,
-    waiters: BTreeMap<u64, (Interest, Arc<Waiter>, usize)>,
+    entries: u64,
+    waiters: BTreeMap<WaiterKey, (Arc<Waiter>, usize)>,
 }
 
 impl Waiters {
     /// Adds a waiter, which stays until [`Waiters::leave`].
-    pub(super) fn enter(&self, interest: Interest, waiter: &Arc<Waiter>, index: usize) -> u64 {
+    pub(super) fn enter(
+        &self,
+        interest: Interest,
+        waiter: &Arc<Waiter>,
+        index: usize,
+    ) -> WaiterKey {
         let mut registered = self.registered.lock();
-        registered.next_key += 1;
-        let key = registered.next_key;
-        registered.waiters.insert(key, (interest, Arc::clone(waiter), index));
+        registered.entries += 1;
+        let key = WaiterKey(interest, registered.entries);
+        registered.waiters.insert(key, (Arc::clone(waiter), index));
         key
     }
 
-    pub(super) fn leave(&self, key: u64) {
+    pub(super) fn leave(&self, key: WaiterKey) {
         self.registered.lock().waiters.remove(&key);
+    }
+
+    /// A number that changes with each wake for `interest`. If it is the same before a read and after
+    /// [`Waiters::enter`], the waiter has missed nothing.
+    pub(super) fn wakes(&self, interest: Interest) -> u64 {
+        self.counter(interest).load(Ordering::Acquire)
+    }
+
+    fn counter(&self, interest: Interest) -> &AtomicU64 {
+        &self.wakes[usize::from(interest != Interest::LogEnd)]
     }
 
     /// Wakes the waiters for `interest`.
     pub(super) fn wake(&self, interest: Interest) {
-        for (awaited, waiter, index) in self.registered.lock().waiters.values() {
-            if *awaited == interest {
-                waiter.wake(*index);
-            }
-        }
+        self.wake_between(interest, interest);
+    }
+
+    /// Wakes consumers, and the producers whose records are committed now.
+    pub(super) fn wake_committed(&self, high_watermark: Offset) {
+        self.wake_between(Interest::HighWatermark, Interest::Committed(high_watermark));
     }
 
     pub(super) fn wake_all(&self) {
-        for (_, waiter, index) in self.registered.lock().waiters.values() {
-            waiter.wake(*index);
+        self.wake_between(Interest::LogEnd, Interest::Committed(Offset(i64::MAX)));
+    }
+
+    fn wake_between(&self, first: Interest, last: Interest) {
+        let registered = self.registered.lock();
+        for interest in [first, last] {
+            self.counter(interest).fetch_add(1, Ordering::AcqRel);
+        }
+        let keys = WaiterKey(first, 0)..=WaiterKey(last, u64::MAX);
+        let woken: SmallVec<[(Arc<Waiter>, usize); 4]> =
+            registered.waiters.range(keys).map(|(_, entry)| entry.clone()).collect();
+        // A woken task may take this thread's core at once, and then needs the lock to leave.
+        drop(registered);
+        for (waiter, index) in woken {
+            waiter.wake(index);
         }
     }
 
     #[cfg(test)]
     pub(super) fn count(&self) -> usize {
         self.registered.lock().waiters.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const INTERESTS: [Interest; 5] = [
+        Interest::LogEnd,
+        Interest::LowWatermark,
+        Interest::HighWatermark,
+        Interest::Committed(Offset(5)),
+        Interest::Committed(Offset(6)),
+    ];
+
+    #[test]
+    fn wake_reaches_only_its_waiters_and_changes_their_count() {
+        let (waiters, waiter) = (Waiters::default(), Arc::default());
+        for (index, interest) in INTERESTS.into_iter().enumerate() {
+            waiters.enter(interest, &waiter, index);
+        }
+        let woken_by = |wake: &dyn Fn()| {
+            let before = INTERESTS.map(|interest| waiters.wakes(interest));
+            wake();
+            let woken = waiter.take_moved();
+            assert!(woken.iter().all(|&index| waiters.wakes(INTERESTS[index]) != before[index]));
+            woken
+        };
+        assert_eq!(woken_by(&|| waiters.wake(Interest::LogEnd)), [0]);
+        assert_eq!(woken_by(&|| waiters.wake(Interest::LowWatermark)), [1]);
+        assert_eq!(woken_by(&|| waiters.wake_committed(Offset(4))), [2]);
+        assert_eq!(woken_by(&|| waiters.wake_committed(Offset(5))), [2, 3]);
+        assert_eq!(woken_by(&|| waiters.wake_all()), [0, 1, 2, 3, 4]);
+    }
+
+    /// A follower's fetch raises the high watermark itself, and would have to read twice.
+    #[test]
+    fn high_watermark_does_not_count_as_wake_for_followers() {
+        let waiters = Waiters::default();
+        let before = waiters.wakes(Interest::LogEnd);
+        waiters.wake_committed(Offset(1));
+        assert_eq!(waiters.wakes(Interest::LogEnd), before);
     }
 }

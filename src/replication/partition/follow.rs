@@ -14,7 +14,6 @@ use crate::replication::follower::{
     Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step,
 };
 use crate::replication::throttle::Side;
-use crate::replication::waiters::Interest;
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 /// The interval at which a replica with a full disk checks for room.
@@ -212,7 +211,7 @@ impl Partition {
         let next = FollowerState::next_high_watermark(before, high_watermark, log_end);
         if next > before {
             self.log().set_high_watermark(next);
-            self.waiters.wake(Interest::HighWatermark);
+            self.waiters.wake_committed(next);
         }
         if leader_log_start > self.log().log_start_offset() && leader_log_start <= next {
             return Followed::AdvanceStart { appended, log_start: leader_log_start };

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::Partition;
-use crate::replication::waiters::{Interest, Waiter};
+use crate::replication::waiters::{Interest, Waiter, WaiterKey};
 use crate::types::{ErrorCode, LeaderEpoch, Offset};
 
 impl Partition {
@@ -46,7 +46,7 @@ impl Partition {
 pub struct Movements {
     partition: Arc<Partition>,
     waiter: Arc<Waiter>,
-    key: u64,
+    key: WaiterKey,
 }
 
 impl Movements {

@@ -299,11 +299,11 @@ impl Partition {
         if log.log_end_offset() == before {
             return written;
         }
-        let (_, rose) = self.run_leader(state, |leader, around| leader.advance(around));
+        let (_, risen) = self.run_leader(state, |leader, around| leader.advance(around));
         drop(standing);
         self.waiters.wake(Interest::LogEnd);
-        if rose {
-            self.waiters.wake(Interest::HighWatermark);
+        if let Some(high_watermark) = risen {
+            self.waiters.wake_committed(high_watermark);
         }
         written
     }

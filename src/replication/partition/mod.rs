@@ -39,11 +39,13 @@ use super::context::NodeContext;
 use super::follower::FollowerState;
 use super::leader::{Circumstances, IsrProposal, LeaderState};
 use super::throttle::{Side, ThrottledReplicas};
-use super::waiters::{Interest, Waiters};
+use super::waiters::Waiters;
 use crate::log::Log;
 use crate::meters::{Flow, PartitionTraffic};
 use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, TopicId, TopicPartition};
+use crate::types::{
+    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicId, TopicPartition,
+};
 
 pub use describe::{FollowerDescription, PartitionDescription};
 pub(super) use follow::{Followed, FollowedRecords};
@@ -265,19 +267,20 @@ impl Partition {
         run: impl FnOnce(&mut LeaderState, Circumstances<'_>) -> T,
     ) -> Result<T, ErrorCode> {
         let standing = self.role.read();
-        let (result, rose) = self.run_leader(standing.leading()?, run);
+        let (result, risen) = self.run_leader(standing.leading()?, run);
         drop(standing);
-        if rose {
-            self.waiters.wake(Interest::HighWatermark);
+        if let Some(high_watermark) = risen {
+            self.waiters.wake_committed(high_watermark);
         }
         Ok(result)
     }
 
+    /// Returns the result of `run`, and the high watermark if it has risen.
     fn run_leader<T>(
         &self,
         state: &Mutex<LeaderState>,
         run: impl FnOnce(&mut LeaderState, Circumstances<'_>) -> T,
-    ) -> (T, bool) {
+    ) -> (T, Option<Offset>) {
         let brokers = self.node.brokers.load();
         let now = self.node.clock.monotonic();
         let mut leader = state.lock();
@@ -290,7 +293,7 @@ impl Partition {
         if rose {
             self.log().set_high_watermark(high_watermark);
         }
-        (result, rose)
+        (result, rose.then_some(high_watermark))
     }
 
     /// Counts bytes of records that went in that direction.

@@ -235,13 +235,13 @@ impl Partition {
     ) -> Round<Result<AppendInfo, AppendError>> {
         let Ok(state) = standing.leading() else { return Round::new() };
         let appended = self.log().append_prepared(fit, standing.leader_epoch);
-        let (_, rose) = self.run_leader(state, |leader, around| leader.advance(around));
+        let (_, risen) = self.run_leader(state, |leader, around| leader.advance(around));
         drop(standing);
         if appended.iter().any(Result::is_ok) {
             self.waiters.wake(Interest::LogEnd);
         }
-        if rose {
-            self.waiters.wake(Interest::HighWatermark);
+        if let Some(high_watermark) = risen {
+            self.waiters.wake_committed(high_watermark);
         }
         appended
     }

@@ -73,11 +73,11 @@ impl Partition {
         if let Role::Leader(state) = &standing.role
             && same_epoch
         {
-            let ((), rose) = self.run_leader(state, |leader, around| {
+            let ((), risen) = self.run_leader(state, |leader, around| {
                 leader.update(assignment, around.now);
                 leader.advance(around);
             });
-            tracing::debug!(partition = %self.topic_partition, rose, "took newer metadata in");
+            tracing::debug!(partition = %self.topic_partition, ?risen, "took newer metadata in");
             standing.partition_epoch = assignment.partition_epoch;
             return false;
         }

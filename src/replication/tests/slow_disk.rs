@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::cluster::{Cluster, batch, eventually, orders};
 use super::held_offload::Held;
 use super::reading::{consumer, wanted};
-use crate::replication::{FetchSpec, Isolation, ListOffset, ListOffsetCaller};
+use crate::replication::{FetchPartition, FetchSpec, Isolation, ListOffset, ListOffsetCaller};
 use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 async fn commits_go_on(cluster: &Cluster) {
@@ -61,6 +61,28 @@ async fn commits_go_on_while_a_follower_moves_a_log_start() {
         cluster.orders_on(1).low_watermark() == Ok(Offset(4))
     })
     .await;
+}
+
+#[tokio::test]
+async fn long_poll_sees_records_that_came_while_it_read_another_partition() {
+    let cluster = Cluster::with_orders(3).await;
+    commits_go_on(&cluster).await;
+    let leader = cluster.machine(1);
+    cluster.node(1).directory.checkpoint_blocking().unwrap();
+    leader.disk.forget_cached();
+    leader.offload.hold(Held::Bulk);
+    let mut spec = consumer(wanted(10), Duration::from_secs(600));
+    spec.partitions.push(FetchPartition { max_bytes: 1, ..wanted(0) });
+    spec.min_bytes = batch(2).len() + 1;
+    let meanwhile = async {
+        eventually("the read to be handed over", || leader.offload.held_jobs() == 1).await;
+        commits_go_on(&cluster).await;
+        leader.offload.release();
+    };
+    let fetching = cluster.node(1).replicas.fetch(spec);
+    let (fetched, ()) =
+        tokio::join!(tokio::time::timeout(Duration::from_secs(20), fetching), meanwhile);
+    assert_eq!(fetched.expect("the fetch still waits after 20 s")[0].next_offset, Offset(20));
 }
 
 #[tokio::test]
