@@ -15,7 +15,7 @@ use crate::protocol::codec::Part;
 use crate::types::{Unread, guarded};
 
 /// Parts shorter than this are copied together: cheaper than another slice in the write.
-const COPY_BELOW_BYTES: usize = 1 << 10;
+const COPY_BELOW_BYTES: usize = 4 << 10;
 
 /// The maximum number of slices in one write. The kernel takes up to 1,024.
 const MAX_SLICES: usize = 64;
@@ -125,7 +125,11 @@ impl Output {
             *slice = IoSlice::new(part);
             used += 1;
         }
-        let written = stream.write_vectored(&slices[..used]).await?;
+        let written = match &slices[..used] {
+            // A plain write is cheaper for the system than a vectored one.
+            [only] => stream.write(only).await?,
+            several => stream.write_vectored(several).await?,
+        };
         if written == 0 {
             return Err(io::ErrorKind::WriteZero.into());
         }

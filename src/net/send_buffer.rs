@@ -111,7 +111,11 @@ impl AsyncWrite for LimitedStream {
     ) -> Poll<io::Result<usize>> {
         let length = parts.iter().map(|part| part.len()).sum();
         self.before_write(length);
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
+        let stream = Pin::new(&mut self.stream);
+        let written = match parts {
+            [only] => stream.poll_write(context, only),
+            several => stream.poll_write_vectored(context, several),
+        };
         if written.is_ready() {
             self.after_write(length);
         }

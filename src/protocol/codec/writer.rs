@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 
 use crate::types::Unread;
 
@@ -32,6 +32,9 @@ pub enum EncodeError {
 
 /// Byte strings of at least this size become separate parts instead of being copied.
 const BY_REFERENCE: usize = 4 * 1024;
+
+/// Most frames fit into this. A buffer that begins empty would grow five times on its way there.
+const FIRST_ROOM_BYTES: usize = 256;
 
 /// A part of a frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -189,7 +192,10 @@ impl Writer {
     /// Appends a copy of `bytes`.
     pub fn put(&mut self, bytes: &[u8]) {
         self.length += bytes.len();
-        self.tail.put_slice(bytes);
+        if self.tail.capacity() == 0 {
+            self.tail.reserve(FIRST_ROOM_BYTES.max(bytes.len()));
+        }
+        self.tail.extend_from_slice(bytes);
     }
 
     /// Appends `bytes`, by reference if they are large.

@@ -128,7 +128,9 @@ impl Produce {
                 header.is_transactional().then_some((topic_partition, header))
             }));
         }
-        transactional::origins(&self.replicas, &self.enrolment, transactional_id, version, batches)
+        let Produce { replicas, enrolment, .. } = self;
+        // Boxed, or every request would allocate and copy the room for it.
+        Box::pin(transactional::origins(replicas, enrolment, transactional_id, version, batches))
             .await
     }
 
@@ -210,7 +212,7 @@ impl Produce {
         if partition.validates_schemas() {
             // A mirrored topic says that it is read-only, whatever the records are.
             partition.check_takes_producers()?;
-            self.contracts.check(topic, &records).await?;
+            Box::pin(self.contracts.check(topic, &records)).await?;
         }
         let origin = origins.get(&topic_partition).copied().unwrap_or(Ok(AppendOrigin::Client))?;
         let produced = if terms.is_single {
