@@ -88,7 +88,7 @@ fn measure(
     Throughput { mb_per_s, cpu_s_per_gb, client_cores: 0.0 }
 }
 
-fn thread_cpu_seconds() -> f64 {
+pub fn thread_cpu_seconds() -> f64 {
     let statistics = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     statistics.split_whitespace().next().unwrap().parse::<f64>().unwrap() / 1e9
 }

@@ -14,7 +14,7 @@ use crate::brokers::{Brokers, TOPIC};
 use crate::harness::{PATIENCE, cpu_seconds_of};
 use crate::table::{Latency, Throughput};
 
-const RECORD_BYTES: usize = 1024;
+pub const RECORD_BYTES: usize = 1024;
 
 /// Kafka's compiler needs about so many records.
 const WARMING_RECORDS: usize = 3_000_000;
@@ -158,18 +158,22 @@ pub fn paced(brokers: &Brokers, per_second: u32, time: Duration) -> Latency {
     // The first record waits for the connection.
     send();
     producer.flush(PATIENCE).unwrap();
-    let count = per_second * time.as_secs() as u32;
-    let (began, cpu_before) = (Instant::now(), brokers.cpu_seconds());
+    let count = per_second as usize * time.as_secs() as usize;
+    let cpu_before = brokers.cpu_seconds();
+    at_pace(per_second, count, send);
+    producer.flush(5 * PATIENCE).unwrap();
+    let cpu_seconds = brokers.cpu_seconds() - cpu_before;
+    let times = producer.context().0.lock().unwrap().split_off(1);
+    assert_eq!(times.len(), count, "records failed");
+    Latency::of(times, cpu_seconds)
+}
+
+/// Calls `send` so many times, each at its time.
+pub fn at_pace(per_second: u32, count: usize, mut send: impl FnMut()) {
+    let began = Instant::now();
     for index in 1..=count {
         send();
-        let next = Duration::from_secs(index.into()) / per_second;
+        let next = Duration::from_secs(index as u64) / per_second;
         std::thread::sleep(next.saturating_sub(began.elapsed()));
     }
-    producer.flush(5 * PATIENCE).unwrap();
-    let cpu_us = (brokers.cpu_seconds() - cpu_before) * 1e6 / f64::from(count);
-    let mut times = producer.context().0.lock().unwrap().split_off(1);
-    assert_eq!(times.len(), count as usize, "records failed");
-    times.sort_by(f64::total_cmp);
-    let [p50, p99, p999] = [500, 990, 999].map(|share| times[times.len() * share / 1_000]);
-    Latency { p50, p99, p999, cpu_us }
 }

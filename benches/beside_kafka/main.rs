@@ -8,7 +8,7 @@
 //!
 //! `OTTLA` names the binaries to measure instead of this build's, with `:` between them.
 //!
-//! - `brokers`: starts a cluster; `loads`: the clients; `bare`: the machine's limits; `table`: the report
+//! - `brokers`: starts a cluster; `loads`: the clients; `bare`, `relay`: the machine's limits; `table`: the report
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod bare;
@@ -17,6 +17,7 @@ mod brokers;
 #[path = "../../tests/cluster/harness.rs"]
 mod harness;
 mod loads;
+mod relay;
 mod table;
 
 use std::path::{Path, PathBuf};
@@ -32,6 +33,9 @@ const DISK: &str = env!("CARGO_TARGET_TMPDIR");
 
 /// The time of each measurement in memory.
 const MEASURED: Duration = Duration::from_secs(5);
+
+/// The name of the relay among the products.
+const BARE: &str = "bare loops";
 
 #[derive(Parser)]
 struct Options {
@@ -81,6 +85,7 @@ fn memory() -> PathBuf {
 }
 
 fn one_broker(product: &Product, rounds: usize, table: &mut Table) {
+    let name = product.name();
     let brokers = Brokers::start(product, 1, &memory());
     loads::warm_up(&brokers, "1");
     let filled = loads::fill(&brokers);
@@ -88,15 +93,18 @@ fn one_broker(product: &Product, rounds: usize, table: &mut Table) {
         let (writing, sending) =
             (bare::receive_and_write(&memory()), bare::read_and_send(&memory()));
         let produced = loads::produce(&brokers, "1", 1024, MEASURED);
-        table.throughput("one replica, acks=1, 1 KiB", product, produced, writing);
+        table.throughput("one replica, acks=1, 1 KiB", &name, produced, writing);
         let consumed = loads::consume(&brokers, &filled, MEASURED);
-        table.throughput("one replica, consumed", product, consumed, sending);
+        table.throughput("one replica, consumed", &name, consumed, sending);
         let paced = loads::paced(&brokers, 1_000, 2 * MEASURED);
-        table.latency("one replica, 1,000 records/s", product, &paced);
+        let load = "one replica, 1,000 records/s";
+        table.latency(load, &name, &paced);
+        table.latency(load, BARE, &relay::paced(1, &memory(), 1_000, MEASURED));
     }
 }
 
 fn three_brokers(product: &Product, rounds: usize, table: &mut Table) {
+    let name = product.name();
     let brokers = Brokers::start(product, 3, &memory());
     loads::warm_up(&brokers, "all");
     for _ in 0..rounds {
@@ -104,20 +112,27 @@ fn three_brokers(product: &Product, rounds: usize, table: &mut Table) {
             (bare::receive_and_write(&memory()), bare::read_and_send(&memory()));
         let replicating = bare::replicating(writing, sending);
         let large = loads::produce(&brokers, "all", 1024, MEASURED);
-        table.throughput("three replicas, acks=all, 1 KiB", product, large, replicating);
+        table.throughput("three replicas, acks=all, 1 KiB", &name, large, replicating);
         let small = loads::produce(&brokers, "all", 100, MEASURED);
-        table.throughput("three replicas, acks=all, 100 B", product, small, replicating);
+        table.throughput("three replicas, acks=all, 100 B", &name, small, replicating);
         let paced = loads::paced(&brokers, 1_000, 2 * MEASURED);
-        table.latency("three replicas, 1,000 records/s", product, &paced);
+        let load = "three replicas, 1,000 records/s";
+        table.latency(load, &name, &paced);
+        table.latency(load, BARE, &relay::paced(3, &memory(), 1_000, MEASURED));
     }
 }
 
 fn on_disk(product: &Product, seconds: u64, table: &mut Table) {
+    let name = product.name();
     let brokers = Brokers::start(product, 3, Path::new(DISK));
     loads::warm_up(&brokers, "all");
     rustix::fs::sync();
     let limit = bare::write_and_sync(Path::new(DISK));
     println!("the disk takes {limit:.0} MB/s; three replicas of 10,000 records/s write 31 MB/s");
     let paced = loads::paced(&brokers, 10_000, Duration::from_secs(seconds));
-    table.latency("three replicas on a disk, 10,000 records/s", product, &paced);
+    let load = "three replicas on a disk, 10,000 records/s";
+    table.latency(load, &name, &paced);
+    drop(brokers);
+    let time = Duration::from_secs(seconds.min(60));
+    table.latency(load, BARE, &relay::paced(3, Path::new(DISK), 10_000, time));
 }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::brokers::Product;
-
 #[derive(Debug, Clone, Copy)]
 pub struct Throughput {
     pub mb_per_s: f64,
@@ -22,6 +20,15 @@ pub struct Latency {
     pub cpu_us: f64,
 }
 
+impl Latency {
+    /// Sums up the milliseconds of all records, which have cost `cpu_seconds` together.
+    pub fn of(mut times: Vec<f64>, cpu_seconds: f64) -> Latency {
+        times.sort_by(f64::total_cmp);
+        let [p50, p99, p999] = [500, 990, 999].map(|share| times[times.len() * share / 1_000]);
+        Latency { p50, p99, p999, cpu_us: cpu_seconds * 1e6 / times.len() as f64 }
+    }
+}
+
 /// The figures of one measurement, with their names. Products are compared by the first.
 type Figures = Vec<(&'static str, f64)>;
 
@@ -33,7 +40,7 @@ impl Table {
     pub fn throughput(
         &mut self,
         load: &'static str,
-        product: &Product,
+        product: &str,
         measured: Throughput,
         bare: Throughput,
     ) {
@@ -49,7 +56,7 @@ impl Table {
         self.add(load, product, figures);
     }
 
-    pub fn latency(&mut self, load: &'static str, product: &Product, measured: &Latency) {
+    pub fn latency(&mut self, load: &'static str, product: &str, measured: &Latency) {
         let figures = vec![
             ("ms p99", measured.p99),
             ("ms p50", measured.p50),
@@ -60,9 +67,9 @@ impl Table {
         self.add(load, product, figures);
     }
 
-    fn add(&mut self, load: &'static str, product: &Product, figures: Figures) {
-        println!("  {}, {load}: {}", product.name(), line(&figures));
-        self.0.entry(load).or_default().entry(product.name()).or_default().push(figures);
+    fn add(&mut self, load: &'static str, product: &str, figures: Figures) {
+        println!("  {product}, {load}: {}", line(&figures));
+        self.0.entry(load).or_default().entry(product.to_owned()).or_default().push(figures);
     }
 
     pub fn print(&self) {
