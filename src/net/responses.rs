@@ -207,6 +207,8 @@ mod tests {
         for (room_bytes, expected) in [(0, 0), (100, 3), (0, 3), (4, 3), (5, 4)] {
             let _ = responses.wait(room_bytes).now_or_never();
             assert_eq!(begun.load(Ordering::SeqCst), expected, "with room for {room_bytes} bytes");
+            // This wakes those that have begun.
+            tokio::task::yield_now().await;
         }
     }
 

@@ -112,7 +112,8 @@ async fn rule_takeover_greatest_log_becomes_the_metadata_once() {
     cluster.stop().await;
 }
 
-#[tokio::test]
+/// The clock is paused: on a busy machine the work alone would take longer than any wait.
+#[tokio::test(start_paused = true)]
 async fn empty_lowest_controller_fetches_metadata_that_is_larger_than_a_frame() {
     let mut cluster = Cluster::new(3);
     let mut large = kafka(4, 60);
