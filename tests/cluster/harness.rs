@@ -422,7 +422,7 @@ impl Cluster {
         self.pids().map(of).collect()
     }
 
-    fn pids(&self) -> impl Iterator<Item = u32> + '_ {
+    pub fn pids(&self) -> impl Iterator<Item = u32> + '_ {
         self.nodes.iter().filter_map(|node| node.process.as_ref()).map(Child::id)
     }
 

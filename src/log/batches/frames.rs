@@ -1,5 +1,7 @@
 //! Walks over the records of one uncompressed payload without decoding them: it reads only lengths,
 //! deltas and whether there is a key. Pure.
+//!
+//! The profile `dist` optimises for size. This runs for every record, so it insists on being inlined.
 
 /// The fields of one record that validation needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,7 +51,7 @@ const PLAIN_BYTES: usize = 16;
 /// Parses the first record if it is as nearly all are: without headers, and with no number longer
 /// than two bytes. Also returns the bytes behind it. `None` does not mean that the record is
 /// damaged: [`frame`] decides that.
-#[inline]
+#[inline(always)]
 fn plain(rest: &[u8]) -> Option<(Frame, &[u8])> {
     let head = rest.first_chunk::<PLAIN_BYTES>()?;
     let mut at = 0;
@@ -71,7 +73,7 @@ fn plain(rest: &[u8]) -> Option<(Frame, &[u8])> {
 }
 
 /// Reads a number of one or two bytes at `at`, and moves `at` behind it.
-#[inline]
+#[inline(always)]
 fn short_at<const N: usize>(bytes: &[u8; N], at: &mut usize) -> Option<i32> {
     const { assert!(N.is_power_of_two()) };
     let low = bytes[*at & (N - 1)];
@@ -90,18 +92,18 @@ fn short_at<const N: usize>(bytes: &[u8; N], at: &mut usize) -> Option<i32> {
 
 /// The number of bytes that follow a length. Null (-1) has none; other negative lengths are
 /// invalid.
-#[inline]
+#[inline(always)]
 fn length_of(length: i32) -> Option<usize> {
     if length == -1 { Some(0) } else { usize::try_from(length).ok() }
 }
 
-#[inline]
+#[inline(always)]
 fn take_record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let length = usize::try_from(varint(rest)?).ok()?;
     take(rest, length)
 }
 
-#[inline]
+#[inline(always)]
 fn frame(mut body: &[u8]) -> Option<Frame> {
     let size_bytes = body.len();
     let rest = &mut body;
@@ -124,7 +126,7 @@ fn frame(mut body: &[u8]) -> Option<Frame> {
 }
 
 /// Skips a length and as many bytes. Returns false if the length was that of null.
-#[inline]
+#[inline(always)]
 fn skip_nullable(rest: &mut &[u8]) -> Option<bool> {
     let length = varint(rest)?;
     if length < 0 {
@@ -134,14 +136,14 @@ fn skip_nullable(rest: &mut &[u8]) -> Option<bool> {
     Some(true)
 }
 
-#[inline]
+#[inline(always)]
 fn take<'a>(rest: &mut &'a [u8], length: usize) -> Option<&'a [u8]> {
     let (taken, left) = rest.split_at_checked(length)?;
     *rest = left;
     Some(taken)
 }
 
-#[inline]
+#[inline(always)]
 fn varint(rest: &mut &[u8]) -> Option<i32> {
     if let Some(raw) = short(rest) {
         return Some(i32::from(raw >> 1) ^ -i32::from(raw & 1));
@@ -150,7 +152,7 @@ fn varint(rest: &mut &[u8]) -> Option<i32> {
     Some((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
 }
 
-#[inline]
+#[inline(always)]
 fn varlong(rest: &mut &[u8]) -> Option<i64> {
     if let Some(raw) = short(rest) {
         return Some(i64::from(raw >> 1) ^ -i64::from(raw & 1));
@@ -160,7 +162,7 @@ fn varlong(rest: &mut &[u8]) -> Option<i64> {
 }
 
 /// Reads a number of one or two bytes, as nearly all are.
-#[inline]
+#[inline(always)]
 fn short(rest: &mut &[u8]) -> Option<u16> {
     match **rest {
         [low @ ..0x80, ref left @ ..] => {

@@ -248,6 +248,7 @@ impl<'a> RecordCheck<'a> {
         }
     }
 
+    #[inline(always)]
     fn record(&mut self, frame: Frame) -> Result<(), String> {
         let index = self.index;
         self.index += 1;

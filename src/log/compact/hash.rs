@@ -40,7 +40,7 @@ fn finish(state: &mut [u64; 4]) -> u64 {
     state[0] ^ state[1] ^ state[2] ^ state[3]
 }
 
-#[inline]
+#[inline(always)]
 fn round(state: &mut [u64; 4]) {
     let [a, b, c, d] = state;
     *a = a.wrapping_add(*b);
