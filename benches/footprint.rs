@@ -29,19 +29,13 @@ fn main() {
     std::thread::sleep(IDLE);
     // The binary's pages are shared, and the kernel decides how many it maps around each one that is used.
     for (key, name) in [("VmRSS:", "resident memory"), ("RssAnon:", "memory of their own")] {
-        let sizes: Vec<String> =
-            cluster.pids().map(|pid| format!("{:.1} MB", megabytes(pid, key))).collect();
+        let sizes = cluster.status_bytes(key).into_iter().map(|bytes| bytes as f64 / 1e6);
+        let sizes: Vec<String> = sizes.map(|megabytes| format!("{megabytes:.1} MB")).collect();
         println!("three idle brokers, {name}: {}", sizes.join(", "));
     }
 
     let binary = std::fs::metadata(env!("CARGO_BIN_EXE_ottla")).unwrap().len();
     println!("binary: {:.1} MB", binary as f64 / 1e6);
-}
-
-fn megabytes(pid: u32, key: &str) -> f64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let value = status.lines().find_map(|line| line.strip_prefix(key)).unwrap();
-    value.trim().trim_end_matches(" kB").parse::<f64>().unwrap() * 1024.0 / 1e6
 }
 
 fn dev_start() -> Duration {

@@ -400,11 +400,16 @@ impl Cluster {
     /// Returns the most memory that each running node had resident since [`Cluster::forget_peaks`].
     #[allow(dead_code)] // not for benches
     pub fn peak_resident_bytes(&self) -> Vec<u64> {
+        self.status_bytes("VmHWM:")
+    }
+
+    /// Returns the size behind `key` in the status of each running node's process.
+    pub fn status_bytes(&self, key: &str) -> Vec<u64> {
         let of = |pid: u32| {
             let status =
                 fs::read_to_string(format!("/proc/{pid}/status")).expect("the process's status");
-            let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-            peak.trim().trim_end_matches(" kB").parse::<u64>().unwrap() * 1024
+            let size = status.lines().find_map(|line| line.strip_prefix(key)).unwrap();
+            size.trim().trim_end_matches(" kB").parse::<u64>().unwrap() * 1024
         };
         self.pids().map(of).collect()
     }
@@ -422,7 +427,7 @@ impl Cluster {
         self.pids().map(of).collect()
     }
 
-    pub fn pids(&self) -> impl Iterator<Item = u32> + '_ {
+    fn pids(&self) -> impl Iterator<Item = u32> + '_ {
         self.nodes.iter().filter_map(|node| node.process.as_ref()).map(Child::id)
     }
 
