@@ -14,9 +14,10 @@ use crate::harness::{PATIENCE, cpu_seconds_of, eventually_within, free_port};
 /// The topic that producers write to.
 pub const TOPIC: &str = "load";
 
+const SEGMENT_BYTES: (&str, &str) = ("segment.bytes", "33554432");
+
 /// Little is kept, so that pages are used again: a virtual machine pays dearly for one that it has never touched.
-const RETENTION: [(&str, &str); 2] =
-    [("segment.bytes", "33554432"), ("retention.bytes", "67108864")];
+const RETENTION: [(&str, &str); 2] = [SEGMENT_BYTES, ("retention.bytes", "67108864")];
 
 pub enum Product {
     /// With its binary.
@@ -92,7 +93,7 @@ impl Brokers {
                  listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}\n\
                  controller.listener.names=CONTROLLER\noffsets.topic.replication.factor={count}\n\
                  log.retention.check.interval.ms=100\nlog.initial.task.delay.ms=0\n\
-                 log.segment.delete.delay.ms=0\nlog.dirs={}\n",
+                 log.segment.delete.delay.ms=0\nlog.cleaner.backoff.ms=100\nlog.dirs={}\n",
                 node.display()
             );
             let properties = node.with_extension("properties");
@@ -131,6 +132,13 @@ impl Brokers {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let created = runtime.block_on(admin.create_topics([&topic], &AdminOptions::new()));
         created.unwrap().remove(0).unwrap();
+    }
+
+    /// Creates a topic that is compacted after each new segment.
+    pub fn create_compacted_topic(&self) -> &'static str {
+        let name = "compacted";
+        self.create_topic(name, &[SEGMENT_BYTES, ("cleanup.policy", "compact")]);
+        name
     }
 
     /// The processor time of all brokers so far.

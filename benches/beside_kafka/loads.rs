@@ -19,6 +19,9 @@ pub const RECORD_BYTES: usize = 1024;
 /// Kafka's compiler needs about so many records.
 const WARMING_RECORDS: usize = 3_000_000;
 
+/// So many keys take turns, and so many records outlive a compaction.
+const KEYS: u32 = 10_000;
+
 /// Counts the records that failed.
 #[derive(Default)]
 struct Failures(AtomicUsize);
@@ -99,7 +102,7 @@ fn send(
 pub fn warm_up(brokers: &Brokers, acks: &str) {
     let (records, seconds) = if brokers.is_kafka { (WARMING_RECORDS, 15) } else { (300_000, 1) };
     send(brokers, (TOPIC, acks), RECORD_BYTES, |count| count < records);
-    paced(brokers, 1_000, Duration::from_secs(seconds));
+    paced(brokers, TOPIC, 1_000, Duration::from_secs(seconds));
 }
 
 pub fn produce(brokers: &Brokers, acks: &str, record_bytes: usize, time: Duration) -> Throughput {
@@ -144,15 +147,17 @@ pub fn consume(brokers: &Brokers, filled: &Filled, time: Duration) -> Throughput
 }
 
 /// Sends each record at its time, with acks=all and without waiting for the one before.
-pub fn paced(brokers: &Brokers, per_second: u32, time: Duration) -> Latency {
+pub fn paced(brokers: &Brokers, topic: &str, per_second: u32, time: Duration) -> Latency {
     let mut config = brokers.client();
     config.set("acks", "all").set("linger.ms", "0").set("socket.nagle.disable", "true");
     config.set("queue.buffering.max.messages", "0");
     let producer: ThreadedProducer<Acknowledgements> =
         config.create_with_context(Acknowledgements::default()).unwrap();
     let value = [b'x'; RECORD_BYTES];
-    let send = || {
-        let record = BaseRecord::<(), _, _>::with_opaque_to(TOPIC, Box::new(Instant::now()));
+    let mut keys = (0..KEYS).cycle();
+    let mut send = || {
+        let key = keys.next().unwrap().to_be_bytes();
+        let record = BaseRecord::with_opaque_to(topic, Box::new(Instant::now())).key(&key);
         assert!(producer.send(record.partition(0).payload(&value)).is_ok(), "the queue is full");
     };
     // The first record waits for the connection.

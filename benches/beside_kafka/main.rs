@@ -1,6 +1,6 @@
 //! Ottla beside Kafka 4.4, and beside what the machine itself can do at the same moment.
 //!
-//!     cargo bench --bench beside_kafka [-- [--rounds N] [--disk-seconds N] [--without-kafka] [PART...]]
+//!     cargo bench --bench beside_kafka [-- [OPTIONS] [PART...]]
 //!
 //! The parts are `one`, `three` and `disk`: one broker and three with their logs in memory (`/dev/shm`),
 //! and three with their logs in `target`. The clusters run in turn, each from the same properties, and
@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 
-use brokers::{Brokers, Product};
+use brokers::{Brokers, Product, TOPIC};
 use table::Table;
 
 const MEMORY: &str = "/dev/shm";
@@ -43,6 +43,12 @@ struct Options {
     rounds: usize,
     #[arg(long, default_value_t = 600)]
     disk_seconds: u64,
+    /// Records a second in the part `disk`.
+    #[arg(long, default_value_t = 10_000)]
+    disk_rate: u32,
+    /// The part `disk` compacts its topic, instead of deleting old segments.
+    #[arg(long)]
+    compact: bool,
     #[arg(long)]
     without_kafka: bool,
     #[arg(default_values = ["one", "three", "disk"])]
@@ -72,7 +78,7 @@ fn main() {
             match part {
                 Part::One => one_broker(product, options.rounds, &mut table),
                 Part::Three => three_brokers(product, options.rounds, &mut table),
-                Part::Disk => on_disk(product, options.disk_seconds, &mut table),
+                Part::Disk => on_disk(product, &options, &mut table),
             }
         }
         table.print();
@@ -96,7 +102,7 @@ fn one_broker(product: &Product, rounds: usize, table: &mut Table) {
         table.throughput("one replica, acks=1, 1 KiB", &name, produced, writing);
         let consumed = loads::consume(&brokers, &filled, MEASURED);
         table.throughput("one replica, consumed", &name, consumed, sending);
-        let paced = loads::paced(&brokers, 1_000, 2 * MEASURED);
+        let paced = loads::paced(&brokers, TOPIC, 1_000, 2 * MEASURED);
         let load = "one replica, 1,000 records/s";
         table.latency(load, &name, &paced);
         table.latency(load, BARE, &relay::paced(1, &memory(), 1_000, MEASURED));
@@ -115,24 +121,28 @@ fn three_brokers(product: &Product, rounds: usize, table: &mut Table) {
         table.throughput("three replicas, acks=all, 1 KiB", &name, large, replicating);
         let small = loads::produce(&brokers, "all", 100, MEASURED);
         table.throughput("three replicas, acks=all, 100 B", &name, small, replicating);
-        let paced = loads::paced(&brokers, 1_000, 2 * MEASURED);
+        let paced = loads::paced(&brokers, TOPIC, 1_000, 2 * MEASURED);
         let load = "three replicas, 1,000 records/s";
         table.latency(load, &name, &paced);
         table.latency(load, BARE, &relay::paced(3, &memory(), 1_000, MEASURED));
     }
 }
 
-fn on_disk(product: &Product, seconds: u64, table: &mut Table) {
-    let name = product.name();
+fn on_disk(product: &Product, options: &Options, table: &mut Table) {
+    let (name, rate, seconds) = (product.name(), options.disk_rate, options.disk_seconds);
     let brokers = Brokers::start(product, 3, Path::new(DISK));
     loads::warm_up(&brokers, "all");
+    let topic = if options.compact { brokers.create_compacted_topic() } else { TOPIC };
     rustix::fs::sync();
     let limit = bare::write_and_sync(Path::new(DISK));
-    println!("the disk takes {limit:.0} MB/s; three replicas of 10,000 records/s write 31 MB/s");
-    let paced = loads::paced(&brokers, 10_000, Duration::from_secs(seconds));
-    let load = "three replicas on a disk, 10,000 records/s";
+    let written = 3 * rate as usize * loads::RECORD_BYTES / 1_000_000;
+    println!(
+        "the disk takes {limit:.0} MB/s; three replicas of {rate} records/s write {written} MB/s"
+    );
+    let paced = loads::paced(&brokers, topic, rate, Duration::from_secs(seconds));
+    let load = "three replicas on a disk";
     table.latency(load, &name, &paced);
     drop(brokers);
     let time = Duration::from_secs(seconds.min(60));
-    table.latency(load, BARE, &relay::paced(3, Path::new(DISK), 10_000, time));
+    table.latency(load, BARE, &relay::paced(3, Path::new(DISK), rate, time));
 }
