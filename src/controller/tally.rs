@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::metadata::{Cause, Image, MetadataRecord};
+use crate::types::NodeId;
 
 /// The names of the causes in metrics, by the numbers under which causes are stored.
 const CAUSES: [&str; 21] = [
@@ -94,6 +95,13 @@ impl Tally {
         }
     }
 
+    /// Returns how often a replica was elected that may lack acknowledged records.
+    pub fn unclean_elections(&self) -> u64 {
+        let causes = [Cause::UncleanElection(NodeId::NONE), Cause::UncleanRecovery(NodeId::NONE)];
+        let elections = &self.counts[Turn::Elected as usize];
+        causes.iter().map(|cause| elections[place_of(*cause)].load(Ordering::Relaxed)).sum()
+    }
+
     /// Returns how often that happened, by cause.
     pub fn of(&self, turn: Turn) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = self.counts[turn as usize].iter().map(|count| count.load(Ordering::Relaxed));
@@ -110,9 +118,7 @@ mod tests {
 
     use super::*;
     use crate::metadata::{LeaderRecoveryState, Partition};
-    use crate::types::{
-        DirectoryId, LeaderEpoch, NodeId, PartitionEpoch, PartitionId, TopicId, TopicName,
-    };
+    use crate::types::{DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName};
 
     #[test]
     fn every_cause_has_a_name() {

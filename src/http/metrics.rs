@@ -1,4 +1,4 @@
-//! The metrics page for Prometheus.
+//! The metrics pages for Prometheus.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-use crate::broker::metrics::CONTENT_TYPE;
+use crate::broker::metrics::{CONTENT_TYPE, Names};
 use crate::http::node::Node;
 
 /// Returns this node's metrics in Prometheus' text format.
@@ -17,7 +17,22 @@ use crate::http::node::Node;
     responses((status = 200, body = String, content_type = "text/plain"), (status = 503, body = String))
 )]
 pub(super) async fn scrape(State(node): State<Arc<Node>>) -> Response {
-    match node.metrics.scrape().await {
+    page(&node, Names::Own).await
+}
+
+/// Returns the same metrics, and those that dashboards for Kafka read, under the JMX exporter's names.
+#[utoipa::path(
+    get,
+    path = "/metrics/jmx",
+    tag = "health",
+    responses((status = 200, body = String, content_type = "text/plain"), (status = 503, body = String))
+)]
+pub(super) async fn scrape_with_jmx(State(node): State<Arc<Node>>) -> Response {
+    page(&node, Names::WithJmx).await
+}
+
+async fn page(node: &Node, names: Names) -> Response {
+    match node.metrics.scrape(names).await {
         Ok(text) => ([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response(),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(),
     }

@@ -65,6 +65,7 @@ fn documented() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(health::live))
         .routes(routes!(health::ready))
         .routes(routes!(metrics::scrape))
+        .routes(routes!(metrics::scrape_with_jmx))
         .merge(api::router())
         .merge(session::router())
         .merge(rest::router())

@@ -127,6 +127,7 @@ mod tests {
         for (method, path, expected) in [
             (Method::GET, "/api/v1/session", ""),
             (Method::GET, "/metrics", "Describe kafka-cluster"),
+            (Method::GET, "/metrics/jmx", "Describe kafka-cluster"),
             (Method::GET, "/api/v1/topics", "Describe kafka-cluster"),
             (Method::GET, "/api/v1/topics/t/messages", "Describe kafka-cluster, Read t"),
             (Method::GET, "/api/v1/topics/%6Frders/tail", "Describe kafka-cluster, Read orders"),

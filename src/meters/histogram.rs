@@ -57,11 +57,51 @@ impl Recorded {
     pub fn count(&self) -> u64 {
         self.buckets.iter().sum()
     }
+
+    /// Adds the durations of `others`.
+    pub fn add(&mut self, others: &Recorded) {
+        self.buckets.iter_mut().zip(others.buckets).for_each(|(sum, more)| *sum += more);
+        self.total += others.total;
+    }
+
+    /// The durations that were recorded after `earlier`.
+    pub fn since(&self, earlier: &Recorded) -> Recorded {
+        let new = |bucket: usize| self.buckets[bucket].saturating_sub(earlier.buckets[bucket]);
+        let total = self.total.saturating_sub(earlier.total);
+        Recorded { buckets: std::array::from_fn(new), total }
+    }
+
+    /// Estimates the duration that this share of all does not exceed, as if each bucket were filled evenly.
+    pub fn quantile(&self, share: f64) -> Duration {
+        let mut rank = share * self.count() as f64;
+        let mut lower = 0;
+        for (count, upper) in self.buckets.iter().map(|count| *count as f64).zip(BOUNDS_MICROS) {
+            if rank <= count {
+                let within = if rank > 0.0 { rank / count } else { 0.0 };
+                return Duration::from_micros(lower + (within * (upper - lower) as f64) as u64);
+            }
+            (rank, lower) = (rank - count, upper);
+        }
+        Duration::from_micros(lower)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn quantiles_are_interpolated_within_their_bucket() {
+        let histogram = Histogram::default();
+        let quantile = |recorded: &Recorded, share| recorded.quantile(share).as_micros();
+        assert_eq!(quantile(&histogram.recorded(), 0.5), 0);
+        (0..3).for_each(|_| histogram.record(Duration::from_micros(700)));
+        let earlier = histogram.recorded();
+        histogram.record(Duration::from_secs(60));
+        let all = histogram.recorded();
+        assert_eq!([0.375, 0.75, 0.99].map(|it| quantile(&all, it)), [750, 1_000, 10_000_000]);
+        assert_eq!(quantile(&all.since(&earlier), 0.375), 10_000_000);
+    }
 
     #[test]
     fn each_duration_falls_into_the_first_bucket_that_has_room() {

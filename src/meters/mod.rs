@@ -5,7 +5,7 @@
 //! - [`averages`]: [`Averages`], the throughput of each partition over a long time
 //! - [`histogram`]: [`Histogram`], durations in buckets
 //! - [`requests`]: [`Requests`], the number, durations and errors of requests, by API
-//! - [`traffic`]: [`Traffic`], bytes and records by partition and topic
+//! - [`traffic`]: [`Traffic`], bytes, records and requests by partition and topic
 //!
 //! State is not counted here, only events: state is read when somebody asks for it.
 

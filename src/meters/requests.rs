@@ -14,7 +14,9 @@ const LANES: usize = 4;
 /// Kafka's API keys come first, Ottla's own follow from [`OWN_KEYS`] on.
 const KAFKAS_SLOTS: usize = 96;
 const OWN_KEYS: usize = 10_000;
-const SLOTS: usize = KAFKAS_SLOTS + 16;
+const API_SLOTS: usize = KAFKAS_SLOTS + 16;
+/// The last one is for the fetches of followers.
+const SLOTS: usize = API_SLOTS + 1;
 
 /// One for each error code, from the lowest, -1, to the highest.
 const ERRORS: usize = ErrorCode::ALL.len();
@@ -50,6 +52,7 @@ impl Phase {
 #[repr(align(64))]
 struct Lane {
     phases: [Histogram; Phase::ALL.len()],
+    whole: Histogram,
     waiting: AtomicI64,
 }
 
@@ -71,13 +74,20 @@ impl Default for Counts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ApiSlot(u16);
 
+const FOLLOWER_FETCH: ApiSlot = ApiSlot(API_SLOTS as u16);
+
 impl ApiSlot {
     /// The slot of an API key; none if there is no such API.
     pub fn of(api_key: i16) -> Option<ApiSlot> {
         ApiKey::from_i16(api_key)?;
         let key = usize::try_from(api_key).ok()?;
         let slot = if key < OWN_KEYS { key } else { KAFKAS_SLOTS + key - OWN_KEYS };
-        u16::try_from(slot).ok().filter(|_| slot < SLOTS).map(ApiSlot)
+        u16::try_from(slot).ok().filter(|_| slot < API_SLOTS).map(ApiSlot)
+    }
+
+    /// The slot for the same API if a follower calls it.
+    pub fn of_follower(self) -> ApiSlot {
+        if Some(self) == ApiSlot::of(ApiKey::Fetch.code()) { FOLLOWER_FETCH } else { self }
     }
 }
 
@@ -104,10 +114,36 @@ pub struct ApiRequests {
     pub api: ApiKey,
     /// The durations of requests, in the order of [`Phase::ALL`].
     pub phases: [Recorded; Phase::ALL.len()],
+    /// Their durations from the beginning of the first phase to the end of the last.
+    pub whole: Recorded,
     /// The requests that are handled and not answered yet.
     pub waiting: i64,
     /// The error codes in responses, and how often each occurred.
     pub errors: Vec<(ErrorCode, u64)>,
+}
+
+impl ApiRequests {
+    fn add(&mut self, others: &ApiRequests) {
+        self.phases.iter_mut().zip(&others.phases).for_each(|(sum, more)| sum.add(more));
+        self.whole.add(&others.whole);
+        self.waiting += others.waiting;
+    }
+}
+
+/// The counts of Fetch by its callers. Errors are all among those of consumers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fetches {
+    pub of_consumers: Option<ApiRequests>,
+    pub of_followers: Option<ApiRequests>,
+}
+
+impl Fetches {
+    fn sum(self) -> Option<ApiRequests> {
+        self.of_consumers.into_iter().chain(self.of_followers).reduce(|mut sum, more| {
+            sum.add(&more);
+            sum
+        })
+    }
 }
 
 impl Requests {
@@ -122,6 +158,11 @@ impl Requests {
     /// Records that a request of that connection spent `duration` in a phase.
     pub fn record(&self, connection_id: u64, slot: ApiSlot, phase: Phase, duration: Duration) {
         self.lane(connection_id, slot).phases[phase as usize].record(duration);
+    }
+
+    /// Records that a request of that connection took `duration` in all.
+    pub fn record_whole(&self, connection_id: u64, slot: ApiSlot, duration: Duration) {
+        self.lane(connection_id, slot).whole.record(duration);
     }
 
     /// Adds `more`, which may be negative, to the requests of that connection that wait for a
@@ -142,18 +183,30 @@ impl Requests {
 
     /// The counts of every API that was requested.
     pub fn all(&self) -> Vec<ApiRequests> {
-        let all = ApiKey::ALL.iter().filter_map(|api| self.of(*api));
+        let all = ApiKey::ALL.iter().filter_map(|api| match api {
+            ApiKey::Fetch => self.fetches().sum(),
+            _ => self.of(*api, ApiSlot::of(api.code())?),
+        });
         all.collect()
     }
 
-    fn of(&self, api: ApiKey) -> Option<ApiRequests> {
-        let counts = self.apis[usize::from(ApiSlot::of(api.code())?.0)].get()?;
+    /// The counts of Fetch by its callers.
+    pub fn fetches(&self) -> Fetches {
+        let of = |slot| self.of(ApiKey::Fetch, slot);
+        let of_consumers = ApiSlot::of(ApiKey::Fetch.code()).and_then(of);
+        Fetches { of_consumers, of_followers: of(FOLLOWER_FETCH) }
+    }
+
+    fn of(&self, api: ApiKey, slot: ApiSlot) -> Option<ApiRequests> {
+        let counts = self.apis[usize::from(slot.0)].get()?;
+        let mut whole = Recorded::default();
         let mut phases: [Recorded; Phase::ALL.len()] = Default::default();
         let mut waiting = 0;
         for lane in &counts.lanes {
             for (histogram, sum) in lane.phases.iter().zip(&mut phases) {
                 histogram.add_to(sum);
             }
+            lane.whole.add_to(&mut whole);
             waiting += lane.waiting.load(Ordering::Relaxed);
         }
         let errors = ErrorCode::ALL.iter().zip(&counts.errors);
@@ -161,7 +214,7 @@ impl Requests {
         let errors = errors.filter(|(_, count)| *count > 0).collect();
         // The sum can be negative: a request that comes and goes meanwhile may be seen only as it
         // goes.
-        Some(ApiRequests { api, phases, waiting: waiting.max(0), errors })
+        Some(ApiRequests { api, phases, whole, waiting: waiting.max(0), errors })
     }
 }
 

@@ -1,4 +1,4 @@
-//! Bytes and records by partition and by topic. Each replica on this node has its counters. What it has
+//! Bytes, records and requests by partition and by topic. Each replica on this node has its counters. What it has
 //! counted stays in the totals of its topic, and then in those of the node.
 
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use crate::types::{PartitionId, TopicName, TopicPartition};
+use crate::types::{ErrorCode, PartitionId, TopicName, TopicPartition};
 
 /// The most topics of a node that metrics name; the rest are summed up as one.
 pub const MAX_NAMED: usize = 1_000;
@@ -29,10 +29,37 @@ impl Flow {
     pub const ALL: [Flow; 4] = [Flow::Produced, Flow::Consumed, Flow::Followed, Flow::Replicated];
 }
 
-/// Bytes and records counted so far.
+/// The requests that name a partition. Failed ones count as requests too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestCount {
+    Produce,
+    FailedProduce,
+    Fetch,
+    FailedFetch,
+}
+
+const REQUEST_COUNTS: usize = RequestCount::FailedFetch as usize + 1;
+
+/// Errors that are no failure of a request, as in Kafka: they tell its client what to do next.
+const EXPECTED_ERRORS: [ErrorCode; 11] = [
+    ErrorCode::None,
+    ErrorCode::UnknownTopicOrPartition,
+    ErrorCode::UnknownTopicId,
+    ErrorCode::InconsistentTopicId,
+    ErrorCode::NotLeaderOrFollower,
+    ErrorCode::UnknownLeaderEpoch,
+    ErrorCode::FencedLeaderEpoch,
+    ErrorCode::OffsetOutOfRange,
+    ErrorCode::MessageTooLarge,
+    ErrorCode::RecordListTooLarge,
+    ErrorCode::KafkaStorageError,
+];
+
+/// Bytes, records and requests counted so far.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Totals {
     bytes: [u64; Flow::ALL.len()],
+    requests: [u64; REQUEST_COUNTS],
     /// The records received from producers.
     pub produced_records: u64,
 }
@@ -43,9 +70,16 @@ impl Totals {
         self.bytes[flow as usize]
     }
 
+    pub fn requests(&self, count: RequestCount) -> u64 {
+        self.requests[count as usize]
+    }
+
     /// Adds `others` to these.
     pub fn add(&mut self, others: &Totals) {
         for (sum, more) in self.bytes.iter_mut().zip(others.bytes) {
+            *sum += more;
+        }
+        for (sum, more) in self.requests.iter_mut().zip(others.requests) {
             *sum += more;
         }
         self.produced_records += others.produced_records;
@@ -57,17 +91,18 @@ impl Totals {
 #[repr(align(64))]
 struct Counters {
     bytes: [AtomicU64; Flow::ALL.len()],
+    requests: [AtomicU64; REQUEST_COUNTS],
     produced_records: AtomicU64,
 }
 
 impl Counters {
     fn totals(&self) -> Totals {
-        let mut totals = Totals::default();
-        for (sum, bytes) in totals.bytes.iter_mut().zip(&self.bytes) {
-            *sum = bytes.load(Ordering::Relaxed);
+        let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        Totals {
+            bytes: self.bytes.each_ref().map(load),
+            requests: self.requests.each_ref().map(load),
+            produced_records: load(&self.produced_records),
         }
-        totals.produced_records = self.produced_records.load(Ordering::Relaxed);
-        totals
     }
 }
 
@@ -83,6 +118,23 @@ impl PartitionTraffic {
     /// Counts bytes of records.
     pub fn pass(&self, flow: Flow, bytes: usize) {
         self.counters.bytes[flow as usize].fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Counts the part of a Produce request that was for this replica.
+    pub fn count_produce(&self, error: ErrorCode) {
+        self.count_request(RequestCount::Produce, RequestCount::FailedProduce, error);
+    }
+
+    /// Counts the part of a Fetch request that was for this replica.
+    pub fn count_fetch(&self, error: ErrorCode) {
+        self.count_request(RequestCount::Fetch, RequestCount::FailedFetch, error);
+    }
+
+    fn count_request(&self, all: RequestCount, failed: RequestCount, error: ErrorCode) {
+        self.counters.requests[all as usize].fetch_add(1, Ordering::Relaxed);
+        if !EXPECTED_ERRORS.contains(&error) {
+            self.counters.requests[failed as usize].fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Counts records received from producers.

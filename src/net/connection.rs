@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -334,6 +335,9 @@ impl Connection {
 
     fn end_phase_one(&mut self, handled: Handled) -> Result<(), Ended> {
         self.share = None;
+        if self.context.is_follower.load(Ordering::Relaxed) {
+            self.stopwatch.count_for_follower();
+        }
         self.stopwatch.handled(matches!(handled, Handled::Later(..)));
         match handled {
             Handled::Now(ServiceResponse::Close(reason)) => {
@@ -471,6 +475,7 @@ pub fn context(
         client_id: None,
         client_software: Arc::new(OnceLock::new()),
         lost_brokers_reported: Arc::default(),
+        is_follower: Arc::default(),
         requests,
     }
 }

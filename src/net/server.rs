@@ -1,7 +1,9 @@
 //! The server side: listeners, their connections, and the orderly shutdown of both.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -46,6 +48,23 @@ pub struct Server {
     response_budget: Arc<ResponseBudget>,
     stages: Mutex<Stages>,
     listeners: Mutex<JoinSet<()>>,
+    connections_by_listener: Mutex<BTreeMap<Arc<str>, Arc<AtomicUsize>>>,
+}
+
+/// Counts a connection of a listener until it is dropped.
+struct CountedConnection(Arc<AtomicUsize>);
+
+impl CountedConnection {
+    fn new(connections: &Arc<AtomicUsize>) -> Self {
+        connections.fetch_add(1, Ordering::Relaxed);
+        Self(Arc::clone(connections))
+    }
+}
+
+impl Drop for CountedConnection {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 /// The stage of the server, and of each listener that it ever had.
@@ -63,6 +82,7 @@ impl Server {
             admission,
             stages: Mutex::new(Stages { server: Stage::Running, listeners: Vec::new() }),
             listeners: Mutex::default(),
+            connections_by_listener: Mutex::default(),
         }
     }
 
@@ -85,7 +105,9 @@ impl Server {
             stage
         };
         let admission = Arc::clone(&self.admission);
-        let acceptor = Acceptor { name, class, entrance, service, admission, stage };
+        let connections =
+            Arc::clone(self.connections_by_listener.lock().entry(Arc::clone(&name)).or_default());
+        let acceptor = Acceptor { name, class, entrance, service, admission, stage, connections };
         self.listeners.lock().spawn(acceptor.accept_connections(listener));
     }
 
@@ -125,6 +147,12 @@ impl Server {
     /// The number of open connections.
     pub fn connections(&self) -> usize {
         self.admission.connections()
+    }
+
+    /// The number of open connections of each listener.
+    pub fn connections_by_listener(&self) -> Vec<(Arc<str>, usize)> {
+        let listeners = self.connections_by_listener.lock();
+        listeners.iter().map(|(name, it)| (Arc::clone(name), it.load(Ordering::Relaxed))).collect()
     }
 
     /// The number of connections since the start.
@@ -202,6 +230,7 @@ struct Acceptor {
     service: Arc<dyn Service>,
     admission: Arc<Admission>,
     stage: watch::Receiver<Stage>,
+    connections: Arc<AtomicUsize>,
 }
 
 impl Acceptor {
@@ -277,6 +306,7 @@ impl Acceptor {
     }
 
     async fn serve(mut self, stream: BoxStream, peer: SocketAddr, mut slot: ConnectionSlot) {
+        let _counted = CountedConnection::new(&self.connections);
         let requests = Arc::clone(self.admission.requests());
         let mut context = context(slot.connection_id, peer, Arc::clone(&self.name), requests);
         let entered = self.let_in(stream, &context, &mut slot).await;

@@ -1,7 +1,7 @@
 //! The interface between a connection and its service: a request in, a response in two phases.
 
 use std::net::SocketAddr;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -33,6 +33,8 @@ pub struct RequestContext {
     pub client_software: Arc<OnceLock<ClientSoftware>>,
     /// The lost brokers of which this connection's consumer has already heard.
     pub lost_brokers_reported: Arc<AtomicU64>,
+    /// True if the connection's last Fetch was a follower's. Metrics count those apart.
+    pub is_follower: Arc<AtomicBool>,
     /// The counters of the requests.
     pub requests: Arc<Requests>,
 }

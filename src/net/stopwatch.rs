@@ -10,6 +10,7 @@ use crate::types::{Clock, Monotonic};
 #[derive(Debug)]
 struct Handled {
     slot: Option<ApiSlot>,
+    begun: Monotonic,
     at: Monotonic,
     /// True if the response was not ready at the end of the first phase.
     waits: bool,
@@ -19,6 +20,7 @@ struct Handled {
 #[derive(Debug)]
 struct Sending {
     slot: Option<ApiSlot>,
+    begun: Monotonic,
     at: Monotonic,
     /// The response's end, counted in bytes since the connection's start.
     end: u64,
@@ -70,10 +72,23 @@ impl Stopwatch {
         }
     }
 
+    fn record_whole(&self, slot: Option<ApiSlot>, begun: Monotonic, now: Monotonic) {
+        if let Some(slot) = slot {
+            self.requests.record_whole(self.connection_id, slot, now.since(begun));
+        }
+    }
+
     /// Starts measuring a request that has arrived completely.
     pub fn begin(&mut self, api_key: i16) {
         let now = self.now();
         self.begun = Some((ApiSlot::of(api_key), now));
+    }
+
+    /// Notes that the request which has begun is a follower's.
+    pub fn count_for_follower(&mut self) {
+        if let Some((Some(slot), _)) = &mut self.begun {
+            *slot = slot.of_follower();
+        }
     }
 
     /// Notes the end of the request's first phase. `waits` is true if the response is not ready
@@ -87,20 +102,22 @@ impl Stopwatch {
         if let Some(slot) = slot.filter(|_| waits) {
             self.requests.wait(self.connection_id, slot, 1);
         }
-        self.handled.push_back(Handled { slot, at: now, waits });
+        self.handled.push_back(Handled { slot, begun, at: now, waits });
     }
 
     /// Notes that the next response, of so many bytes, has moved to the output.
     pub fn responded(&mut self, bytes: usize) {
         let now = self.now();
-        let Some(Handled { slot, at, waits }) = self.handled.pop_front() else { return };
+        let Some(Handled { slot, begun, at, waits }) = self.handled.pop_front() else { return };
         if let Some(slot) = slot.filter(|_| waits) {
             self.record(Some(slot), Phase::Waiting, at, now);
             self.requests.wait(self.connection_id, slot, -1);
         }
         if bytes > 0 {
             self.pushed_bytes += bytes as u64;
-            self.sending.push_back(Sending { slot, at: now, end: self.pushed_bytes });
+            self.sending.push_back(Sending { slot, begun, at: now, end: self.pushed_bytes });
+        } else {
+            self.record_whole(slot, begun, now);
         }
     }
 
@@ -111,6 +128,7 @@ impl Stopwatch {
         while let Some(sent) = self.sending.pop_front_if(|next| next.end <= self.written_bytes) {
             let now = self.now();
             self.record(sent.slot, Phase::Sending, sent.at, now);
+            self.record_whole(sent.slot, sent.begun, now);
         }
     }
 
@@ -165,7 +183,31 @@ mod tests {
         let all = requests.all();
         let totals = all[0].phases.each_ref().map(|phase| (phase.count(), phase.total.as_millis()));
         assert_eq!(totals, [(2, 3), (1, 6), (1, 24)]);
+        assert_eq!((all[0].whole.count(), all[0].whole.total.as_millis()), (1, 31));
         drop(watch);
         assert_eq!(waiting(), 0, "the connection has ended");
+    }
+
+    #[test]
+    fn fetches_of_followers_count_apart_and_in_the_sum() {
+        let clock = Arc::new(ManualClock::at(TimestampMs(0)));
+        let requests = Arc::new(Requests::default());
+        let mut watch = Stopwatch::new(clock, Arc::clone(&requests), 5);
+        let fetch = ApiKey::Fetch;
+        for (api, is_follower) in
+            [(fetch, false), (fetch, true), (fetch, true), (ApiKey::Metadata, true)]
+        {
+            watch.begin(api.code());
+            if is_follower {
+                watch.count_for_follower();
+            }
+            watch.handled(false);
+            watch.responded(0);
+        }
+        let fetches = requests.fetches();
+        let apart = [fetches.of_consumers, fetches.of_followers];
+        assert_eq!(apart.map(|it| it.unwrap().whole.count()), [1, 2]);
+        let all: Vec<_> = requests.all().iter().map(|it| (it.api, it.whole.count())).collect();
+        assert_eq!(all, [(fetch, 3), (ApiKey::Metadata, 1)]);
     }
 }

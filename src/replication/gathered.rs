@@ -262,7 +262,9 @@ impl<'a> Gathered<'a> {
         }
         let flow = if self.spec.replica.is_some() { Flow::Replicated } else { Flow::Consumed };
         for part in &self.parts {
-            if let (Ok(partition), size_bytes @ 1..) = (&part.found, part.response.size_bytes()) {
+            let Ok(partition) = &part.found else { continue };
+            partition.traffic().count_fetch(part.response.error);
+            if let size_bytes @ 1.. = part.response.size_bytes() {
                 partition.pass(flow, size_bytes);
                 if let Some((node, _)) = self.spec.replica {
                     partition.pace_sending(node, size_bytes);

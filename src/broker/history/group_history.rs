@@ -153,6 +153,7 @@ impl Writer {
             client_id: Some(ADMIN_CLIENT.to_owned()),
             client_software: Arc::default(),
             lost_brokers_reported: Arc::default(),
+            is_follower: Arc::default(),
             requests: Arc::default(),
         }
     }

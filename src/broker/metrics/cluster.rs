@@ -48,17 +48,17 @@ pub(super) fn write_metrics(
 
 /// The cluster in numbers.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Cluster {
+pub(super) struct Cluster {
     /// Active, fenced, stopping.
     brokers: [usize; 3],
-    topics: usize,
-    partitions: usize,
-    offline: usize,
-    not_preferred: usize,
+    pub topics: usize,
+    pub partitions: usize,
+    pub offline: usize,
+    pub not_preferred: usize,
 }
 
 impl Cluster {
-    fn of(image: &Image) -> Cluster {
+    pub fn of(image: &Image) -> Cluster {
         let mut cluster = Cluster { topics: image.topics.len(), ..Cluster::default() };
         for broker in image.brokers.values() {
             cluster.brokers[state_index(broker)] += 1;

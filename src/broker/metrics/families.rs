@@ -28,9 +28,10 @@ macro_rules! families {
 
         /// Every family, in the order of the documentation.
         #[cfg(test)]
-        pub(super) static ALL: &[&Family] = &[$(&$constant),*];
+        pub(in crate::broker::metrics) static ALL: &[&Family] = &[$(&$constant),*];
     };
 }
+pub(super) use families;
 
 families! {
     BUILD_INFO Gauge "ottla_build_info" ["version"] "Always 1; the version is the label.";

@@ -1,8 +1,9 @@
 //! A node's metrics, in Prometheus' text format.
 //!
-//! - `families`: every metric there is; `page`: writes them
+//! - `families`: every metric there is; `page`: writes them; `sources`: the parts of the node that they come from
 //! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `transactions`, `mirrors`, `process`: the
 //!   values, by their source
+//! - `jmx`: the same under the names that the JMX exporter gives to Kafka's metrics
 //! - `rebalances`: counts the rebalances of groups by cause
 //!
 //! States are read when somebody asks; events were counted where they happened ([`crate::meters`]).
@@ -11,6 +12,7 @@
 mod cluster;
 mod families;
 mod groups;
+mod jmx;
 mod logs;
 mod mirrors;
 mod page;
@@ -18,6 +20,7 @@ mod process;
 mod rebalances;
 mod replicas;
 mod requests;
+mod sources;
 #[cfg(test)]
 mod tests;
 mod transactions;
@@ -30,82 +33,38 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::encoding::prometheus_text;
 use prometheus_client::registry::Registry;
 
-use crate::broker::health::{HealthProbe, HealthState};
-use crate::broker::mirror::MirrorFetcher;
-use crate::broker::security::{Entrances, Limits};
-use crate::broker::start::directories::Directories;
-use crate::coordinator::group_coordinator::GroupCoordinator;
-use crate::coordinator::transaction_coordinator::TransactionCoordinator;
-use crate::net::server::Server as NetServer;
-use crate::replication::Replicas;
 use crate::storage::{Offload, OffloadError, offload};
-use crate::types::Clock;
 
-use families::{
-    BUILD_INFO, CERTIFICATE_EXPIRES, CONNECTIONS, CONNECTIONS_ACCEPTED, LEFT_OUT, NODE_READY,
-    QUEUED_RESPONSE_BYTES, SLOW_READERS_CLOSED,
-};
-use page::{Page, Value};
+use families::LEFT_OUT;
+use page::Page;
 pub(crate) use rebalances::Rebalances;
+pub(super) use sources::{BrokerSources, Sources};
 
 /// The content type of [`MetricsProbe::render`].
 pub const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
 
-/// The parts of a node that its metrics are read from.
-pub(super) struct Sources {
-    pub health: HealthProbe,
-    pub net: Arc<NetServer>,
-    pub directories: Directories,
-    pub broker: Option<BrokerSources>,
-    pub clock: Arc<dyn Clock>,
-    pub entrances: Arc<Entrances>,
-    pub limits: Option<Arc<Limits>>,
+/// The metrics that a page has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Names {
+    Own,
+    /// Ottla's own, and those that dashboards for Kafka read.
+    WithJmx,
 }
 
-/// The same for a broker.
-pub(super) struct BrokerSources {
-    pub replicas: Arc<Replicas>,
-    pub groups: Arc<GroupCoordinator>,
-    pub transactions: Arc<TransactionCoordinator>,
-    pub rebalances: Arc<Rebalances>,
-    pub mirror_fetcher: Arc<MirrorFetcher>,
+/// One of a node's pages.
+#[derive(Debug)]
+struct PageCollector {
+    sources: Arc<Sources>,
+    jmx: Option<Arc<jmx::Jmx>>,
 }
 
-impl fmt::Debug for Sources {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Sources").field("node_id", &self.health.node_id).finish_non_exhaustive()
-    }
-}
-
-impl Collector for Sources {
+impl Collector for PageCollector {
     fn encode(&self, encoder: DescriptorEncoder) -> fmt::Result {
         let page = &mut Page::new(encoder);
-        let version = [Value::Text(env!("CARGO_PKG_VERSION"))];
-        page.family(&BUILD_INFO)?.gauge(&version, 1_i64)?;
-        let is_ready = self.health.health().state == HealthState::Ready;
-        page.gauge(&NODE_READY, i64::from(is_ready))?;
-        page.gauge(&CONNECTIONS, self.net.connections())?;
-        page.counter(&CONNECTIONS_ACCEPTED, self.net.connections_so_far())?;
-        page.gauge(&QUEUED_RESPONSE_BYTES, self.net.response_budget().used_bytes())?;
-        page.counter(&SLOW_READERS_CLOSED, self.net.response_budget().closed_connections())?;
-        let mut certificates = page.family(&CERTIFICATE_EXPIRES)?;
-        for (listener, times) in self.entrances.certificates() {
-            if let Some(expires_s) = times.expires_s() {
-                certificates.gauge(&[Value::Text(&listener)], expires_s)?;
-            }
+        self.sources.write_metrics(page)?;
+        if let Some(jmx) = &self.jmx {
+            jmx.write_metrics(page, &self.sources)?;
         }
-        process::write_metrics(page)?;
-        cluster::write_metrics(page, self.health.node_id, &self.health.controller)?;
-        let broker = self.broker.as_ref();
-        replicas::write_metrics(page, broker.map(|it| &*it.replicas), self.clock.monotonic())?;
-        let image = self.health.controller.metadata().image();
-        let registration = image.broker(self.health.node_id);
-        logs::write_metrics(page, &self.directories, registration.map(|broker| &**broker))?;
-        requests::write_metrics(page, self.net.requests())?;
-        requests::write_throttling(page, self.limits.as_deref())?;
-        groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
-        transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
-        mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))?;
         let left_out = page.left_out();
         page.gauge(&LEFT_OUT, left_out)
     }
@@ -114,22 +73,29 @@ impl Collector for Sources {
 /// Returns a node's metrics, as often as it is asked.
 #[derive(Clone)]
 pub struct MetricsProbe {
-    registry: Arc<Registry>,
+    sources: Arc<Sources>,
+    jmx: Arc<jmx::Jmx>,
     offload: Arc<dyn Offload>,
 }
 
 impl MetricsProbe {
+    /// The node's requests must be handled on the runtime that calls this.
     pub(super) fn new(sources: Sources, offload: Arc<dyn Offload>) -> MetricsProbe {
-        let mut registry = Registry::default();
-        registry.register_collector(Box::new(sources));
-        MetricsProbe { registry: Arc::new(registry), offload }
+        let jmx = Arc::new(jmx::Jmx::new(sources.clock.monotonic()));
+        MetricsProbe { sources: Arc::new(sources), jmx, offload }
     }
 
     /// Returns all metrics. With ten thousand partitions this takes a while, and it reads the file
     /// system: async callers use [`MetricsProbe::scrape`].
-    pub fn render(&self) -> String {
+    pub fn render(&self, names: Names) -> String {
+        let jmx = (names == Names::WithJmx).then(|| Arc::clone(&self.jmx));
+        let mut registry = Registry::default();
+        registry.register_collector(Box::new(PageCollector {
+            sources: Arc::clone(&self.sources),
+            jmx,
+        }));
         let mut text = String::new();
-        if let Err(error) = prometheus_text::encode(&mut text, &self.registry) {
+        if let Err(error) = prometheus_text::encode(&mut text, &registry) {
             tracing::error!(%error, "the metrics could not be written");
         }
         text
@@ -139,8 +105,8 @@ impl MetricsProbe {
     ///
     /// # Errors
     /// The node is stopping.
-    pub async fn scrape(&self) -> Result<String, OffloadError> {
+    pub async fn scrape(&self, names: Names) -> Result<String, OffloadError> {
         let probe = self.clone();
-        offload(&*self.offload, move || probe.render()).await
+        offload(&*self.offload, move || probe.render(names)).await
     }
 }

@@ -80,6 +80,16 @@ impl<'a> Page<'a> {
         self.family(family)?.gauge(&[], value)
     }
 
+    /// Writes a family of one gauge, or of none if this node has no such value.
+    pub fn optional_gauge(
+        &mut self,
+        family: &'static Family,
+        value: Option<impl EncodeGaugeValue>,
+    ) -> fmt::Result {
+        let mut samples = self.family(family)?;
+        value.map_or(Ok(()), |value| samples.gauge(&[], value))
+    }
+
     /// Writes a family of one counter.
     pub fn counter(&mut self, family: &'static Family, value: u64) -> fmt::Result {
         self.family(family)?.counter(&[], value)

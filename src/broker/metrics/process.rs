@@ -45,6 +45,13 @@ fn read(path: &str) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }
 
+/// Returns the bytes that the process has read from disks, and those that it has written to them.
+pub(super) fn disk_bytes() -> [Option<u64>; 2] {
+    let text = read("/proc/self/io").unwrap_or_default();
+    let field = |name| text.lines().find_map(|line| line.strip_prefix(name))?.trim().parse().ok();
+    ["read_bytes:", "write_bytes:"].map(field)
+}
+
 pub(super) fn write_metrics(page: &mut Page<'_>) -> fmt::Result {
     let stat = read("/proc/self/stat").and_then(|text| Stat::read(&text));
     let ticks = clock_ticks_per_second().max(1) as f64;
@@ -52,10 +59,7 @@ pub(super) fn write_metrics(page: &mut Page<'_>) -> fmt::Result {
     if let Some(stat) = stat {
         cpu.counter_seconds(stat.cpu_ticks as f64 / ticks)?;
     }
-    let mut gauge = |family, value: Option<f64>| {
-        let mut samples = page.family(family)?;
-        value.map_or(Ok(()), |value| samples.gauge(&[], value))
-    };
+    let mut gauge = |family, value: Option<f64>| page.optional_gauge(family, value);
     let machine_start = read("/proc/stat").and_then(|text| machine_start(&text));
     let started = |stat: Stat| Some(machine_start? as f64 + stat.started_ticks as f64 / ticks);
     let resident = |stat: Stat| stat.resident_pages as f64 * page_size() as f64;

@@ -50,7 +50,7 @@ pub(super) fn write_metrics(
     traffic(page, replicas.map(|replicas| replicas.traffic().counted()))
 }
 
-fn labels(partition: &Arc<Partition>) -> [Value<'_>; 2] {
+pub(super) fn labels(partition: &Arc<Partition>) -> [Value<'_>; 2] {
     let place = partition.topic_partition();
     [Value::Text(place.topic.as_str()), Value::Number(place.partition.0)]
 }
@@ -101,15 +101,16 @@ impl Led {
     }
 }
 
+/// Returns the totals of each topic that has labels of its own, and of all others as one.
+pub(super) fn by_topic(counted: &Counted) -> Vec<(&str, Totals)> {
+    let named = counted.topics.iter().filter(|(_, topic)| topic.is_named());
+    let named = named.map(|(totals, topic)| (topic.topic().as_str(), *totals));
+    let others = (counted.unnamed != Totals::default()).then_some((OTHERS, counted.unnamed));
+    named.chain(others).collect()
+}
+
 fn traffic(page: &mut Page<'_>, counted: Option<Counted>) -> fmt::Result {
-    let mut topics: Vec<(&str, Totals)> = Vec::new();
-    if let Some(counted) = &counted {
-        let named = counted.topics.iter().filter(|(_, topic)| topic.is_named());
-        topics.extend(named.map(|(totals, topic)| (topic.topic().as_str(), *totals)));
-        if counted.unnamed != Totals::default() {
-            topics.push((OTHERS, counted.unnamed));
-        }
-    }
+    let topics = counted.as_ref().map(by_topic).unwrap_or_default();
     type Read = fn(&Totals) -> u64;
     let families: [(_, Read); 3] = [
         (&PRODUCED_BYTES, |totals| totals.bytes(Flow::Produced)),
@@ -160,6 +161,7 @@ mod tests {
             isr: isr.iter().copied().map(NodeId).collect(),
             isr_change_pending: false,
             min_isr,
+            adding: 0,
             followers: followers.iter().map(follower).collect(),
         }
     }

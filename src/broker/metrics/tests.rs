@@ -4,13 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::MetricsProbe;
+use bytes::Bytes;
+
 use super::families::{ALL, Kind};
 use super::page::MAX_SAMPLES;
+use super::{MetricsProbe, Names, jmx};
 use crate::broker::tests::coordinators::coordinates_group;
 use crate::broker::tests::world::Node;
 use crate::net::client::Connection;
 use crate::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use crate::protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -40,7 +43,7 @@ fn docs_list_exactly_the_metrics_that_exist() {
         let kind = type_name(family.kind);
         format!("| `{}` | {kind} | {} | {} |", family.name, labels.join(", "), family.help)
     };
-    let expected: Vec<String> = ALL.iter().map(row).collect();
+    let expected: Vec<String> = ALL.iter().chain(jmx::ALL).map(row).collect();
     let listed: Vec<&str> = DOCUMENTATION.lines().filter(|it| it.starts_with("| `")).collect();
     assert_eq!(listed, expected, "docs/metrics.md should say:\n{}", expected.join("\n"));
 }
@@ -118,7 +121,12 @@ async fn produce(connection: &Connection) {
     for value in ["1", "2", "3", "4", "5"] {
         batch.push(TimestampMs(1), None, Some(value.as_bytes()), &[]).unwrap();
     }
-    let data = PartitionProduceData { index: 0, records: Some(batch.build().unwrap()) };
+    assert_eq!(produce_records(connection, batch.build().unwrap()).await, 0);
+}
+
+/// Returns the error code.
+async fn produce_records(connection: &Connection, records: Bytes) -> i16 {
+    let data = PartitionProduceData { index: 0, records: Some(records) };
     let topic = TopicProduceData {
         name: "topic-0000".into(),
         partition_data: vec![data],
@@ -131,7 +139,7 @@ async fn produce(connection: &Connection) {
         ..Default::default()
     };
     let produced = connection.call_at(12, &request).await.unwrap();
-    assert_eq!(produced.responses[0].partition_responses[0].error_code, 0, "{produced:?}");
+    produced.responses[0].partition_responses[0].error_code
 }
 
 /// Commits offset 2 for the first `partitions` partitions of the topic.
@@ -184,7 +192,7 @@ async fn scrape_exports_every_metric_family_and_no_other() {
         ..Default::default()
     };
     connection.call(&unknown).await.unwrap();
-    let page = node.metrics().scrape().await.unwrap();
+    let page = node.metrics().scrape(Names::Own).await.unwrap();
     let families = page.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     let exported: Vec<&str> = families.collect();
     let expected = ALL.iter().map(|family| format!("{} {}", family.name, type_name(family.kind)));
@@ -223,11 +231,76 @@ async fn scrape_exports_every_metric_family_and_no_other() {
     node.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn jmx_page_has_kafkas_names_and_values_beside_ottlas() {
+    let node = Node::start().await;
+    let (connection, probe) = (node.connect().await, node.metrics());
+    create(&connection, 2, 3).await;
+    await_leaders(&probe, 6).await;
+    produce(&connection).await;
+    assert_ne!(produce_records(&connection, Bytes::from_static(b"no batch")).await, 0);
+    for replica_id in [-1, -1, 7] {
+        fetch(&connection, replica_id).await;
+    }
+    let page = probe.scrape(Names::WithJmx).await.unwrap();
+    let exported: BTreeSet<&str> =
+        page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()).collect();
+    assert_eq!(exported, ALL.iter().chain(jmx::ALL).map(|family| family.name).collect());
+    let series = parse(&page);
+    let expected = r#"
+        controller_kafkacontroller_activecontrollercount 1
+        controller_kafkacontroller_activebrokercount 1
+        controller_kafkacontroller_fencedbrokercount 0
+        controller_kafkacontroller_globaltopiccount 2
+        controller_kafkacontroller_globalpartitioncount 6
+        controller_controllerstats_uncleanleaderelections_total 0
+        server_kafkaserver_brokerstate 3
+        server_replicamanager_leadercount 6
+        server_replicamanager_underreplicatedpartitions 0
+        server_replicamanager_atminisrpartitioncount 6
+        cluster_partition_replicascount{topic="topic-0000",partition="0"} 1
+        cluster_partition_underminisr{topic="topic-0000",partition="0"} 0
+        log_log_logendoffset{topic="topic-0000",partition="0"} 5
+        server_brokertopicmetrics_messagesin_total{topic="topic-0000"} 5
+        server_brokertopicmetrics_messagesin_total{topic="topic-0001"} 0
+        server_brokertopicmetrics_messagesin_total{topic=""} 5
+        server_brokertopicmetrics_totalproducerequests_total{topic="topic-0000"} 2
+        server_brokertopicmetrics_failedproducerequests_total{topic="topic-0000"} 1
+        server_brokertopicmetrics_totalfetchrequests_total{topic="topic-0000"} 3
+        network_requestmetrics_requests_total{request="Produce"} 2
+        network_requestmetrics_requests_total{request="Fetch"} 3
+        network_requestmetrics_requests_total{request="FetchConsumer"} 2
+        network_requestmetrics_requests_total{request="FetchFollower"} 1
+        server_socket_server_metrics_connection_count{listener="PLAINTEXT"} 1"#;
+    for (sample, value) in expected.lines().filter_map(|line| line.trim().rsplit_once(' ')) {
+        let found = series.get(format!("kafka_{sample}").as_str());
+        assert_eq!(found, Some(&value.parse().unwrap()), "{sample}\n{page}");
+    }
+    let median = r#"kafka_network_requestmetrics_totaltimems{request="Produce",quantile="0.50"}"#;
+    assert!(series[median] > 0.0);
+    assert!(
+        (0.0..=1.0).contains(&series["kafka_network_socketserver_networkprocessoravgidle_percent"])
+    );
+    node.stop().await;
+}
+
+/// Fetches the first partition of the first topic, as a consumer if the id is -1.
+async fn fetch(connection: &Connection, replica_id: i32) {
+    let partition = FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() };
+    let topic = FetchTopic {
+        topic: "topic-0000".into(),
+        partitions: vec![partition],
+        ..Default::default()
+    };
+    let request = FetchRequest { replica_id, topics: vec![topic], ..Default::default() };
+    connection.call_at(12, &request).await.unwrap();
+}
+
 /// Waits for leaders: topics exist a moment before they have them.
 async fn await_leaders(probe: &MetricsProbe, count: usize) {
     let line = format!("ottla_replicas{{role=\"leader\"}} {count}\n");
     let begun = Instant::now();
-    while !probe.scrape().await.unwrap().contains(&line) {
+    while !probe.scrape(Names::Own).await.unwrap().contains(&line) {
         assert!(begun.elapsed() < PATIENCE, "waited {PATIENCE:?} for {count} leaders");
         tokio::task::yield_now().await;
     }
@@ -235,7 +308,7 @@ async fn await_leaders(probe: &MetricsProbe, count: usize) {
 
 fn scraped(probe: &MetricsProbe) -> String {
     let begun = Instant::now();
-    let page = probe.render();
+    let page = probe.render(Names::Own);
     let took = begun.elapsed();
     println!("{} series, {} bytes, {took:?}", parse(&page).len(), page.len());
     page

@@ -7,6 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::coordinators::coordinates_group;
 use super::world::{Node, seams};
+use crate::broker::metrics::Names;
 use crate::metadata::ConfigResource;
 use crate::net::client::Connection;
 use crate::net::{BoxStream, HostPort};
@@ -103,7 +104,7 @@ async fn leave_unread<R: Request>(node: &Node, version: i16, request: &R) -> Box
 }
 
 fn queued_bytes(node: &Node) -> usize {
-    let page = node.metrics().render();
+    let page = node.metrics().render(Names::Own);
     let value = page.lines().find_map(|line| line.strip_prefix("ottla_queued_response_bytes "));
     value.unwrap().parse().unwrap()
 }

@@ -129,6 +129,7 @@ pub fn context() -> Arc<RequestContext> {
         client_id: None,
         client_software: Arc::default(),
         lost_brokers_reported: Arc::default(),
+        is_follower: Arc::default(),
         requests: Arc::default(),
     })
 }

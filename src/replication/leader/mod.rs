@@ -414,6 +414,11 @@ impl LeaderState {
         })
     }
 
+    /// The number of replicas that a reassignment adds.
+    pub fn adding(&self) -> usize {
+        self.adding
+    }
+
     /// Rule `minimum`: a partition with fewer replicas than the configured minimum needs them all.
     pub fn effective_min_isr(&self) -> usize {
         self.min_isr.min(self.followers.len() + 1 - self.adding)

@@ -26,6 +26,8 @@ pub struct PartitionDescription {
     pub isr_change_pending: bool,
     /// The number of replicas that must be in sync for acks=all, if it leads.
     pub min_isr: usize,
+    /// The number of replicas that a reassignment adds, if it leads.
+    pub adding: usize,
     /// The followers, if it leads.
     pub followers: Vec<FollowerDescription>,
 }
@@ -59,6 +61,7 @@ impl Partition {
             isr: Vec::new(),
             isr_change_pending: false,
             min_isr: 0,
+            adding: 0,
             followers: Vec::new(),
         };
         if let Role::Leader(state) = &standing.role {
@@ -67,6 +70,7 @@ impl Partition {
             description.isr = leader.isr().committed().iter().copied().collect();
             description.isr_change_pending = leader.isr().pending().is_some();
             description.min_isr = leader.effective_min_isr();
+            description.adding = leader.adding();
             description.followers = leader
                 .followers()
                 .iter()

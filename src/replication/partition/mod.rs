@@ -296,6 +296,11 @@ impl Partition {
         (result, rose.then_some(high_watermark))
     }
 
+    /// The counters of what passes through this replica.
+    pub fn traffic(&self) -> &PartitionTraffic {
+        &self.traffic
+    }
+
     /// Counts bytes of records that went in that direction.
     pub(super) fn pass(&self, flow: Flow, bytes: usize) {
         self.traffic.pass(flow, bytes);

@@ -15,6 +15,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::leaders::Leaders;
 use crate::broker::handlers::records::transactional::{self, Origins};
@@ -208,19 +210,31 @@ impl Produce {
         if terms.version >= 13 && partition.topic_id() != topic_id {
             return Err(ErrorCode::UnknownTopicId.into());
         }
+        let origin = origins.get(&topic_partition).copied().unwrap_or(Ok(AppendOrigin::Client));
         let records = data.records.unwrap_or_default();
+        let produced = self.append_to(&partition, records, terms, origin).await;
+        let error = produced.as_ref().err().map_or(ErrorCode::None, |error| error.code);
+        partition.traffic().count_produce(error);
+        Ok((partition, produced?))
+    }
+
+    async fn append_to(
+        &self,
+        partition: &Arc<Partition>,
+        records: Bytes,
+        terms: ProduceTerms,
+        origin: Result<AppendOrigin, ErrorCode>,
+    ) -> Result<Produced, ProduceError> {
         if partition.validates_schemas() {
             // A mirrored topic says that it is read-only, whatever the records are.
             partition.check_takes_producers()?;
-            Box::pin(self.contracts.check(topic, &records)).await?;
+            Box::pin(self.contracts.check(&partition.topic_partition().topic, &records)).await?;
         }
-        let origin = origins.get(&topic_partition).copied().unwrap_or(Ok(AppendOrigin::Client))?;
-        let produced = if terms.is_single {
-            partition.produce_together(records, terms.acks, origin).await?
+        if terms.is_single {
+            partition.produce_together(records, terms.acks, origin?).await
         } else {
-            partition.produce_as(records, terms.acks, origin)?
-        };
-        Ok((partition, produced))
+            partition.produce_as(records, terms.acks, origin?)
+        }
     }
 
     async fn await_acknowledgement(

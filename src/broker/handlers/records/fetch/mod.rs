@@ -9,6 +9,7 @@
 pub(crate) mod session;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -57,6 +58,7 @@ impl Handler for Fetch {
     async fn handle(self: Arc<Self>, call: Call<FetchRequest>) -> Outcome<FetchResponse> {
         let Call { context, version, request, rights } = call;
         let replica = replica(&request, version);
+        context.is_follower.store(replica.is_some(), Ordering::Relaxed);
         let (wanted, unknown) = self.wanted(&request, version);
         let session_epoch = if version >= 7 { request.session_epoch } else { session::FINAL_EPOCH };
         // A session must not begin or go on without a partition that the client believes to be in

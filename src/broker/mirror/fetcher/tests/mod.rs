@@ -13,6 +13,7 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::PartitionStatus;
+use crate::broker::metrics::Names;
 use crate::broker::tests::world::{Node, seams};
 use crate::controller::Submitter;
 use crate::controller::machine::{AlterMirrors, Command, NewMirroredTopic, Reply};
@@ -146,7 +147,7 @@ impl World {
     }
 
     async fn metric(&self, sample: &str) {
-        let page = self.node.metrics().scrape().await.unwrap();
+        let page = self.node.metrics().scrape(Names::Own).await.unwrap();
         assert!(page.lines().any(|line| line == sample), "{sample}\n{page}");
     }
 }
