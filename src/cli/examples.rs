@@ -127,6 +127,10 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
         ],
         "watch" => &["ottla watch", "ottla watch --topic orders --interval 1000"],
         "health" => &["ottla health", "ottla health --url http://127.0.0.1:8080 && echo ready"],
+        "kubernetes" => &[
+            "ottla kubernetes --zone-of worker-1",
+            "ottla kubernetes --address-of ottla-broker-0-external",
+        ],
         "completions" => &[
             "source <(ottla completions bash)",
             "source <(ottla completions zsh)",

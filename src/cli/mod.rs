@@ -4,7 +4,7 @@
 //!   [`console_consumer`], [`consumer_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dump_log`], [`log_dirs`], [`timeline`],
-//!   [`storage`], [`takeover`], [`mirror`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`completions`], [`manual`]
+//!   [`storage`], [`takeover`], [`mirror`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
 //!   by Kafka's names; [`container`]: a node in the place of Kafka's container
@@ -39,6 +39,7 @@ mod groups;
 mod health;
 mod kafka_name;
 mod known_cluster;
+mod kubernetes;
 mod leader_election;
 mod log_dirs;
 mod manual;
@@ -139,6 +140,7 @@ enum Command {
     Timeline(timeline::TimelineArgs),
     Watch(watch::WatchArgs),
     Health(health::HealthArgs),
+    Kubernetes(kubernetes::KubernetesArgs),
     Completions(completions::CompletionsArgs),
     Man(manual::ManArgs),
 }
@@ -204,6 +206,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Timeline(args) => timeline::run(args).await,
         Command::Watch(args) => watch::run(args).await,
         Command::Health(args) => health::run(args).await,
+        Command::Kubernetes(args) => kubernetes::run(args).await,
         Command::Completions(args) => completions::run(&args, Cli::command()),
         Command::Man(args) => manual::run(&args, Cli::command()),
     }

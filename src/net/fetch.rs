@@ -84,6 +84,21 @@ pub async fn post_form(
     Ok(exchange(stream, request, form).await?)
 }
 
+/// Requests the JSON document at `url` with a bearer token. It has no timeout of its own: callers must set one.
+///
+/// # Errors
+/// There is no response.
+pub async fn get_with_token(
+    network: &dyn Network,
+    url: &str,
+    tls: &TlsSettings,
+    token: &str,
+) -> Result<HttpResponse, FetchError> {
+    let (stream, request) = open(network, url, Some(tls)).await?;
+    let request = request.header(ACCEPT, JSON).header(AUTHORIZATION, format!("Bearer {token}"));
+    Ok(exchange(stream, request, String::new()).await?)
+}
+
 /// Requests `path` from the node at `address`. It has no timeout of its own: callers must set one.
 ///
 /// # Errors

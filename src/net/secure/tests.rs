@@ -322,6 +322,27 @@ async fn a_certificate_that_has_expired_does_not_replace_one_that_is_valid() {
 }
 
 #[test]
+fn pem_key_store_may_be_a_kubernetes_secret_and_is_renewed() {
+    let (authority, secret) = (Authority::new(), tempfile::tempdir().unwrap());
+    let location = pair("ssl.keystore.location", secret.path().to_str().unwrap());
+    let mounted = tls(&settings(&[pair("ssl.keystore.type", "PEM"), location]));
+    let error = ServerTls::load(&mounted).err().unwrap().to_string();
+    assert!(error.contains("tls.key cannot be read"), "{error}");
+    let renew = || {
+        let issued = settings(&[authority.issue("localhost", |_| {})]);
+        for (file, key) in [("tls.key", "key"), ("tls.crt", "certificate.chain")] {
+            let pem = issued[&format!("ssl.keystore.{key}")].trim();
+            std::fs::write(secret.path().join(file), pem).unwrap();
+        }
+    };
+    renew();
+    let (first, now_s) = (ServerTls::load(&mounted).unwrap(), 1_800_000_000);
+    assert!(first.is_current(&mounted, now_s).unwrap());
+    renew();
+    assert!(!first.is_current(&mounted, now_s).unwrap());
+}
+
+#[test]
 fn tls_handshake_errors_say_what_to_fix() {
     use rustls::{AlertDescription as Alert, CertificateError, Error};
     for (cause, part) in [

@@ -111,8 +111,8 @@ struct Stores {
 
 impl Stores {
     fn read(settings: &TlsSettings) -> Result<Stores, TlsError> {
-        let read = |store: &Option<Store>| store.as_ref().map(bytes).transpose();
-        Ok(Stores { key: read(&settings.key_store)?, trust: read(&settings.trust_store)? })
+        let key = settings.key_store.as_ref().map(key_bytes).transpose()?;
+        Ok(Stores { key, trust: settings.trust_store.as_ref().map(bytes).transpose()? })
     }
 }
 
@@ -410,6 +410,19 @@ fn bytes(store: &Store) -> Result<Vec<u8>, TlsError> {
         StorePlace::File(path) => {
             read_store(path).map_err(|error| TlsError::Unreadable { place: place(store), error })
         }
+    }
+}
+
+/// A key store in PEM may be a directory, as Kubernetes mounts a TLS secret. No single file there has both
+/// the key and its certificates, and a copy would miss their renewal.
+fn key_bytes(store: &Store) -> Result<Vec<u8>, TlsError> {
+    match &store.place {
+        StorePlace::File(path) if store.store_type == StoreType::Pem && path.is_dir() => {
+            let read =
+                |name| bytes(&Store { place: StorePlace::File(path.join(name)), ..store.clone() });
+            Ok([read("tls.key")?, read("tls.crt")?].join(&b'\n'))
+        }
+        StorePlace::File(_) | StorePlace::Inline(_) | StorePlace::Held { .. } => bytes(store),
     }
 }
 

@@ -75,7 +75,7 @@ pub static KEYS: &[Key] = key_table! {
     "ssl.keystore.key" Secret, None, ReadOnly,
         "The private key of this node, as PEM.";
     "ssl.keystore.location" ANY, None, ReadOnly,
-        "The file with the key and certificates of this node.";
+        "The file with the key and certificates of this node; for PEM also a directory with tls.key and tls.crt.";
     "ssl.keystore.password" Secret, None, ReadOnly,
         "The password of the key store.";
     "ssl.keystore.type" Name(&["JKS", "PKCS12", "PEM"]), Some("JKS"), ReadOnly,
