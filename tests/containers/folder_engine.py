@@ -47,6 +47,8 @@ def ip(commands: str, pid: int | None = None) -> None:
 
 
 class FolderContainer(Container):
+    has_read_only_root = False
+
     def __init__(self, network: "FolderNetwork", name: str, env: dict, command: list[str], volumes: dict, user: str):
         self.network, self.name, self.command, self.user = network, name, command, user
         self.number = next(NUMBERS)
@@ -88,7 +90,7 @@ class FolderContainer(Container):
         uid, _, gid = self.user.partition(":")
         (info, info_end), (block_end, block) = os.pipe(), os.pipe()
         command = ["bwrap", "--unshare-all", "--die-with-parent", "--as-pid-1", "--cap-drop", "ALL", "--uid", uid, "--gid", gid or "0"]
-        command += ["--hostname", self.name, "--bind", self.root, "/", "--proc", "/proc", "--dev", "/dev"]
+        command += ["--hostname", self.name, "--ro-bind" if self.has_read_only_root else "--bind", self.root, "/", "--proc", "/proc", "--dev", "/dev"]
         for path, source in {**self.mounts, "/etc/hosts": self.network.hosts}.items():
             command += ["--bind", source, path]
         command += ["--chdir", self.network.image.workdir, "--info-fd", str(info_end), "--block-fd", str(block_end), "--clearenv"]
