@@ -10,14 +10,15 @@
 # the test in the end as unsteady: mend such a test before anything else.
 #
 #   ./scripts/test.sh            everything
-#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java cluster clients schemas deny containers compose
+#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java packages cluster clients schemas deny containers compose
 set -uo pipefail
 cd "$(dirname "$0")/.."
+. tests/system_packages.sh
 
 export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 # The quick parts run first, then two lanes beside each other, which take about equally long on two cores.
 quick=(format lint scripts)
-left_lane=(unit console kafka java)
+left_lane=(unit console kafka java packages)
 right_lane=(cluster clients schemas deny containers compose)
 known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}")
 parts=("$@")
@@ -88,14 +89,10 @@ containers() {
   steady ./tests/containers/run.sh
 }
 
-# Finds a program, or fetches it from conda-forge where micromamba can.
-fetch() {
-  local built=${CARGO_TARGET_DIR:-$PWD/target}/$1
-  PATH=$PATH:$built/bin
-  if ! command -v "$1" >/dev/null && command -v micromamba >/dev/null; then
-    timeout 300 micromamba create --yes --quiet --prefix "$built" --channel conda-forge "$1" >/dev/null 2>&1
-  fi
-  command -v "$1" >/dev/null
+# Packages of the test binary, and what the Helm chart refuses. tests/packages/run.sh and tests/kubernetes/run.sh can do more.
+packages() {
+  command -v python3 >/dev/null || { skip 'packages: no python3 on this machine'; return; }
+  steady ./tests/packages/run.sh --quick
 }
 
 compose() {

@@ -1,5 +1,9 @@
 """Services of people's compose files, with only the image's name changed."""
 
+import re
+import subprocess
+import tempfile
+import textwrap
 from pathlib import Path
 
 from clients import PLAIN, STORE_PASSWORD, TRUST, certificate, consume, produce, round_trip, sign_in
@@ -238,3 +242,20 @@ def test_projects_compose_file(network):
     # The image's file is complete for the first node.
     nodes[0].stop()
     network.run("ottla-1", volumes={"/var/lib/ottla": "ottla-1"}).exec("cub kafka-ready -b localhost:19092 3 30")
+
+
+def test_three_closed_nodes_start_as_installing_md_and_its_compose_file_say(network):
+    project = Path(__file__).resolve().parents[2]
+    section = (project / "docs/installing.md").read_text().partition("## Three closed nodes")[2]
+    making, creating = map(textwrap.dedent, re.findall(r"(?:^    .*\n)+", section, re.MULTILINE)[:2])
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(["sh", "-ec", making], cwd=folder, check=True, capture_output=True)
+        files = {f"/etc/ottla/secrets/{file.name}": file.read_bytes() for file in Path(folder, "secrets").iterdir()}
+        files["/home/appuser/admin.properties"] = Path(folder, "admin.properties").read_text().replace(folder, "/etc/ottla")
+    files["/etc/ottla/server.properties"] = (project / "cluster-configs/closed.properties").read_bytes()
+    shared, *services = re.split(r"^    hostname: ", (project / "deploy/compose/closed.yml").read_text(), flags=re.MULTILINE)
+    nodes = [network.run(it.split()[0], dict(re.findall(r"(OTTLA_\w+): (.*)", shared + it)), files=files) for it in services]
+    wait_until("three nodes to be ready", lambda: all(node.attempt("ottla health").returncode == 0 for node in nodes))
+    nodes[0].exec(creating)
+    assert "ReplicationFactor: 3" in nodes[1].exec("ottla topics --describe --command-config admin.properties")
+    nodes[2].exec("ottla health --security --command-config admin.properties")
