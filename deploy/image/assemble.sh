@@ -35,7 +35,8 @@ for folder in bin sbin lib lib64; do link "usr/$folder" "$folder"; done
 link ../run var/run
 install "${programs[@]}" usr/bin
 install -D "$binary" usr/local/bin/ottla
-mapfile -t libraries < <(ldd "$binary" "${programs[@]}" | sed -nE 's#^\s.*(=> |\s|^)(/\S+) \(0x.*#\2#p; s#^\s(/\S+) \(0x.*#\1#p' | sort -u)
+# ldd complains of a static binary.
+mapfile -t libraries < <(ldd "$binary" "${programs[@]}" 2>/dev/null | sed -nE 's#^\s.*(=> |\s|^)(/\S+) \(0x.*#\2#p; s#^\s(/\S+) \(0x.*#\1#p' | sort -u)
 for library in "${libraries[@]}"; do install -D "$library" "./$library"; done
 install -D -m 644 "$certificates" "./$certificates"
 # As in Confluent's image: health checks that run in sh use /dev/tcp.

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import sys
 import time
@@ -79,12 +80,15 @@ def test_rpm_lists_its_files_with_owners(_: Path) -> None:
 
 
 def test_await_ready_fails_only_if_the_node_has_ended(folder: Path) -> None:
-    # No process has an id above 2^22.
-    for health, pid, expected in [(0, os.getpid(), (0, "")), (1, os.getpid(), (0, "goes on: joining")), (1, 2**22 + 1, (1, "has ended"))]:
+    folder.chmod(0o755)
+    script = shutil.copy(PROJECT / "deploy/packages/files/await-ready", folder)
+    user = {"user": 65534} if os.geteuid() == 0 else {}
+    # Process 1 is root's, as the node is before systemd has changed its user. No process has an id above 2^22.
+    for health, pid, expected in [(0, 1, (0, "")), (1, 1, (0, "goes on: joining")), (1, 2**22 + 1, (1, "has ended"))]:
         (folder / "ottla").write_text(f"#!/bin/sh\necho joining; exit {health}\n")
         (folder / "ottla").chmod(0o755)
-        env = {"PATH": f"{folder}:{os.environ['PATH']}", "MAINPID": str(pid), "READY_TIMEOUT": "1"}
-        status, said = attempt(PROJECT / "deploy/packages/files/await-ready", env=env)
+        env = {"PATH": f"{folder}:{os.defpath}", "MAINPID": str(pid), "READY_TIMEOUT": "1"}
+        status, said = attempt(script, env=env, **user)
         assert status == expected[0] and expected[1] in said, (health, status, said)
 
 

@@ -35,7 +35,11 @@ def booted(root: Path) -> Iterator[Command]:
             return "Multi-User System" in said
 
         until("systemd to boot", has_booted)
-        yield ["nsenter", "--target", first_child(machine.pid), "--all", "--wdns=/", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin"]
+        inside = ["nsenter", "--target", first_child(machine.pid), "--all", "--wdns=/", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin"]
+        try:
+            yield inside
+        except AssertionError as failure:
+            raise AssertionError(attempt(*inside, "journalctl", "--unit=ottla", "--lines=30")[1]) from failure
     finally:
         machine.terminate()
         machine.wait(LIMIT_SECONDS)
