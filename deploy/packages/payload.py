@@ -38,6 +38,7 @@ class Payload:
         shutil.copytree(self.manuals, prefix / "share")
         documents = prefix / "share/doc/ottla"
         self.install_legal(documents)
+        copy(ROOT / "deploy/closed/server.properties", documents / "closed.properties")
         for file in [ROOT / "README.md", ROOT / "CHANGELOG.md", *(ROOT / "docs").iterdir(), *(ROOT / "cluster-configs").iterdir()]:
             copy(file, documents / file.relative_to(ROOT))
 

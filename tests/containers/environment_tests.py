@@ -252,8 +252,8 @@ def test_three_closed_nodes_start_as_installing_md_and_its_compose_file_say(netw
         subprocess.run(["sh", "-ec", making], cwd=folder, check=True, capture_output=True)
         files = {f"/etc/ottla/secrets/{file.name}": file.read_bytes() for file in Path(folder, "secrets").iterdir()}
         files["/home/appuser/admin.properties"] = Path(folder, "admin.properties").read_text().replace(folder, "/etc/ottla")
-    files["/etc/ottla/server.properties"] = (project / "cluster-configs/closed.properties").read_bytes()
-    shared, *services = re.split(r"^    hostname: ", (project / "deploy/compose/closed.yml").read_text(), flags=re.MULTILINE)
+    files["/etc/ottla/server.properties"] = (project / "deploy/closed/server.properties").read_bytes()
+    shared, *services = re.split(r"^    hostname: ", (project / "deploy/closed/compose.yml").read_text(), flags=re.MULTILINE)
     nodes = [network.run(it.split()[0], dict(re.findall(r"(OTTLA_\w+): (.*)", shared + it)), files=files) for it in services]
     wait_until("three nodes to be ready", lambda: all(node.attempt("ottla health").returncode == 0 for node in nodes))
     nodes[0].exec(creating)

@@ -17,7 +17,7 @@ x-listeners: &listeners
   OTTLA_LISTENERS: CLIENT://:9092,CONTROLLER://:9093,HOST://:19092
   OTTLA_LISTENER_SECURITY_PROTOCOL_MAP: CLIENT:SASL_SSL,CONTROLLER:SASL_SSL,HOST:SASL_SSL
 
-x-settings: &settings ../../cluster-configs/closed.properties:/etc/ottla/server.properties:ro
+x-settings: &settings ./server.properties:/etc/ottla/server.properties:ro
 x-secrets: &secrets ${SECRETS:?name the folder with the secrets}:/etc/ottla/secrets:ro
 
 services:
