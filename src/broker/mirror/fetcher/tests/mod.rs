@@ -314,7 +314,10 @@ async fn batch_that_takes_longer_than_the_timeout_arrives() {
 async fn partitions_with_batches_larger_than_a_response_take_turns() {
     let mut log = SourceLog::default();
     (0..3).for_each(|_| log.push(&[&"x".repeat(1_100_000)]));
-    let world = World::new(NEWEST, vec![log; 3]).await;
+    // Partitions get their leaders one by one, and the first would have a head start.
+    let world = World::new(NEWEST, vec![SourceLog::default(); 3]).await;
+    world.caught_up(0).await;
+    world.source.state().logs = vec![log; 3];
     world.caught_up(3).await;
     let firsts: Vec<i64> = world.source.state().fetches.iter().map(|(offset, _)| *offset).collect();
     assert!(firsts.is_sorted(), "nobody is first while another is further behind: {firsts:?}");
