@@ -131,6 +131,7 @@ api_keys! {
     10006 DescribeMirrors;
     10007 AlterMirrors;
     10008 VerifyMirror;
+    10009 DescribeSharePartitions;
 }
 
 impl ApiKey {

@@ -9,11 +9,13 @@
 //! - [`alter_schemas`]: changes the schema registry on the leader of `_schemas`
 //! - [`describe_mirrors`]: how far the mirrors of other clusters are; [`alter_mirrors`]: starts, promotes, stops
 //! - [`verify_mirror`]: compares a mirrored partition with its source, on its leader
+//! - [`describe_share_partitions`]: what a share group has in flight
 
 pub mod alter_mirrors;
 pub mod alter_schemas;
 pub mod describe_activity;
 pub mod describe_mirrors;
+pub mod describe_share_partitions;
 pub mod describe_timeline;
 pub mod search_records;
 pub mod verify_logs;

@@ -1,0 +1,61 @@
+//! ReadShareGroupState (key 84), version 0: a partition's leader loads the state of share partitions from
+//! their share coordinator (KIP-932).
+
+use uuid::Uuid;
+
+use crate::message;
+use crate::protocol::ApiKey;
+use crate::protocol::codec::Str;
+
+message! {
+    /// Asks for the whole state of share partitions.
+    pub request ReadShareGroupStateRequest: ApiKey::ReadShareGroupState, (0..=0, flexible 0) => ReadShareGroupStateResponse {
+        group_id: Str [0..];
+        topics: Vec<ReadStateTopic> [0..];
+    }
+
+    /// One topic.
+    pub struct ReadStateTopic {
+        topic_id: Uuid [0..];
+        partitions: Vec<ReadStatePartition> [0..];
+    }
+
+    /// One partition.
+    pub struct ReadStatePartition {
+        partition: i32 [0..];
+        /// Fences the writes of earlier leaders.
+        leader_epoch: i32 [0..];
+    }
+
+    /// The result for each partition.
+    pub message ReadShareGroupStateResponse (flexible 0) {
+        results: Vec<ReadStateTopicResult> [0..];
+    }
+
+    /// One topic's results.
+    pub struct ReadStateTopicResult {
+        topic_id: Uuid [0..];
+        partitions: Vec<ReadStatePartitionResult> [0..];
+    }
+
+    /// One partition's result.
+    pub struct ReadStatePartitionResult {
+        partition: i32 [0..];
+        error_code: i16 [0..];
+        error_message: Option<Str> [0..];
+        state_epoch: i32 [0..];
+        /// -1: not chosen yet.
+        start_offset: i64 [0..];
+        state_batches: Vec<ShareStateBatch> [0..];
+    }
+
+    /// A range of offsets with one state.
+    pub struct ShareStateBatch {
+        first_offset: i64 [0..];
+        /// Inclusive.
+        last_offset: i64 [0..];
+        /// 0 available, 2 acknowledged, 3 archiving, 4 archived.
+        delivery_state: i8 [0..];
+        delivery_count: i16 [0..];
+    }
+}

@@ -1,0 +1,67 @@
+//! DescribeSharePartitions (key 10009), version 0: what a share group has in flight, as the leaders of
+//! its partitions see it. Kafka's APIs tell only the start offset and the lag.
+
+use crate::message;
+use crate::protocol::ApiKey;
+use crate::protocol::codec::Str;
+
+message! {
+    /// Asks a broker about partitions that it leads.
+    pub request DescribeSharePartitionsRequest: ApiKey::DescribeSharePartitions, (0..=0, flexible 0) => DescribeSharePartitionsResponse {
+        group_id: Str [0..];
+        partitions: Vec<RequestedSharePartition> [0..];
+    }
+
+    /// One partition.
+    pub struct RequestedSharePartition {
+        topic: Str [0..];
+        partition: i32 [0..];
+        /// From DescribeShareGroupOffsets; -1: none. The leader knows it only while members fetch.
+        start_offset: i64 [0..] = -1;
+    }
+
+    /// The partitions, in the order of the request.
+    pub message DescribeSharePartitionsResponse (flexible 0) {
+        throttle_time_ms: i32 [0..];
+        error_code: i16 [0..];
+        error_message: Option<Str> [0..];
+        partitions: Vec<DescribedSharePartition> [0..];
+    }
+
+    /// A share partition on its leader. -1 stands for what is not known.
+    pub struct DescribedSharePartition {
+        topic: Str [0..];
+        partition: i32 [0..];
+        error_code: i16 [0..];
+        /// The number of members that fetch from it. Without any the counts below are -1, and the lag is
+        /// what waits.
+        sessions: i32 [0..];
+        start_offset: i64 [0..] = -1;
+        high_watermark: i64 [0..] = -1;
+        /// The offsets that no member holds and that are not complete. Includes `retrying`.
+        waiting: i64 [0..] = -1;
+        /// The records that members hold.
+        in_flight: i64 [0..] = -1;
+        /// The records that wait or are held, and whose first delivery has failed.
+        retrying: i64 [0..] = -1;
+        /// The records that were rejected or delivered too often, since the leader loaded the partition.
+        dead: i64 [0..] = -1;
+        /// The timestamp of the batch with the oldest record that is not complete.
+        oldest_timestamp: i64 [0..] = -1;
+        /// Why the partition delivers nothing although records wait, and the mend; null if it does.
+        standstill: Option<Str> [0..];
+        /// The members that hold records: at most 100, those with the lowest offsets.
+        holders: Vec<SharePartitionHolder> [0..];
+    }
+
+    /// A member that holds records.
+    pub struct SharePartitionHolder {
+        member_id: Str [0..];
+        records: i64 [0..];
+        first_offset: i64 [0..];
+        /// The highest delivery count among them.
+        delivery_count: i16 [0..];
+        /// The time until its first lock expires.
+        lock_expires_in_ms: i64 [0..];
+    }
+}
