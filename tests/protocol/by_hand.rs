@@ -204,12 +204,12 @@ fn fetch_response_records_default_to_empty_not_null() {
 }
 
 /// The bytes 0 to 15.
-fn topic_id() -> Uuid {
+pub fn topic_id() -> Uuid {
     Uuid::from_bytes(std::array::from_fn(|at| at as u8))
 }
 
 /// Asserts that `message` is written as `bytes`, and that `bytes` are read as `message`.
-fn same<M: Message + PartialEq + std::fmt::Debug>(message: M, version: i16, bytes: &[u8]) {
+pub fn same<M: Message + PartialEq + std::fmt::Debug>(message: M, version: i16, bytes: &[u8]) {
     assert_eq!(written(&message, version), bytes);
     assert_eq!(M::decode_all(Bytes::copy_from_slice(bytes), version), Ok(message));
 }

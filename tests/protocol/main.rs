@@ -2,7 +2,7 @@
 //! hand, and against hostile input.
 //!
 //! - `oracle`: every message and version, both ways, against `kafka-protocol`
-//! - `by_hand`: versions that the oracle does not know
+//! - `by_hand`: versions that the oracle does not know; `by_hand_shares`: those of share groups
 //! - `captured`: requests of real clients
 //! - `fuzzed`: the targets of the fuzzer, on its corpus
 //! - `hostile`: truncated, exaggerated and random bytes
@@ -13,6 +13,7 @@
 mod every_api;
 
 mod by_hand;
+mod by_hand_shares;
 mod captured;
 mod fuzzed;
 mod hostile;

@@ -87,16 +87,21 @@ fn check_default<Ours: Message, Theirs: Encodable + Default>(version: i16) {
     assert_eq!(writer.into_bytes(), bytes, "{} version {version}", std::any::type_name::<Ours>());
 }
 
-/// Versions of ours that the oracle has no schema for; `by_hand` has them.
+/// Versions of ours that the oracle has no schema for; `by_hand` and `by_hand_shares` have them.
 const UNKNOWN_TO_THE_ORACLE: &[(&str, i16)] = &[
     ("AddRaftVoter", 1),
     ("ApiVersions", 5),
     ("DeleteGroups", 3),
     ("DescribeLogDirs", 5),
+    ("DescribeShareGroupOffsets", 1),
     ("ListOffsets", 11),
     ("OffsetCommit", 10),
     ("OffsetFetch", 10),
+    ("ReadShareGroupStateSummary", 1),
+    ("ShareAcknowledge", 2),
+    ("ShareFetch", 2),
     ("TxnOffsetCommit", 6),
+    ("WriteShareGroupState", 1),
     ("WriteTxnMarkers", 2),
 ];
 
