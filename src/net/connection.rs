@@ -476,6 +476,7 @@ pub fn context(
         client_software: Arc::new(OnceLock::new()),
         lost_brokers_reported: Arc::default(),
         is_follower: Arc::default(),
+        on_close: Arc::default(),
         requests,
     }
 }

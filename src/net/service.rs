@@ -37,6 +37,33 @@ pub struct RequestContext {
     pub is_follower: Arc<AtomicBool>,
     /// The counters of the requests.
     pub requests: Arc<Requests>,
+    /// Ends what lasts only as long as the connection.
+    pub on_close: Arc<OnClose>,
+}
+
+/// Work that is done once a connection is closed and its last request has ended.
+#[derive(Default)]
+pub struct OnClose(OnceLock<Box<dyn FnOnce() + Send + Sync>>);
+
+impl OnClose {
+    /// Sets the work, unless it is set already.
+    pub fn set(&self, work: impl FnOnce() + Send + Sync + 'static) {
+        self.0.get_or_init(|| Box::new(work));
+    }
+}
+
+impl std::fmt::Debug for OnClose {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("OnClose").finish_non_exhaustive()
+    }
+}
+
+impl Drop for OnClose {
+    fn drop(&mut self) {
+        if let Some(work) = self.0.take() {
+            work();
+        }
+    }
 }
 
 /// A client library's name and version from ApiVersions (KIP-511).

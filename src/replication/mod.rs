@@ -4,6 +4,7 @@
 //! - [`leader`]: a partition's leader: follower progress, ISR, high watermark, acks (pure)
 //! - [`follower`]: a partition's follower: fetches and truncation (pure)
 //! - `model`: a model check of these three (tests)
+//! - [`share`]: what a share group has in flight on a partition's leader (pure)
 //! - `partition`: one replica: its log, its role and its waiters
 //! - `replicas`: all replicas of the node, by name
 //!
@@ -11,6 +12,7 @@
 //! - `tasks`: starts, supervises and stops the background tasks
 //! - `metadata_changes`: applies new metadata; `hosting`: finds, creates and deletes the logs for it
 //! - `fetch`: reads many partitions with a long poll, and waits for acknowledgements
+//! - `batch_headers`: reads the headers of batches, for share fetches
 //! - `taking_over`: lets clients wait a moment for a leader that has not taken over yet
 //! - `deletions`: deletes the oldest records of many partitions, on all their replicas
 //! - `without_room`: lets replicas with a full disk still follow their leaders' log starts
@@ -34,6 +36,7 @@
 //!
 //! The pure parts are the only places that move the high watermark or the ISR.
 
+mod batch_headers;
 mod chosen;
 mod context;
 mod damage;
@@ -56,6 +59,7 @@ mod options;
 mod partition;
 mod repair;
 mod replicas;
+pub mod share;
 mod suspects;
 mod taking_over;
 mod tasks;

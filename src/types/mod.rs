@@ -5,7 +5,7 @@
 //! - [`machine`]: the trait of a coordinator's state machine
 //! - [`watch`]: a value that changes; [`unread`]: bytes that are read when there is room for them
 //! - [`guarded_bytes`]: bytes that keep their share of a limit
-//! - [`bandwidth`]: how busy a partition is
+//! - [`bandwidth`]: how busy a partition is; [`share`]: the durable state of a share partition
 //! - [`datetime`]: dates as text; [`text`]: text in any encoding; [`properties`]: Java's properties files
 
 pub mod bandwidth;
@@ -17,6 +17,7 @@ pub mod ids;
 pub mod machine;
 pub mod properties;
 pub mod random;
+pub mod share;
 pub mod text;
 pub mod unread;
 pub mod watch;

@@ -9,9 +9,10 @@
 //!
 //! - `stretch`: finds batches that are read later, while they are sent
 //! - `aborted`: finds the aborted transactions among them
-//! - `lookup`: finds records by time
+//! - `lookup`: finds records by time; `headers`: reads only the headers of batches
 
 pub(in crate::log) mod aborted;
+mod headers;
 pub(in crate::log) mod lookup;
 pub(in crate::log) mod stretch;
 

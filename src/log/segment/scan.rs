@@ -51,6 +51,18 @@ impl Segment {
         }
     }
 
+    /// Iterates over the published batches behind `batch`. Behind a large one, which others are likely to
+    /// resemble, only headers are read.
+    pub(crate) fn headers_after(&self, batch: &Located, mode: ReadMode) -> Headers<'_> {
+        let size_bytes = batch.header.size_bytes() as u64;
+        let (position, end) = (batch.position + size_bytes, self.size_bytes());
+        let headers = match size_bytes > WINDOW_BYTES / 16 {
+            true => Headers::one_by_one(self, position, end),
+            false => Headers::new(self, position, end),
+        };
+        Headers { mode, ..headers }.not_before(batch.header.next_offset())
+    }
+
     /// Iterates over the published batches, from the one that holds `offset`, or the first after
     /// it.
     pub fn headers_from(&self, offset: Offset, mode: ReadMode) -> Headers<'_> {

@@ -298,7 +298,7 @@ impl Partition {
 
     /// Reports damage that a reader has met. It is mended if another replica has the missing
     /// records, so the reader gets an error that makes it ask again.
-    fn unreadable(&self, error: &ReadError) -> ErrorCode {
+    pub(in crate::replication) fn unreadable(&self, error: &ReadError) -> ErrorCode {
         self.log().suspect(error);
         match error {
             ReadError::Corrupt { .. } => ErrorCode::KafkaStorageError,

@@ -1,0 +1,49 @@
+//! The rights that members of share groups need. The handlers ask for each topic: a session goes on with
+//! partitions that its requests do not name.
+
+use crate::broker::handlers::guards::{GROUP_DENIED, Guarded, Needs, Verdict};
+use crate::broker::security::Rights;
+use crate::protocol::Str;
+use crate::protocol::messages::share_acknowledge::{
+    ShareAcknowledgeRequest, ShareAcknowledgeResponse,
+};
+use crate::protocol::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
+use crate::protocol::own::describe_share_partitions::{
+    DescribeSharePartitionsRequest, DescribeSharePartitionsResponse,
+};
+use crate::security::acl::Operation::{Describe, Read};
+use crate::security::acl::ResourceType::{Group, Topic};
+
+/// The handler refuses a request without a group.
+fn may_read_group(rights: &Rights, group: Option<&Str>) -> bool {
+    group.is_none_or(|group| rights.group(Read, group))
+}
+
+impl Guarded for ShareFetchRequest {
+    const NEEDS: Needs = &[&[(Read, Group)], &[(Read, Topic)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
+        let refusal = || ShareFetchResponse { error_code: GROUP_DENIED, ..Default::default() };
+        Verdict::of(may_read_group(rights, self.group_id.as_ref()), refusal)
+    }
+}
+
+impl Guarded for ShareAcknowledgeRequest {
+    const NEEDS: Needs = &[&[(Read, Group)], &[(Read, Topic)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
+        let refusal = || ShareAcknowledgeResponse { error_code: GROUP_DENIED, ..Default::default() };
+        Verdict::of(may_read_group(rights, self.group_id.as_ref()), refusal)
+    }
+}
+
+impl Guarded for DescribeSharePartitionsRequest {
+    const NEEDS: Needs = &[&[(Describe, Group)], &[(Describe, Topic)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
+        Verdict::of(rights.group(Describe, &self.group_id), || DescribeSharePartitionsResponse {
+            error_code: GROUP_DENIED,
+            ..Default::default()
+        })
+    }
+}

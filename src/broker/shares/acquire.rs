@@ -1,0 +1,214 @@
+//! Reads the records of a share partition for a fetch, and acquires them.
+//!
+//! No lock is held while the log is read (KAFKA-20505). Only what was read is acquired, since a client takes
+//! an acquired offset without a record for a gap, which is never delivered again. If another fetch was
+//! quicker, this one reads on behind it.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::partition::{Attachment, Closed, SharePartition, State, rules};
+use super::partitions::SharePartitions;
+use super::sessions::ShareSession;
+use crate::log::AbortedTransaction;
+use crate::metadata::share_settings::ShareSettings;
+use crate::protocol::codec::Records;
+use crate::record::BatchHeader;
+use crate::replication::share::{AcquireLimits, Acquired, LogBatch, ShareWindow};
+use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation};
+use crate::types::{ErrorCode, LeaderEpoch, Offset};
+
+/// What is left of a fetch's limits.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Room {
+    pub limits: AcquireLimits,
+    pub max_bytes: usize,
+    /// About the most that is held in memory. The rest is read when it is sent.
+    pub held_bytes: usize,
+    /// True if the first batch is taken even if it is too large.
+    pub at_least_one: bool,
+}
+
+/// The result of one attempt.
+#[derive(Debug)]
+pub(super) enum Attempt {
+    Delivered(Records, Vec<Acquired>),
+    /// There is nothing for this fetch now.
+    Nothing,
+    /// What was read has no records for the group, or others have acquired them.
+    Passed,
+}
+
+impl Attachment {
+    /// The offsets that the session may read now; none if there are none.
+    ///
+    /// # Errors
+    /// The share partition is closed.
+    pub(super) fn readable(
+        &self,
+        settings: &ShareSettings,
+    ) -> Result<Option<Range<Offset>>, Closed> {
+        let end = self.partition.readable_end(settings);
+        let state = self.partition.state();
+        match &state.closed {
+            Some(closed) => Err(closed.clone()),
+            None if state.reads_done < self.read => Ok(None),
+            None => Ok(state.readable(end, settings)),
+        }
+    }
+}
+
+impl State {
+    /// The offsets before `end` that a fetch would read now; none if there are none.
+    pub(super) fn readable(&self, end: Offset, settings: &ShareSettings) -> Option<Range<Offset>> {
+        let window = self.window.as_ref().filter(|_| self.coordinator_error.is_none())?;
+        Some(window.fetch_offset(rules(settings))?..end).filter(|offsets| !offsets.is_empty())
+    }
+}
+
+impl SharePartitions {
+    /// Tries once to acquire records for a session, from the start of `offsets` on.
+    pub(super) async fn try_acquire(
+        &self,
+        partition: &SharePartition,
+        session: &ShareSession,
+        offsets: Range<Offset>,
+        room: Room,
+        settings: &ShareSettings,
+    ) -> Result<Attempt, ErrorCode> {
+        let (from, limits, rules) = (offsets.start, room.limits, rules(settings));
+        let max_records = limits.max_records.min(rules.max_record_locks);
+        let headers =
+            self.replicas.batch_headers(&partition.replica, offsets, max_records, room.max_bytes);
+        let mut headers = match headers.await {
+            Ok(headers) => headers,
+            Err(error) => return skip_removed(partition, from, error, settings),
+        };
+        let fits = |first: &BatchHeader| room.at_least_one || first.size_bytes() <= room.max_bytes;
+        if !headers.first().is_some_and(fits) {
+            return Ok(Attempt::Nothing);
+        }
+        let batches = log_batches(&headers, &[]);
+        let needed = |window: &ShareWindow| window.needed_end(from, &batches, limits, rules);
+        let needed_end = partition.state().window.as_ref().map_or(from, needed);
+        if needed_end == from {
+            return Ok(Attempt::Passed);
+        }
+        // A gap before the first batch is believed only once that batch was read.
+        let used = headers.partition_point(|header| header.base_offset < needed_end).max(1);
+        headers.truncate(used);
+        let size_bytes = headers.iter().map(BatchHeader::size_bytes).sum();
+        let read = self.read(partition, from, size_bytes, Some(room.held_bytes), settings).await;
+        if !read.error.is_none() {
+            return skip_removed(partition, from, read.error, settings);
+        }
+        headers.retain(|header| header.next_offset() <= read.next_offset);
+        if headers.is_empty() {
+            return Ok(Attempt::Nothing);
+        }
+        let batches = log_batches(&headers, read.aborted.as_deref().unwrap_or_default());
+        let mut state = partition.state();
+        // Under the lock: the end of a session releases its records only once.
+        if session.has_ended() {
+            return Ok(Attempt::Nothing);
+        }
+        let now = self.clock.monotonic();
+        let acquire = |window: &mut ShareWindow| {
+            window.acquire(&session.member, (from, &batches), limits, rules, now)
+        };
+        Ok(match partition.change(&mut state, settings, acquire) {
+            Some(acquired) if !acquired.is_empty() => {
+                Attempt::Delivered(Records { held: read.records, unread: read.unread }, acquired)
+            }
+            Some(_) | None => Attempt::Passed,
+        })
+    }
+
+    /// The size of the records at `offsets`, as far as it takes to tell whether they have `min_bytes`.
+    pub(super) async fn readable_bytes(
+        &self,
+        partition: &SharePartition,
+        offsets: Range<Offset>,
+        (max_records, min_bytes): (i64, usize),
+    ) -> usize {
+        let end = offsets.end;
+        match self.replicas.batch_headers(&partition.replica, offsets, max_records, min_bytes).await {
+            Ok(headers) if headers.last().is_none_or(|last| last.next_offset() >= end) => {
+                headers.iter().map(BatchHeader::size_bytes).sum()
+            }
+            // Waiting would bring this fetch no more.
+            Ok(_) | Err(_) => min_bytes,
+        }
+    }
+
+    /// Reads batches as a consumer does, while the leader epoch lasts. The first is read in any case.
+    pub(super) async fn read(
+        &self,
+        partition: &SharePartition,
+        fetch_offset: Offset,
+        max_bytes: usize,
+        held_bytes: Option<usize>,
+        settings: &ShareSettings,
+    ) -> FetchedPartition {
+        let wanted = FetchPartition {
+            topic_partition: partition.replica.topic_partition().clone(),
+            topic_id: partition.key.topic_id,
+            fetch_offset,
+            log_start_offset: Offset::UNKNOWN,
+            last_fetched_epoch: LeaderEpoch::NONE,
+            current_leader_epoch: partition.leader_epoch,
+            max_bytes,
+        };
+        let spec = FetchSpec {
+            replica: None,
+            max_wait: Duration::ZERO,
+            min_bytes: 0,
+            max_bytes,
+            held_bytes,
+            isolation: match settings.read_committed {
+                true => Isolation::ReadCommitted,
+                false => Isolation::ReadUncommitted,
+            },
+            client_rack: None,
+            every_batch: true,
+            partitions: vec![wanted],
+        };
+        let read = self.replicas.fetch(spec).await.pop();
+        read.unwrap_or_else(|| FetchedPartition::failed(ErrorCode::UnknownServerError, None))
+    }
+}
+
+/// Goes on at the log's start if `error` says that retention has removed the records at `from`.
+fn skip_removed(
+    partition: &SharePartition,
+    from: Offset,
+    error: ErrorCode,
+    settings: &ShareSettings,
+) -> Result<Attempt, ErrorCode> {
+    let log_start = partition.replica.log().log_start_offset();
+    match error {
+        ErrorCode::OffsetOutOfRange if from < log_start => {
+            partition.change(&mut partition.state(), settings, |it| it.skip_to(log_start));
+            Ok(Attempt::Passed)
+        }
+        ErrorCode::OffsetOutOfRange => Ok(Attempt::Nothing),
+        // The client knows no leader epoch: that of the share partition is over.
+        ErrorCode::FencedLeaderEpoch => Err(ErrorCode::NotLeaderOrFollower),
+        error => Err(error),
+    }
+}
+
+fn log_batches(headers: &[BatchHeader], aborted: &[AbortedTransaction]) -> Vec<LogBatch> {
+    let is_aborted = |header: &BatchHeader| {
+        header.is_transactional()
+            && aborted.iter().any(|it| {
+                it.producer_id == header.producer_id
+                    && (it.first_offset..it.last_offset).contains(&header.base_offset)
+            })
+    };
+    let batches = headers.iter().map(|header| LogBatch {
+        offsets: header.base_offset..header.next_offset(),
+        is_deliverable: header.record_count > 0 && !header.is_control() && !is_aborted(header),
+    });
+    batches.collect()
+}

@@ -1,0 +1,300 @@
+//! The task of one share partition. It alone speaks to the share coordinator, one request after the other.
+//!
+//! A write that fails is repeated until it succeeds or is fenced. So the window and the durable state never
+//! part, and the members keep their locks while a coordinator fails over.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::partition::{Closed, LetterTrouble, SharePartition, State, rules};
+use super::partitions::SharePartitions;
+use crate::metadata::share_settings::OffsetReset;
+use crate::replication::share::{ShareError, ShareWindow};
+use crate::replication::{Isolation, ListOffset, ListOffsetCaller};
+use crate::types::share::{StateEpoch, StoredShareState};
+use crate::types::{ErrorCode, Offset, TimestampMs};
+
+/// The pause before a failed request is repeated.
+const PAUSE: Duration = Duration::from_millis(50);
+/// The longest pause before dead letters are tried again.
+const LETTER_PAUSE: Duration = Duration::from_secs(1);
+/// Without sessions, dead letters are tried for so long. The next session takes them up again.
+const LETTER_PATIENCE: Duration = Duration::from_secs(300);
+/// The longest time until waiting fetches notice that the group's settings let them have more.
+const LOOK_AGAIN: Duration = Duration::from_secs(5);
+
+/// Unloads the share partition however the task ends.
+struct Task {
+    all: Arc<SharePartitions>,
+    partition: Arc<SharePartition>,
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        self.partition.close(Closed::Outdated);
+        self.all.unload(&self.partition);
+    }
+}
+
+/// What the coordinator has, as far as this task knows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Durable {
+    state_epoch: StateEpoch,
+    start_offset: Option<Offset>,
+}
+
+impl Durable {
+    fn of(stored: &StoredShareState) -> Self {
+        Self { state_epoch: stored.state_epoch, start_offset: stored.start_offset }
+    }
+}
+
+pub(super) async fn run(all: Arc<SharePartitions>, partition: Arc<SharePartition>) {
+    let task = Task { all, partition };
+    let closed = tokio::select! {
+        biased;
+        Err(closed) = task.store_changes() => closed,
+        closed = task.follow_log() => closed,
+        never = task.expire_locks() => match never {},
+        never = task.write_dead_letters() => match never {},
+    };
+    task.partition.close(closed);
+}
+
+impl Task {
+    async fn store_changes(&self) -> Result<Infallible, Closed> {
+        let Task { all, partition } = self;
+        let mut durable = self.load().await?;
+        loop {
+            let (write, unconfirmed, read) = {
+                let mut state = partition.state();
+                if state.closed.is_none() && self.is_idle(&state) {
+                    // Under the lock, so that no session comes in between.
+                    state.closed = Some(Closed::Outdated);
+                }
+                if let Some(closed) = &state.closed {
+                    return Err(closed.clone());
+                }
+                let window = state.window.as_mut();
+                let write =
+                    window.and_then(|it| it.take_write(durable.state_epoch, partition.leader_epoch));
+                let read = (state.reads_done < state.reads_wanted).then_some(state.reads_wanted);
+                (write, std::mem::take(&mut state.unconfirmed), read)
+            };
+            let had_work = write.is_some() || !unconfirmed.is_empty() || read.is_some();
+            if let Some(write) = write {
+                self.until_answered(|| all.state.write(&partition.key, &write)).await?;
+                durable.start_offset = Some(write.start_offset);
+            }
+            // The requests may have given up.
+            unconfirmed.into_iter().for_each(|waiting| _ = waiting.send(Ok(())));
+            if let Some(read) = read {
+                if Durable::of(&self.read().await?) != durable {
+                    return Err(Closed::Outdated);
+                }
+                self.note_read(read);
+            }
+            if !had_work {
+                partition.wake_storing.notified().await;
+            }
+        }
+    }
+
+    async fn load(&self) -> Result<Durable, Closed> {
+        let Task { all, partition } = self;
+        let read = partition.state().reads_wanted;
+        let stored = self.read().await?;
+        let mut durable = Durable::of(&stored);
+        let window = match stored.start_offset {
+            Some(start) => {
+                let settings = all.settings(&partition.key.group);
+                ShareWindow::restored(start, &stored.batches, rules(&settings))
+            }
+            None => {
+                // Stored before anything is delivered: the next leader's `latest` would skip records.
+                let mut window = ShareWindow::beginning_at(self.first_offset().await?);
+                if let Some(write) = window.take_write(stored.state_epoch, partition.leader_epoch) {
+                    self.until_answered(|| all.state.write(&partition.key, &write)).await?;
+                    durable.start_offset = Some(write.start_offset);
+                }
+                window
+            }
+        };
+        partition.state().window = Some(window);
+        partition.wake_letters.notify_one();
+        self.note_read(read);
+        Ok(durable)
+    }
+
+    /// Reading also fences the leaders before this one.
+    async fn read(&self) -> Result<StoredShareState, Closed> {
+        let Task { all, partition } = self;
+        self.until_answered(|| all.state.read(&partition.key, partition.leader_epoch)).await
+    }
+
+    fn note_read(&self, read: u64) {
+        let mut state = self.partition.state();
+        state.reads_done = read;
+        state.wake_all_fetches();
+    }
+
+    /// Finds where a group begins, by `share.auto.offset.reset`.
+    async fn first_offset(&self) -> Result<Offset, Closed> {
+        let Task { all, partition } = self;
+        let settings = all.settings(&partition.key.group);
+        let mut timestamp = match settings.offset_reset {
+            OffsetReset::Earliest => ListOffset::EARLIEST,
+            OffsetReset::Latest => ListOffset::LATEST,
+            OffsetReset::ByDuration(back) => {
+                let back = i64::try_from(back.as_millis()).unwrap_or(i64::MAX);
+                TimestampMs(all.clock.wall().0.saturating_sub(back).max(0))
+            }
+        };
+        // The middle of an open transaction is no place to begin for a group that reads what is committed.
+        let isolation = match settings.read_committed {
+            true => Isolation::ReadCommitted,
+            false => Isolation::ReadUncommitted,
+        };
+        loop {
+            let caller = ListOffsetCaller::Consumer(isolation);
+            let wanted =
+                ListOffset { timestamp, current_leader_epoch: partition.leader_epoch, caller };
+            match all.replicas.list_offset(partition.replica.topic_partition(), wanted).await {
+                Ok(listed) if listed.offset == Offset::UNKNOWN => timestamp = ListOffset::LATEST,
+                Ok(listed) => return Ok(listed.offset),
+                Err(ErrorCode::OffsetNotAvailable) => sleep(PAUSE).await,
+                Err(ErrorCode::FencedLeaderEpoch) => return Err(Closed::Outdated),
+                Err(code) => return Err(Closed::Failed(code.into())),
+            }
+        }
+    }
+
+    /// Repeats a request to the coordinator until it is carried out, or refused for good.
+    async fn until_answered<T, F: Future<Output = Result<T, ErrorCode>>>(
+        &self,
+        request: impl Fn() -> F,
+    ) -> Result<T, Closed> {
+        loop {
+            let result = request().await;
+            {
+                let mut state = self.partition.state();
+                let before =
+                    std::mem::replace(&mut state.coordinator_error, result.as_ref().err().copied());
+                match result {
+                    Ok(answer) => {
+                        if before.is_some() {
+                            state.wake_next_fetch();
+                        }
+                        return Ok(answer);
+                    }
+                    Err(code) => refusal(code).map_or(Ok(()), Err)?,
+                }
+                if state.window.is_none() && state.sessions == 0 {
+                    return Err(state.closed.insert(Closed::Outdated).clone());
+                }
+                if let (None, Some(error)) = (before, state.coordinator_error) {
+                    let (key, error) = (&self.partition.key, error.name());
+                    tracing::warn!(%key, error, "a share partition waits for its coordinator");
+                }
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    fn is_idle(&self, state: &State) -> bool {
+        if state.sessions > 0 || !state.unconfirmed.is_empty() {
+            return false;
+        }
+        let Some(window) = &state.window else { return true };
+        let is_hopeless =
+            |it: &LetterTrouble| self.all.clock.monotonic().since(it.since) > LETTER_PATIENCE;
+        let has_letters = window.dead_records().next().is_some()
+            && !state.letter_trouble.as_ref().is_some_and(is_hopeless);
+        !window.has_unwritten() && !window.has_locks() && !has_letters
+    }
+
+    /// Wakes a fetch when there are new records. Ends with the leader epoch.
+    async fn follow_log(&self) -> Closed {
+        let SharePartition { replica, leader_epoch, .. } = &*self.partition;
+        let movements = replica.movements();
+        while replica.leadership_epoch() == Some(*leader_epoch) {
+            self.partition.state().wake_next_fetch();
+            tokio::time::timeout(LOOK_AGAIN, movements.next()).await.unwrap_or_default();
+        }
+        Closed::Outdated
+    }
+
+    async fn expire_locks(&self) -> Infallible {
+        let Task { all, partition } = self;
+        loop {
+            let due = partition.state().window.as_ref().and_then(ShareWindow::next_expiry);
+            let now = all.clock.monotonic();
+            match due {
+                Some(due) if due <= now => {
+                    let settings = all.settings(&partition.key.group);
+                    let expire = |it: &mut ShareWindow| it.expire_locks(now, rules(&settings));
+                    if partition.change(&mut partition.state(), &settings, expire).is_none() {
+                        // It is closed, and the task is about to end.
+                        partition.wake_storing.notify_one();
+                        break;
+                    }
+                }
+                Some(due) => {
+                    let sooner = partition.wake_expiry.notified();
+                    tokio::time::timeout(due.since(now), sooner).await.unwrap_or_default();
+                }
+                None => partition.wake_expiry.notified().await,
+            }
+        }
+        std::future::pending().await
+    }
+
+    async fn write_dead_letters(&self) -> Infallible {
+        let Task { all, partition } = self;
+        let mut pause = PAUSE;
+        loop {
+            match all.dead_letters.write_some(all, partition).await {
+                Ok(has_written) => {
+                    (partition.state().letter_trouble, pause) = (None, PAUSE);
+                    if !has_written {
+                        partition.wake_letters.notified().await;
+                    }
+                }
+                Err(reason) => {
+                    self.note_letter_trouble(reason);
+                    sleep(pause).await;
+                    pause = (pause * 2).min(LETTER_PAUSE);
+                }
+            }
+        }
+    }
+
+    fn note_letter_trouble(&self, reason: String) {
+        let mut state = self.partition.state();
+        let before = state.letter_trouble.take();
+        if before.as_ref().is_none_or(|before| before.reason != reason) {
+            let (group, partition) = (&*self.partition.key.group, self.partition.replica.topic_partition());
+            tracing::warn!(group, %partition, reason, "dead letters cannot be written: their records are kept");
+        }
+        let since = before.map_or_else(|| self.all.clock.monotonic(), |before| before.since);
+        state.letter_trouble = Some(LetterTrouble { since, reason });
+        self.partition.wake_storing.notify_one();
+    }
+}
+
+/// What a coordinator's error means for the share partition; none if it will pass.
+fn refusal(code: ErrorCode) -> Option<Closed> {
+    match code {
+        ErrorCode::FencedStateEpoch => Some(Closed::Outdated),
+        ErrorCode::FencedLeaderEpoch => Some(Closed::Failed(ErrorCode::NotLeaderOrFollower.into())),
+        ErrorCode::InvalidRequest | ErrorCode::GroupIdNotFound => {
+            let message = "The share group has no state for this partition. A member gets the partition \
+                           from its group's coordinator first, by ShareGroupHeartbeat.";
+            Some(Closed::Failed(ShareError::new(ErrorCode::UnknownTopicOrPartition, message)))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,68 @@
+//! Reads the headers of batches without their records.
+
+use std::ops::Range;
+
+use crate::log::error::ReadError;
+use crate::log::partition_log::Log;
+use crate::log::segment::ReadMode;
+use crate::record::BatchHeader;
+use crate::types::Offset;
+
+impl Log {
+    /// Returns the headers from the batch that holds `offsets.start` on, of batches that end within
+    /// `offsets` and lie in one segment. Ends once they reach `max_records` offsets further, and before they
+    /// exceed `max_bytes`; the first is returned in any case. No checksum is verified: that is left to the
+    /// read of the same batches.
+    pub fn batch_headers(
+        &self,
+        mode: ReadMode,
+        offsets: Range<Offset>,
+        max_records: i64,
+        max_bytes: usize,
+    ) -> Result<Vec<BatchHeader>, ReadError> {
+        loop {
+            let cuts = self.cuts();
+            let found = self.published_headers(mode, &offsets, (max_records, max_bytes), cuts);
+            // What was withdrawn meanwhile may have been overwritten.
+            if self.cuts() == cuts {
+                return found;
+            }
+        }
+    }
+
+    fn published_headers(
+        &self,
+        mode: ReadMode,
+        offsets: &Range<Offset>,
+        (max_records, max_bytes): (i64, usize),
+        cuts: u64,
+    ) -> Result<Vec<BatchHeader>, ReadError> {
+        let log_end = self.log_end_offset();
+        self.check_range(offsets.start, log_end)?;
+        let limit = self.undamaged_limit(offsets.start, offsets.end.min(log_end))?;
+        let Some((segment, first)) = self.locate(mode, offsets.start, cuts)? else {
+            return Ok(Vec::new());
+        };
+        let from = offsets.start.max(first.header.base_offset);
+        let mut following = segment.headers_after(&first, mode);
+        let (mut headers, mut size_bytes, mut next) = (Vec::new(), 0, first.header.clone());
+        loop {
+            size_bytes += next.size_bytes();
+            if next.last_offset() >= limit || (size_bytes > max_bytes && !headers.is_empty()) {
+                break;
+            }
+            let end = next.next_offset();
+            headers.push(next);
+            if end >= limit || end.since(from) >= max_records {
+                break;
+            }
+            next = match following.next() {
+                Some(Ok(located)) => located.header,
+                Some(Err(ReadError::WouldBlock)) => return Err(ReadError::WouldBlock),
+                // The next call begins with the damage, and reports it.
+                Some(Err(_)) | None => break,
+            };
+        }
+        Ok(headers)
+    }
+}
