@@ -58,8 +58,10 @@ const PURE: &[&str] = &[
     "controller/machine",
     "replication/leader",
     "replication/follower",
+    "replication/share",
     "coordinator/group",
     "coordinator/history",
+    "coordinator/share",
     "coordinator/transaction",
 ];
 

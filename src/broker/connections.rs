@@ -2,6 +2,7 @@
 //! kept for the next request.
 
 use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use parking_lot::Mutex;
 use crate::broker::handlers::leaders::endpoint;
 use crate::metadata::MetadataSource;
 use crate::net::client::{BrokerClient, ClientOptions};
+use crate::net::server::RequestContext;
 use crate::net::{HostPort, Network};
 use crate::protocol::Request;
 use crate::types::NodeId;
@@ -49,6 +51,29 @@ impl BrokerConnections {
     pub async fn call<R: Request>(&self, node: NodeId, request: &R) -> Result<R::Response, Reason> {
         let connection = self.connection(node).await?;
         connection.call(request).await.map_err(|error| error.to_string())
+    }
+
+    /// Makes later requests to a broker connect anew. A connection closes itself when a response is overdue,
+    /// but only if its caller still waits. So this is for callers that give up sooner.
+    pub fn forget(&self, node: NodeId) {
+        self.slots.lock().remove(&node);
+    }
+
+    /// Returns the origin of what this broker asks of itself.
+    pub fn own_context(&self) -> RequestContext {
+        RequestContext {
+            connection_id: 0,
+            peer: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
+            listener: self.listener.as_str().into(),
+            principal: "User:ANONYMOUS".into(),
+            is_delegated: false,
+            client_id: Some(self.client_id.clone()),
+            client_software: Arc::default(),
+            lost_brokers_reported: Arc::default(),
+            is_follower: Arc::default(),
+            on_close: Arc::default(),
+            requests: Arc::default(),
+        }
     }
 
     /// Returns the connection to a broker.

@@ -6,6 +6,7 @@
 //! - [`takeovers`]: the shards that are not ready yet, for the requests that wait for them
 //! - [`group`]: groups and committed offsets (no I/O); [`group_coordinator`]: the interface for handlers
 //! - [`transaction`]: transactions (no I/O); [`transaction_coordinator`]: the interface for handlers
+//! - [`share`]: the durable state of share partitions (no I/O); [`share_coordinator`]: the interface to it
 //! - [`history`]: the stored form of rebalances (no I/O)
 //! - `names`: the macro behind the types of ids that clients choose
 
@@ -15,6 +16,8 @@ pub mod history;
 mod names;
 pub mod shard;
 pub mod shards;
+pub mod share;
+pub mod share_coordinator;
 pub mod takeovers;
 pub mod transaction;
 pub mod transaction_coordinator;

@@ -14,19 +14,35 @@ use crate::coordinator::shard::ShardMachine;
 use crate::coordinator::shards::Coordinator;
 use crate::protocol::messages::{
     add_offsets_to_txn::AddOffsetsToTxnRequest, add_partitions_to_txn::AddPartitionsToTxnRequest,
+    alter_share_group_offsets::AlterShareGroupOffsetsRequest,
     consumer_group_describe::ConsumerGroupDescribeRequest,
     consumer_group_heartbeat::ConsumerGroupHeartbeatRequest, delete_groups::DeleteGroupsRequest,
-    describe_groups::DescribeGroupsRequest, describe_transactions::DescribeTransactionsRequest,
-    end_txn::EndTxnRequest, heartbeat::HeartbeatRequest, init_producer_id::InitProducerIdRequest,
+    delete_share_group_offsets::DeleteShareGroupOffsetsRequest,
+    describe_groups::DescribeGroupsRequest,
+    describe_share_group_offsets::DescribeShareGroupOffsetsRequest,
+    describe_transactions::DescribeTransactionsRequest, end_txn::EndTxnRequest,
+    heartbeat::HeartbeatRequest, init_producer_id::InitProducerIdRequest,
     join_group::JoinGroupRequest, leave_group::LeaveGroupRequest,
     offset_commit::OffsetCommitRequest, offset_delete::OffsetDeleteRequest,
-    offset_fetch::OffsetFetchRequest, sync_group::SyncGroupRequest,
+    offset_fetch::OffsetFetchRequest, share_group_describe::ShareGroupDescribeRequest,
+    share_group_heartbeat::ShareGroupHeartbeatRequest, sync_group::SyncGroupRequest,
     txn_offset_commit::TxnOffsetCommitRequest,
 };
+use crate::protocol::messages::{
+    delete_share_group_state::DeleteShareGroupStateRequest,
+    initialize_share_group_state::InitializeShareGroupStateRequest,
+    read_share_group_state::ReadShareGroupStateRequest,
+    read_share_group_state_summary::ReadShareGroupStateSummaryRequest,
+    write_share_group_state::WriteShareGroupStateRequest,
+};
 use crate::protocol::{ApiKey, Request, Str};
+use crate::types::share::SharePartitionKey;
+use crate::types::{PartitionId, TopicId};
 
 /// A larger request waits for all shards: its keys could take much memory meanwhile.
 const MAX_DECODED_BYTES: usize = 64 << 10;
+/// A request waits only for its first share partitions, because each key repeats the group's id.
+const MAX_SHARE_PARTITIONS: usize = 64;
 
 /// Returns the same rows, whose requests wait for their shards of `coordinator`.
 pub(super) fn after_takeover<M: ShardMachine>(
@@ -61,6 +77,25 @@ fn waiting<M: ShardMachine>(
     row
 }
 
+/// Makes the function that returns the keys of the share partitions in a request of that type.
+macro_rules! shares {
+    ($request:ty) => {
+        |request: $request| {
+            let group: Arc<str> = request.group_id.as_str().into();
+            let partitions = request.topics.iter().flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|it| (TopicId(topic.topic_id), PartitionId(it.partition)))
+            });
+            let keys = partitions.take(MAX_SHARE_PARTITIONS).map(|(topic_id, partition)| {
+                SharePartitionKey { group: Arc::clone(&group), topic_id, partition }
+            });
+            keys.map(|key| Str::from(key.to_string())).collect()
+        }
+    };
+}
+
 /// Returns the groups or transactional ids that a request is about; none if it may be about any.
 fn keys(api: ApiKey, body: &Bytes, version: i16) -> Option<Vec<Str>> {
     if body.len() > MAX_DECODED_BYTES {
@@ -85,6 +120,19 @@ fn keys(api: ApiKey, body: &Bytes, version: i16) -> Option<Vec<Str>> {
             body.keys(|it: ConsumerGroupHeartbeatRequest| vec![it.group_id])
         }
         ApiKey::ConsumerGroupDescribe => body.keys(|it: ConsumerGroupDescribeRequest| it.group_ids),
+        ApiKey::ShareGroupHeartbeat => {
+            body.keys(|it: ShareGroupHeartbeatRequest| vec![it.group_id])
+        }
+        ApiKey::ShareGroupDescribe => body.keys(|it: ShareGroupDescribeRequest| it.group_ids),
+        ApiKey::DescribeShareGroupOffsets => body.keys(|it: DescribeShareGroupOffsetsRequest| {
+            it.groups.into_iter().map(|group| group.group_id).collect()
+        }),
+        ApiKey::AlterShareGroupOffsets => {
+            body.keys(|it: AlterShareGroupOffsetsRequest| vec![it.group_id])
+        }
+        ApiKey::DeleteShareGroupOffsets => {
+            body.keys(|it: DeleteShareGroupOffsetsRequest| vec![it.group_id])
+        }
         ApiKey::InitProducerId => {
             body.keys(|it: InitProducerIdRequest| Vec::from_iter(it.transactional_id))
         }
@@ -101,6 +149,11 @@ fn keys(api: ApiKey, body: &Bytes, version: i16) -> Option<Vec<Str>> {
         ApiKey::DescribeTransactions => {
             body.keys(|it: DescribeTransactionsRequest| it.transactional_ids)
         }
+        ApiKey::InitializeShareGroupState => body.keys(shares!(InitializeShareGroupStateRequest)),
+        ApiKey::ReadShareGroupState => body.keys(shares!(ReadShareGroupStateRequest)),
+        ApiKey::WriteShareGroupState => body.keys(shares!(WriteShareGroupStateRequest)),
+        ApiKey::DeleteShareGroupState => body.keys(shares!(DeleteShareGroupStateRequest)),
+        ApiKey::ReadShareGroupStateSummary => body.keys(shares!(ReadShareGroupStateSummaryRequest)),
         _ => return None,
     })
 }

@@ -11,8 +11,11 @@
 //! - `limits`: which requests count towards which quota
 //! - `mirrors`: one node mirrors another
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
-//!   them in every version; `successes`: the requests that succeed only after others
+//!   them in every version; `successes`: the requests that succeed only after others; `share_requests`,
+//!   `share_successes`: both for share groups
 //! - `searching`: a search finds the same, wherever it is interrupted
+//! - `share_fetches`: share sessions, long polls and dead letters
+//! - `share_state`: the durable state of share partitions, as another broker uses it
 //! - `takeovers`: the first requests to a coordinator that was just named
 //! - `transactions`: transactions from their clients' side
 //! - `scrubbing`: the verification of segments, at intervals and on demand
@@ -33,6 +36,10 @@ mod responses;
 mod rights;
 mod scrubbing;
 mod searching;
+mod share_fetches;
+mod share_requests;
+mod share_state;
+mod share_successes;
 mod successes;
 mod takeovers;
 mod transactions;

@@ -7,7 +7,7 @@ use anyhow::bail;
 
 use crate::cli::console_consumer::deserializer::Deserializer;
 use crate::cli::dump_log::offsets::{self, StoredKind};
-use crate::cli::dump_log::transactions;
+use crate::cli::dump_log::{share_state, transactions};
 use crate::client::consumed::{ConsumedRecord, TimestampKind};
 use crate::client::properties::Properties;
 use crate::types::text::printable;
@@ -24,6 +24,8 @@ pub(super) enum Formatter {
     Stored(StoredKind),
     /// The records of `__transaction_state`.
     Transactions,
+    /// The records of `__share_group_state`.
+    ShareState,
 }
 
 /// The reason why a record was not printed.
@@ -38,18 +40,20 @@ pub(super) enum PrintError {
 }
 
 /// The formatters' class names in Kafka; their packages differ between its versions.
-const CLASSES: [&str; 6] = [
+const CLASSES: [&str; 7] = [
     "DefaultMessageFormatter",
     "LoggingMessageFormatter",
     "NoOpMessageFormatter",
     "OffsetsMessageFormatter",
     "GroupMetadataMessageFormatter",
     "TransactionLogMessageFormatter",
+    "ShareGroupStateMessageFormatter",
 ];
-const PACKAGES: [&str; 4] = [
+const PACKAGES: [&str; 5] = [
     "",
     "kafka.tools.",
     "org.apache.kafka.tools.consumer.",
+    "org.apache.kafka.tools.consumer.group.share.",
     "kafka.coordinator.group.GroupMetadataManager$",
 ];
 
@@ -59,6 +63,7 @@ pub(super) struct Fields {
     print_timestamp: bool,
     print_partition: bool,
     print_offset: bool,
+    print_delivery: bool,
     print_epoch: bool,
     print_headers: bool,
     print_key: bool,
@@ -73,10 +78,11 @@ pub(super) struct Fields {
 }
 
 /// The properties that formatters accept.
-const KNOWN: [&str; 14] = [
+const KNOWN: [&str; 15] = [
     "print.timestamp",
     "print.partition",
     "print.offset",
+    "print.delivery",
     "print.epoch",
     "print.headers",
     "print.key",
@@ -107,6 +113,7 @@ impl Formatter {
             Some("OffsetsMessageFormatter") => Self::Stored(StoredKind::Offsets),
             Some("GroupMetadataMessageFormatter") => Self::Stored(StoredKind::Groups),
             Some("TransactionLogMessageFormatter") => Self::Transactions,
+            Some("ShareGroupStateMessageFormatter") => Self::ShareState,
             _ => bail!(
                 "{class} is a class for the JVM, which cannot be loaded here; there are {}",
                 CLASSES.join(", ")
@@ -123,20 +130,21 @@ impl Formatter {
             Self::Fields(fields) | Self::Logging(fields) => {
                 [fields.key, fields.value].contains(&Deserializer::Raw)
             }
-            Self::Nothing | Self::Stored(_) | Self::Transactions => false,
+            Self::Nothing | Self::Stored(_) | Self::Transactions | Self::ShareState => false,
         }
     }
 
-    /// Prints one record. Some formatters print nothing.
+    /// Prints one record. Some formatters print nothing. Only a share group counts deliveries.
     pub(super) fn print(
         &self,
         out: &mut impl Write,
         record: &ConsumedRecord,
+        delivery_count: Option<i16>,
     ) -> Result<(), PrintError> {
         match self {
-            Self::Fields(fields) => fields.print(out, record),
+            Self::Fields(fields) => fields.print(out, record, delivery_count),
             Self::Logging(fields) => {
-                fields.print(out, record)?;
+                fields.print(out, record, delivery_count)?;
                 eprintln!("INFO {}", logged(record));
                 Ok(())
             }
@@ -148,9 +156,13 @@ impl Formatter {
                     None => Ok(()),
                 }
             }
-            Self::Transactions => {
+            Self::Transactions | Self::ShareState => {
                 let (key, value) = (record.key.clone(), record.value.clone());
-                match transactions::message(key, value).map_err(PrintError::Record)? {
+                let message = match self {
+                    Self::ShareState => share_state::message(key, value),
+                    _ => transactions::message(key, value),
+                };
+                match message.map_err(PrintError::Record)? {
                     Some(json) => Ok(writeln!(out, "{json}")?),
                     None => Ok(()),
                 }
@@ -201,6 +213,7 @@ impl Fields {
             print_timestamp: properties.is_true("print.timestamp", false),
             print_partition: properties.is_true("print.partition", false),
             print_offset: properties.is_true("print.offset", false),
+            print_delivery: properties.is_true("print.delivery", false),
             print_epoch: properties.is_true("print.epoch", false),
             print_headers: properties.is_true("print.headers", false),
             print_key: properties.is_true("print.key", false),
@@ -217,7 +230,12 @@ impl Fields {
 
     /// Prints the selected columns, in Kafka's order. Prints nothing at all of a record that cannot
     /// be read, rather than half a line.
-    fn print(&self, out: &mut impl Write, record: &ConsumedRecord) -> Result<(), PrintError> {
+    fn print(
+        &self,
+        out: &mut impl Write,
+        record: &ConsumedRecord,
+        delivery_count: Option<i16>,
+    ) -> Result<(), PrintError> {
         let headers = if self.print_headers { Some(self.headers(record)?) } else { None };
         let field = |is_printed: bool, how, bytes, what| match is_printed {
             true => self.read(how, bytes, what).map(Some),
@@ -234,6 +252,10 @@ impl Fields {
         }
         if self.print_offset {
             write!(columns.next()?, "Offset:{}", record.offset)?;
+        }
+        if self.print_delivery {
+            let count = delivery_count.map_or_else(|| "NOT_PRESENT".into(), |it| it.to_string());
+            write!(columns.next()?, "Delivery:{count}")?;
         }
         if self.print_epoch {
             write!(columns.next()?, "Epoch:{}", record.leader_epoch)?;
@@ -330,7 +352,7 @@ mod tests {
         let (formatter, unknown) = Formatter::new(None, &properties).unwrap();
         assert_eq!(unknown, [""; 0]);
         let mut out = Vec::new();
-        formatter.print(&mut out, record).unwrap();
+        formatter.print(&mut out, record, None).unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -399,7 +421,7 @@ mod tests {
         let properties = Properties::from_pairs(&properties).unwrap();
         let (formatter, _) = Formatter::new(None, &properties).unwrap();
         let mut out = Vec::new();
-        let error = formatter.print(&mut out, &record()).unwrap_err().to_string();
+        let error = formatter.print(&mut out, &record(), None).unwrap_err().to_string();
         assert_eq!(error, "its value: Size of data received by LongDeserializer is not 8, but 1");
         assert_eq!(out, b"");
     }
@@ -414,10 +436,10 @@ mod tests {
         ] {
             let mut out = Vec::new();
             let (formatter, _) = Formatter::new(Some(class), &none).unwrap();
-            formatter.print(&mut out, &record()).unwrap();
+            formatter.print(&mut out, &record(), None).unwrap();
             assert_eq!(out, text.as_bytes(), "{class}");
         }
-        for class in ["com.example.DefaultMessageFormatter", "ShareGroupStateMessageFormatter"] {
+        for class in ["com.example.DefaultMessageFormatter", "ShareGroupMessageFormatter"] {
             let error = Formatter::new(Some(class), &none).unwrap_err().to_string();
             assert!(error.contains("there are DefaultMessageFormatter"), "{error}");
         }
@@ -450,7 +472,7 @@ mod tests {
         ] {
             let (formatter, _) = Formatter::new(Some(class), &Properties::default()).unwrap();
             let mut out = Vec::new();
-            formatter.print(&mut out, record).unwrap();
+            formatter.print(&mut out, record, None).unwrap();
             assert_eq!(String::from_utf8(out).unwrap(), expected, "{class}");
         }
     }

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 
-use crate::cli::dump_log::{metadata, offsets, transactions};
+use crate::cli::dump_log::{metadata, offsets, share_state, transactions};
 use crate::record::{Batch, Record};
 
 /// The format of keys or values in an ordinary topic, by the names of the decoders that come with
@@ -74,6 +74,8 @@ pub(super) enum Contents {
     Offsets,
     /// Records of `__transaction_state`.
     Transactions,
+    /// Records of `__share_group_state`.
+    ShareState,
     Metadata,
 }
 
@@ -91,6 +93,10 @@ impl Contents {
             }
             Self::Transactions => {
                 let (key, payload) = transactions::text(record);
+                (Some(key), payload.into_iter().collect())
+            }
+            Self::ShareState => {
+                let (key, payload) = share_state::text(record);
                 (Some(key), payload.into_iter().collect())
             }
             Self::Metadata => (None, metadata::lines(batch, record)),

@@ -16,8 +16,8 @@
 //!
 //! - `target`: the meaning of a path; `segment`: batches and records; `decoder`: keys and values as
 //!   text
-//! - `offsets`, `transactions`, `metadata`: the records of `__consumer_offsets`, of
-//!   `__transaction_state` and of the metadata log
+//! - `offsets`, `transactions`, `share_state`, `metadata`: the records of `__consumer_offsets`, of
+//!   `__transaction_state`, of `__share_group_state` and of the metadata log
 //! - `catalog`: reads the catalog of a broker that is not running; `facts`: prints its data
 
 mod catalog;
@@ -26,6 +26,7 @@ mod facts;
 mod metadata;
 pub(in crate::cli) mod offsets;
 mod segment;
+pub(in crate::cli) mod share_state;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -79,6 +80,9 @@ pub struct DumpLogArgs {
     /// The files are of __transaction_state: print the transactions
     #[arg(long, conflicts_with_all = ["offsets_decoder", "cluster_metadata_decoder"])]
     transaction_log_decoder: bool,
+    /// The files are of __share_group_state: print the snapshots and updates of share partitions
+    #[arg(long, conflicts_with_all = ["offsets_decoder", "transaction_log_decoder", "cluster_metadata_decoder"])]
+    share_group_state_decoder: bool,
     /// The files are of the metadata log: print its entries and the changes in them
     #[arg(long)]
     cluster_metadata_decoder: bool,
@@ -93,6 +97,8 @@ impl DumpLogArgs {
             Contents::Offsets
         } else if self.transaction_log_decoder {
             Contents::Transactions
+        } else if self.share_group_state_decoder {
+            Contents::ShareState
         } else if self.cluster_metadata_decoder {
             Contents::Metadata
         } else {
@@ -107,6 +113,7 @@ impl DumpLogArgs {
             || self.key_decoder_class.is_some()
             || self.offsets_decoder
             || self.transaction_log_decoder
+            || self.share_group_state_decoder
             || self.cluster_metadata_decoder
     }
 

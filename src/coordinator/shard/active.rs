@@ -127,6 +127,7 @@ impl<M: ShardMachine> Active<M> {
         match self.partition.produce_in_epoch(batch, self.leader_epoch, origin) {
             Ok(produced) => {
                 self.end = produced.next_offset;
+                self.machine.next_record_is_at(produced.base_offset);
                 Ok(())
             }
             Err(error) => {

@@ -42,7 +42,7 @@ use crate::record::{Compression, TransactionEnd};
 use crate::replication::Partition;
 use crate::storage::Offload;
 use crate::types::machine::Machine;
-use crate::types::{Clock, ErrorCode, LeaderEpoch, Monotonic, ProducerIdAndEpoch};
+use crate::types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, ProducerIdAndEpoch};
 
 use active::Active;
 
@@ -86,6 +86,10 @@ pub trait ShardMachine:
     fn transaction_ended(_: TransactionEnd) -> Option<Self::Record> {
         None
     }
+
+    /// Says where in the log the record lies that is applied next. The records after it follow without
+    /// gaps, until this is called again. For a machine that prunes its log.
+    fn next_record_is_at(&mut self, _: Offset) {}
 
     /// The time when the next [`Self::tick`] is due.
     fn next_deadline(&self) -> Option<Monotonic>;

@@ -124,6 +124,7 @@ impl<M: ShardMachine> Replay<M> {
                 Some(producer) => M::in_transaction(producer, record),
                 None => record,
             };
+            self.machine.next_record_is_at(offset);
             self.machine.apply(&record);
         }
         Ok(())

@@ -6,6 +6,8 @@ use uuid::Uuid;
 use crate::message;
 use crate::protocol::ApiKey;
 use crate::protocol::codec::Str;
+use crate::types::Offset;
+use crate::types::share::{DeliveryState, StateBatch};
 
 message! {
     /// Asks for the whole state of share partitions.
@@ -57,5 +59,26 @@ message! {
         /// 0 available, 2 acknowledged, 3 archiving, 4 archived.
         delivery_state: i8 [0..];
         delivery_count: i16 [0..];
+    }
+}
+
+impl ShareStateBatch {
+    pub fn of(batch: &StateBatch) -> ShareStateBatch {
+        ShareStateBatch {
+            first_offset: batch.first_offset.0,
+            last_offset: batch.last_offset.0,
+            delivery_state: batch.state.code(),
+            delivery_count: batch.delivery_count,
+        }
+    }
+
+    /// Returns none if its state is not one that is stored.
+    pub fn parse(&self) -> Option<StateBatch> {
+        Some(StateBatch {
+            first_offset: Offset(self.first_offset),
+            last_offset: Offset(self.last_offset),
+            state: DeliveryState::from_code(self.delivery_state)?,
+            delivery_count: self.delivery_count,
+        })
     }
 }

@@ -1,13 +1,10 @@
-//! FindCoordinator (key 10), versions 0-6: the coordinator of a group or of a transactional id; of
-//! many at once from version 4.
+//! FindCoordinator (key 10), versions 0-6: the coordinator of a group or of a transactional id, and from
+//! version 6 of a share partition; of many at once from version 4.
 //!
 //! The coordinator is the leader of the key's partition of an internal topic; its address is the one
 //! for the client's listener. The first request creates the topic. Unlike Kafka, the answer then
 //! waits for it, at most a second, so that the first client need not ask again. It also waits for the
 //! successor of a coordinator that is probably dead.
-//!
-//! Deviation: share groups are not served yet. They are answered with INVALID_REQUEST, after which no
-//! client asks again.
 
 use std::sync::Arc;
 
@@ -16,6 +13,7 @@ use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::election_wait::once_elected;
 use crate::broker::handlers::leaders::endpoint;
 use crate::coordinator::group_coordinator::GroupCoordinator;
+use crate::coordinator::partition_of;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::{BrokerRegistration, Image, MetadataSource, features, topic_name};
 use crate::net::server::RequestContext;
@@ -24,6 +22,7 @@ use crate::protocol::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
 use crate::replication::Replicas;
+use crate::types::share::SharePartitionKey;
 use crate::types::{ErrorCode, TopicName};
 
 pub(crate) struct FindCoordinator {
@@ -40,6 +39,10 @@ pub(crate) struct FindCoordinator {
 const GROUP: i8 = 0;
 /// Kafka's number for keys that are transactional ids.
 const TRANSACTION: i8 = 1;
+/// Kafka's number for keys that are share partitions: `group:topicId:partition`.
+const SHARE: i8 = 2;
+/// The first version with such keys.
+const WITH_SHARES: i16 = 6;
 /// The first version with many keys.
 const BATCHED: i16 = 4;
 
@@ -51,7 +54,8 @@ impl Handler for FindCoordinator {
         call: Call<FindCoordinatorRequest>,
     ) -> Outcome<FindCoordinatorResponse> {
         let missing = topic(call.request.key_type)
-            .filter(|topic| self.metadata.image().topic(topic).is_none());
+            .filter(|topic| self.metadata.image().topic(topic).is_none())
+            .filter(|_| keys(&call.request).iter().any(|key| is_valid(&call, key)));
         if missing.is_none() && !self.awaits_election(&call.request) {
             return Outcome::Now(self.respond(&call));
         }
@@ -73,12 +77,7 @@ impl FindCoordinator {
             return false;
         }
         let image = self.metadata.image();
-        // Versions up to 3 have one key, later ones a list.
-        let keys = match &request.coordinator_keys[..] {
-            [] => std::slice::from_ref(&request.key),
-            keys => keys,
-        };
-        keys.iter().any(|key| {
+        keys(request).iter().any(|key| {
             let leader = self.leader(&image, request.key_type, key);
             leader.is_ok_and(|leader| self.replicas.is_suspect(leader))
         })
@@ -93,11 +92,17 @@ impl FindCoordinator {
     ) -> Result<&'a BrokerRegistration, ErrorCode> {
         let missing = ErrorCode::CoordinatorNotAvailable;
         let topic = topic(key_type).ok_or(ErrorCode::InvalidRequest)?;
+        let topic = image.topic(topic).ok_or(missing)?;
         let partition = match key_type {
             TRANSACTION => self.transactions.partition_for(key),
+            SHARE => {
+                // Written anew, because `07` and `7` name the same partition.
+                let key = SharePartitionKey::parse(key).ok_or(ErrorCode::InvalidRequest)?;
+                let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+                partition_of(&key.to_string(), count)
+            }
             _ => self.groups.partition_for(key),
         };
-        let topic = image.topic(topic).ok_or(missing)?;
         let partition = topic.partition(partition.ok_or(missing)?);
         let leader = partition.and_then(|it| it.leader).ok_or(missing)?;
         image.broker(leader).map(|broker| &**broker).ok_or(missing)
@@ -107,6 +112,10 @@ impl FindCoordinator {
         let Call { context, version, request, .. } = call;
         let image = self.metadata.image();
         let find = |key: &Str| {
+            if !is_valid(call, key) {
+                let why = "A share partition's key is group:topicId:partition, from version 6 on.";
+                return none(key, ErrorCode::InvalidRequest, Some(why.to_owned()));
+            }
             let found = self.find(&image, request.key_type, key, context);
             found.unwrap_or_else(|error| {
                 let missing = topic(request.key_type).filter(|it| image.topic(it).is_none());
@@ -161,11 +170,26 @@ fn all_know_transactions(image: &Image) -> bool {
     image.brokers.values().all(|broker| knows(&broker.features))
 }
 
+/// Versions up to 3 have one key, later ones a list.
+fn keys(request: &FindCoordinatorRequest) -> &[Str] {
+    match &request.coordinator_keys[..] {
+        [] => std::slice::from_ref(&request.key),
+        keys => keys,
+    }
+}
+
+/// Any text names a group or a transactional id, but not a share partition.
+fn is_valid(call: &Call<FindCoordinatorRequest>, key: &str) -> bool {
+    call.request.key_type != SHARE
+        || (call.version >= WITH_SHARES && SharePartitionKey::parse(key).is_some())
+}
+
 /// The topic whose partitions' leaders coordinate keys of that type.
 fn topic(key_type: i8) -> Option<&'static str> {
     match key_type {
         GROUP => Some(topic_name::CONSUMER_OFFSETS),
         TRANSACTION => Some(topic_name::TRANSACTION_STATE),
+        SHARE => Some(topic_name::SHARE_GROUP_STATE),
         _ => None,
     }
 }

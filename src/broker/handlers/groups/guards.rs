@@ -29,7 +29,7 @@ use crate::protocol::messages::offset_delete::{
     OffsetDeleteResponseTopic,
 };
 use crate::protocol::messages::sync_group::SyncGroupRequest;
-use crate::security::acl::Operation::{Delete, Describe, Read};
+use crate::security::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use crate::security::acl::ResourceType::{Cluster, Group, Topic, TransactionalId};
 use crate::types::ErrorCode;
 
@@ -106,14 +106,20 @@ impl Guarded for OffsetDeleteRequest {
 }
 
 impl Guarded for FindCoordinatorRequest {
-    const NEEDS: Needs = &[&[(Describe, Group), (Describe, TransactionalId)]];
+    const NEEDS: Needs =
+        &[&[(Describe, Group), (Describe, TransactionalId), (ClusterAction, Cluster)]];
 
     fn guard(&mut self, version: i16, rights: &Rights) -> Verdict<Self::Response> {
         let (resource_type, code) = match self.key_type {
             1 => (TransactionalId, ErrorCode::TransactionalIdAuthorizationFailed),
+            2 => (Cluster, ErrorCode::ClusterAuthorizationFailed),
             _ => (Group, ErrorCode::GroupAuthorizationFailed),
         };
-        let may = |key: &str| rights.may(Describe, resource_type, key);
+        // Only brokers talk to the coordinators of share partitions.
+        let may = |key: &str| match resource_type == Cluster {
+            true => rights.cluster(ClusterAction),
+            false => rights.may(Describe, resource_type, key),
+        };
         if version < 4 {
             return Verdict::of(may(&self.key), || FindCoordinatorResponse {
                 error_code: code.code(),

@@ -1,0 +1,78 @@
+//! Hands each partition of a request to its shard, and answers when all have.
+
+use std::collections::BTreeSet;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use crate::broker::handlers::dispatch::{Call, DispatchRow, Handler, Outcome};
+use crate::broker::handlers::guards::Guarded;
+use crate::broker::handlers::share_state::apis::StateApi;
+use crate::coordinator::share::command::{StateError, StateOperation};
+use crate::coordinator::share_coordinator::ShareCoordinator;
+use crate::types::share::SharePartitionKey;
+use crate::types::{PartitionId, TopicId};
+
+/// The number of partitions after which other tasks get the worker.
+const PARTITIONS_PER_TURN: usize = 128;
+
+const READ_TWICE: &str = "The request reads this partition more than once.";
+
+struct ShareState<R> {
+    coordinator: Arc<ShareCoordinator>,
+    api: PhantomData<fn(R)>,
+}
+
+pub(super) fn row<R: StateApi + Guarded + Send + 'static>(
+    coordinator: &Arc<ShareCoordinator>,
+) -> DispatchRow {
+    DispatchRow::new(ShareState::<R> { coordinator: Arc::clone(coordinator), api: PhantomData })
+}
+
+impl<R: StateApi + Guarded + Send + 'static> Handler for ShareState<R> {
+    type Request = R;
+
+    /// Decides in phase one, so the connection's next request does not wait for this one's commit.
+    async fn handle(self: Arc<Self>, call: Call<R>) -> Outcome<R::Response> {
+        let (group, topics) = call.request.into_operations();
+        let mut read = BTreeSet::new();
+        let mut submitted = Vec::with_capacity(topics.len());
+        let mut count = 0;
+        for (topic_id, operations) in topics {
+            let mut pending = Vec::with_capacity(operations.len());
+            for (partition, mut operation) in operations {
+                // Otherwise a small request could ask for any multiple of what the node holds.
+                if matches!(operation, Ok(StateOperation::Read(_)))
+                    && !read.insert((topic_id, partition))
+                {
+                    operation = Err(StateError::invalid(READ_TWICE));
+                }
+                let key = SharePartitionKey {
+                    group: Arc::clone(&group),
+                    topic_id: TopicId(topic_id),
+                    partition: PartitionId(partition),
+                };
+                pending.push((partition, operation.map(|it| self.coordinator.submit(&key, it))));
+                count += 1;
+                if count % PARTITIONS_PER_TURN == 0 {
+                    tokio::task::yield_now().await;
+                }
+            }
+            submitted.push((topic_id, pending));
+        }
+        Outcome::later(async move {
+            let mut topics = Vec::with_capacity(submitted.len());
+            for (topic_id, pending) in submitted {
+                let mut results = Vec::with_capacity(pending.len());
+                for (partition, response) in pending {
+                    let result = match response {
+                        Ok(response) => response.await,
+                        Err(error) => Err(error),
+                    };
+                    results.push((partition, result));
+                }
+                topics.push((topic_id, results));
+            }
+            R::response(topics)
+        })
+    }
+}

@@ -1,0 +1,336 @@
+//! Reads and changes the durable state of share partitions, at whichever broker coordinates them.
+//!
+//! The metadata says which broker that is. Each call is one request, and they are pipelined: the
+//! coordinator decides each as it arrives, so calls that are under way together share their commits.
+//! Every operation may be repeated without harm. So a call goes to the next coordinator as soon as the
+//! metadata names one, without waiting for the last.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
+use crate::broker::connections::BrokerConnections;
+use crate::coordinator::partition_of;
+pub(crate) use crate::coordinator::share::command::ShareStateSummary;
+use crate::coordinator::share::command::{StateOperation, StateResponse};
+use crate::coordinator::share_coordinator::ShareCoordinator;
+use crate::metadata::{MetadataSource, topic_name};
+use crate::protocol::messages::delete_share_group_state::{
+    DeleteShareGroupStateRequest, DeleteStatePartition, DeleteStateTopic,
+};
+use crate::protocol::messages::initialize_share_group_state::{
+    InitializeShareGroupStateRequest, InitializeStatePartition, InitializeStateTopic,
+};
+use crate::protocol::messages::read_share_group_state::{
+    ReadShareGroupStateRequest, ReadStatePartition, ReadStateTopic, ShareStateBatch,
+};
+use crate::protocol::messages::read_share_group_state_summary::{
+    ReadShareGroupStateSummaryRequest, ReadStateSummaryPartition, ReadStateSummaryTopic,
+};
+use crate::protocol::messages::write_share_group_state::{
+    WriteShareGroupStateRequest, WriteStatePartition, WriteStateTopic,
+};
+use crate::types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
+use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicName};
+
+/// The longest time that a call takes.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// The pause after a failed attempt. It doubles up to [`MAX_PAUSE`], and ends with a new coordinator.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const MAX_PAUSE: Duration = Duration::from_millis(50);
+
+/// Calls the coordinators of share partitions. After a retriable error, a change may or may not have
+/// been made.
+pub(crate) struct ShareStateClient {
+    node_id: NodeId,
+    metadata: Arc<dyn MetadataSource>,
+    local: Arc<ShareCoordinator>,
+    connections: BrokerConnections,
+    auto_create: AutoCreate,
+}
+
+impl ShareStateClient {
+    pub fn new(
+        node_id: NodeId,
+        metadata: Arc<dyn MetadataSource>,
+        local: Arc<ShareCoordinator>,
+        connections: BrokerConnections,
+        auto_create: AutoCreate,
+    ) -> Arc<Self> {
+        Arc::new(Self { node_id, metadata, local, connections, auto_create })
+    }
+
+    /// The connections to other brokers, for other requests about share groups.
+    pub fn connections(&self) -> &BrokerConnections {
+        &self.connections
+    }
+
+    /// Makes the share partition, or resets it if `state_epoch` is a newer one.
+    ///
+    /// # Errors
+    /// FENCED_STATE_EPOCH; UNKNOWN_TOPIC_OR_PARTITION; a retriable error if no coordinator answers.
+    pub async fn initialize(
+        &self,
+        key: &SharePartitionKey,
+        state_epoch: StateEpoch,
+        start_offset: Option<Offset>,
+    ) -> Result<(), ErrorCode> {
+        self.call(key, &StateOperation::Initialize(state_epoch, start_offset)).await.map(drop)
+    }
+
+    /// Reads the state, and fences the leaders before `leader_epoch`.
+    ///
+    /// # Errors
+    /// INVALID_REQUEST if it is not initialized; FENCED_LEADER_EPOCH; otherwise as [`Self::initialize`].
+    pub async fn read(
+        &self,
+        key: &SharePartitionKey,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<StoredShareState, ErrorCode> {
+        match self.call(key, &StateOperation::Read(leader_epoch)).await? {
+            StateResponse::State(state) => Ok(state),
+            StateResponse::Done | StateResponse::Summary(_) => Err(ErrorCode::UnknownServerError),
+        }
+    }
+
+    /// Stores a change.
+    ///
+    /// # Errors
+    /// FENCED_STATE_EPOCH if the state was reset since it was read; otherwise as [`Self::read`].
+    pub async fn write(
+        &self,
+        key: &SharePartitionKey,
+        write: &ShareStateWrite,
+    ) -> Result<(), ErrorCode> {
+        self.call(key, &StateOperation::Write(write.clone())).await.map(drop)
+    }
+
+    /// Deletes the state, if there is any.
+    ///
+    /// # Errors
+    /// No coordinator answers.
+    pub async fn delete(&self, key: &SharePartitionKey) -> Result<(), ErrorCode> {
+        match self.call(key, &StateOperation::Delete).await {
+            Ok(_) => Ok(()),
+            // The coordinator removes the state of deleted topics by itself.
+            Err(ErrorCode::UnknownTopicOrPartition) if !self.has_partition(key) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Reads how far the share partition has come. One that is not initialized has no start offset.
+    ///
+    /// # Errors
+    /// UNKNOWN_TOPIC_OR_PARTITION; a retriable error if no coordinator answers.
+    pub async fn summary(&self, key: &SharePartitionKey) -> Result<ShareStateSummary, ErrorCode> {
+        match self.call(key, &StateOperation::Summarize).await? {
+            StateResponse::Summary(summary) => Ok(summary),
+            StateResponse::Done | StateResponse::State(_) => Err(ErrorCode::UnknownServerError),
+        }
+    }
+
+    async fn call(
+        &self,
+        key: &SharePartitionKey,
+        operation: &StateOperation,
+    ) -> Result<StateResponse, ErrorCode> {
+        let name = key.to_string();
+        let mut last_error = ErrorCode::CoordinatorNotAvailable;
+        // The broker whose response is awaited.
+        let mut awaited = None;
+        let attempts = async {
+            let mut pause = FIRST_PAUSE;
+            loop {
+                let coordinator = self.coordinator(&name);
+                let result = match coordinator {
+                    Some(node) if node == self.node_id => {
+                        self.call_here(key, &name, operation).await
+                    }
+                    Some(node) => {
+                        awaited = Some(node);
+                        let result = self.call_while_coordinator(node, key, &name, operation).await;
+                        awaited = None;
+                        result
+                    }
+                    None => {
+                        Box::pin(self.create_topic()).await;
+                        Err(ErrorCode::CoordinatorNotAvailable)
+                    }
+                };
+                match result {
+                    Err(error) if self.may_pass(key, error) => last_error = error,
+                    result => return result,
+                }
+                pause = match timeout(pause, self.coordinator_changed(&name, coordinator)).await {
+                    Ok(()) => FIRST_PAUSE,
+                    Err(_) => (pause * 2).min(MAX_PAUSE),
+                };
+            }
+        };
+        let ended = timeout(PATIENCE, attempts).await;
+        if let Some(silent) = awaited {
+            self.connections.forget(silent);
+        }
+        ended.unwrap_or(Err(last_error))
+    }
+
+    /// True if another attempt may succeed.
+    fn may_pass(&self, key: &SharePartitionKey, error: ErrorCode) -> bool {
+        match error {
+            // The coordinator may not have heard of a new topic yet.
+            ErrorCode::UnknownTopicOrPartition => self.has_partition(key),
+            // Clients repeat that with a newer epoch. This caller has none.
+            ErrorCode::FencedLeaderEpoch => false,
+            other => other.is_retriable(),
+        }
+    }
+
+    fn has_partition(&self, key: &SharePartitionKey) -> bool {
+        let image = self.metadata.image();
+        image.topic_by_id(key.topic_id).is_some_and(|it| it.partition(key.partition).is_some())
+    }
+
+    fn coordinator(&self, name: &str) -> Option<NodeId> {
+        let image = self.metadata.image();
+        let topic = image.topic(topic_name::SHARE_GROUP_STATE)?;
+        let partition = partition_of(name, i32::try_from(topic.partitions.len()).ok()?)?;
+        topic.partition(partition)?.leader
+    }
+
+    /// Returns once the metadata names another coordinator than `known`.
+    async fn coordinator_changed(&self, name: &str, known: Option<NodeId>) {
+        let mut changes = self.metadata.subscribe();
+        while self.coordinator(name) == known {
+            if changes.changed().await.is_err() {
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    async fn create_topic(&self) {
+        let topic = TopicName::new(topic_name::SHARE_GROUP_STATE);
+        if self.metadata.image().topic(&topic).is_none() {
+            let context = self.connections.own_context();
+            self.auto_create.create(&[topic], &context, CREATION_WAIT).await;
+        }
+    }
+
+    async fn call_here(
+        &self,
+        key: &SharePartitionKey,
+        name: &str,
+        operation: &StateOperation,
+    ) -> Result<StateResponse, ErrorCode> {
+        let shards = self.local.shards();
+        if shards.may_be_taking_over() {
+            shards.await_takeover(&[name]).await;
+        }
+        self.local.submit(key, operation.clone()).await.map_err(|error| error.code)
+    }
+
+    async fn call_while_coordinator(
+        &self,
+        node: NodeId,
+        key: &SharePartitionKey,
+        name: &str,
+        operation: &StateOperation,
+    ) -> Result<StateResponse, ErrorCode> {
+        // Boxed, since it has the states of five requests, and most callers keep their futures.
+        let call = Box::pin(call_at(&self.connections, node, key, operation));
+        tokio::select! {
+            biased;
+            result = call => result,
+            () = self.coordinator_changed(name, Some(node)) => {
+                self.connections.forget(node);
+                Err(ErrorCode::NotCoordinator)
+            }
+        }
+    }
+}
+
+/// Sends `operation` to another broker.
+async fn call_at(
+    connections: &BrokerConnections,
+    node: NodeId,
+    key: &SharePartitionKey,
+    operation: &StateOperation,
+) -> Result<StateResponse, ErrorCode> {
+    let partition = key.partition.0;
+    // Sends a request about one partition, and returns that partition's result unless it is an error.
+    macro_rules! call {
+        ($request:ident, $topic:ident, $partition:expr) => {{
+            let topics = vec![$topic { topic_id: key.topic_id.0, partitions: vec![$partition] }];
+            let request = $request { group_id: (&*key.group).into(), topics };
+            let response = connections.call(node, &request).await.map_err(|reason| {
+                tracing::debug!(%node, reason, "a share partition's coordinator does not answer");
+                ErrorCode::CoordinatorNotAvailable
+            })?;
+            let result = response.results.into_iter().flat_map(|it| it.partitions).next();
+            let result = result.ok_or(ErrorCode::UnknownServerError)?;
+            check(result.error_code).map(|()| result)?
+        }};
+    }
+    match operation {
+        StateOperation::Initialize(state_epoch, start_offset) => {
+            let start_offset = start_offset.unwrap_or(Offset::UNKNOWN).0;
+            let one =
+                InitializeStatePartition { partition, state_epoch: state_epoch.0, start_offset };
+            call!(InitializeShareGroupStateRequest, InitializeStateTopic, one);
+            Ok(StateResponse::Done)
+        }
+        StateOperation::Read(leader_epoch) => {
+            let one = ReadStatePartition { partition, leader_epoch: leader_epoch.0 };
+            let result = call!(ReadShareGroupStateRequest, ReadStateTopic, one);
+            let batches: Option<_> =
+                result.state_batches.iter().map(ShareStateBatch::parse).collect();
+            Ok(StateResponse::State(StoredShareState {
+                state_epoch: StateEpoch(result.state_epoch),
+                start_offset: known(result.start_offset),
+                batches: batches.ok_or(ErrorCode::UnknownServerError)?,
+            }))
+        }
+        StateOperation::Write(write) => {
+            call!(WriteShareGroupStateRequest, WriteStateTopic, written(partition, write));
+            Ok(StateResponse::Done)
+        }
+        StateOperation::Delete => {
+            let one = DeleteStatePartition { partition };
+            call!(DeleteShareGroupStateRequest, DeleteStateTopic, one);
+            Ok(StateResponse::Done)
+        }
+        StateOperation::Summarize => {
+            let one = ReadStateSummaryPartition { partition, leader_epoch: LeaderEpoch::NONE.0 };
+            let result = call!(ReadShareGroupStateSummaryRequest, ReadStateSummaryTopic, one);
+            Ok(StateResponse::Summary(ShareStateSummary {
+                state_epoch: StateEpoch(result.state_epoch),
+                leader_epoch: LeaderEpoch(result.leader_epoch),
+                start_offset: known(result.start_offset),
+                delivery_complete_count: Some(result.delivery_complete_count).filter(|it| *it >= 0),
+            }))
+        }
+    }
+}
+
+fn written(partition: i32, write: &ShareStateWrite) -> WriteStatePartition {
+    WriteStatePartition {
+        partition,
+        state_epoch: write.state_epoch.0,
+        leader_epoch: write.leader_epoch.0,
+        start_offset: write.start_offset.0,
+        delivery_complete_count: write.delivery_complete_count,
+        state_batches: write.batches.iter().map(ShareStateBatch::of).collect(),
+    }
+}
+
+fn known(offset: i64) -> Option<Offset> {
+    (offset >= 0).then_some(Offset(offset))
+}
+
+fn check(error_code: i16) -> Result<(), ErrorCode> {
+    match ErrorCode::from_code(error_code) {
+        Some(ErrorCode::None) => Ok(()),
+        error => Err(error.unwrap_or(ErrorCode::UnknownServerError)),
+    }
+}
