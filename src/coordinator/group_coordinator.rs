@@ -10,19 +10,27 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::group::command::{
-    Client, Command, Effect, GroupRequest, GroupResponse, ListFilter, RequireStable,
+    Client, Command, Effect, GroupRequest, GroupResponse, ListFilter, RequireStable, ShareCommand,
 };
 use super::group::ids::GroupId;
+use super::group::share::job::{JobOutcome, StateJob};
 use super::group::{GroupConfig, GroupMachine, lag};
 use super::shard::{Perform, RequestId, ShardOptions, ShardSeams, Submission};
 use super::shards::{Coordinator, all_responses};
 use crate::metadata::topic_name;
+use crate::protocol::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
+};
 use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribedGroup;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 use crate::protocol::messages::delete_groups::DeletableGroupResult;
+use crate::protocol::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
+};
 use crate::protocol::messages::describe_groups::DescribedGroup;
+use crate::protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsRequestTopic;
 use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 use crate::protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
@@ -30,6 +38,10 @@ use crate::protocol::messages::list_groups::ListedGroup;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
 use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 use crate::protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
+use crate::protocol::messages::share_group_describe::ShareGroupDescribedGroup;
+use crate::protocol::messages::share_group_heartbeat::{
+    ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+};
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use crate::protocol::{Estimate, Str};
 use crate::record::TransactionEnd;
@@ -53,6 +65,8 @@ pub struct GroupCaller {
 pub struct GroupsOverview {
     /// The number of groups in each state, by Kafka's names.
     pub states: BTreeMap<&'static str, usize>,
+    /// The same for the share groups among them.
+    pub share_states: BTreeMap<&'static str, usize>,
     pub committed: Vec<CommittedOffset>,
 }
 
@@ -84,7 +98,7 @@ impl std::fmt::Debug for GroupCoordinator {
 
 /// Defines a method for each request. Its future returns the response, or the coordinator's refusal.
 macro_rules! request_methods {
-    ($($(#[$doc:meta])* $name:ident: $request:ty => $response:ty, $command:ident, $variant:ident;)*) => {
+    ($($(#[$doc:meta])* $name:ident: $request:ty => $response:ty, $command:expr, $variant:ident;)*) => {
         $($(#[$doc])*
         pub fn $name(
             &self,
@@ -93,7 +107,7 @@ macro_rules! request_methods {
         ) -> impl Future<Output = Result<$response, ErrorCode>> + Send + use<> {
             let group = request.group_id.clone();
             let make = self.request_maker(caller, request);
-            let submitted = self.submit(&group, |id| Command::$command(make(id)));
+            let submitted = self.submit(&group, |id| $command(make(id)).into());
             async move {
                 match submitted.await? {
                     GroupResponse::$variant(response) => Ok(response),
@@ -150,6 +164,9 @@ impl GroupCoordinator {
             for state in machine.states() {
                 *overview.states.entry(state).or_default() += 1;
             }
+            for state in machine.share_states() {
+                *overview.share_states.entry(state).or_default() += 1;
+            }
         });
         self.each_portion(|portion| {
             let committed = portion.into_iter().map(|((group, partition), offset)| {
@@ -186,7 +203,13 @@ impl GroupCoordinator {
         }
     }
 
-    fn local_end(&self, partition: &TopicPartition) -> Option<Offset> {
+    /// The end of a partition: by this broker's replica, or else by what its leader last reported.
+    pub fn known_end(&self, partition: &TopicPartition) -> Option<Offset> {
+        self.local_end(partition).or_else(|| self.remote_ends.lock().get(partition).copied())
+    }
+
+    /// The end of a partition of which this broker has a replica.
+    pub fn local_end(&self, partition: &TopicPartition) -> Option<Offset> {
         let replica = self.coordinator.replicas().partition(partition).ok()?;
         Some(replica.log().high_watermark())
     }
@@ -215,19 +238,29 @@ impl GroupCoordinator {
 
     request_methods! {
         /// Answered when the group's new generation begins.
-        join: JoinGroupRequest => JoinGroupResponse, Join, Join;
+        join: JoinGroupRequest => JoinGroupResponse, Command::Join, Join;
         /// Answered when the leader has sent the assignment.
-        sync: SyncGroupRequest => SyncGroupResponse, Sync, Sync;
-        heartbeat: HeartbeatRequest => HeartbeatResponse, Heartbeat, Heartbeat;
+        sync: SyncGroupRequest => SyncGroupResponse, Command::Sync, Sync;
+        heartbeat: HeartbeatRequest => HeartbeatResponse, Command::Heartbeat, Heartbeat;
         /// In requests below version 3, `members` holds the one member.
-        leave: LeaveGroupRequest => LeaveGroupResponse, Leave, Leave;
+        leave: LeaveGroupRequest => LeaveGroupResponse, Command::Leave, Leave;
         /// The heartbeat of the consumer protocol.
         consumer_heartbeat: ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse,
-            ConsumerHeartbeat, ConsumerHeartbeat;
+            Command::ConsumerHeartbeat, ConsumerHeartbeat;
         /// The topics must exist, each with name and id.
-        commit_offsets: OffsetCommitRequest => OffsetCommitResponse, CommitOffsets, OffsetsCommitted;
+        commit_offsets: OffsetCommitRequest => OffsetCommitResponse,
+            Command::CommitOffsets, OffsetsCommitted;
         /// The topics must exist.
-        delete_offsets: OffsetDeleteRequest => OffsetDeleteResponse, DeleteOffsets, OffsetsDeleted;
+        delete_offsets: OffsetDeleteRequest => OffsetDeleteResponse,
+            Command::DeleteOffsets, OffsetsDeleted;
+        share_heartbeat: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse,
+            ShareCommand::Heartbeat, ShareHeartbeat;
+        /// Answered when the new start offsets are durable.
+        alter_share_offsets: AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse,
+            ShareCommand::AlterOffsets, ShareOffsetsAltered;
+        /// Answered when the durable state is gone.
+        delete_share_offsets: DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse,
+            ShareCommand::DeleteOffsets, ShareOffsetsDeleted;
     }
 
     pub fn fetch_offsets(
@@ -343,6 +376,62 @@ impl GroupCoordinator {
         collect_results(submitted, take, refused)
     }
 
+    /// Describes share groups.
+    pub fn share_describe(
+        &self,
+        caller: &GroupCaller,
+        groups: Vec<Str>,
+    ) -> impl Future<Output = Vec<ShareGroupDescribedGroup>> + Send + use<> {
+        let submitted = self.by_partition(caller, groups, Command::Describe);
+        let take = |response| match response {
+            GroupResponse::Described(snapshot) => Ok(snapshot.describe_shares()),
+            other => Err(unexpected_response(&other)),
+        };
+        let refused = |group_id, error: ErrorCode| ShareGroupDescribedGroup {
+            error_code: error.code(),
+            group_id,
+            ..Default::default()
+        };
+        collect_results(submitted, take, refused)
+    }
+
+    /// The partitions for which a share group has offsets. Other groups and unknown ones have none.
+    pub async fn share_partitions(
+        &self,
+        caller: GroupCaller,
+        group: &Str,
+    ) -> Result<Vec<DescribeShareGroupOffsetsRequestTopic>, ErrorCode> {
+        let make = self.request_maker(caller, vec![group.clone()]);
+        match self.submit(group, |id| Command::Describe(make(id))).await? {
+            GroupResponse::Described(snapshot) => Ok(snapshot.share_partitions()),
+            other => Err(unexpected_response(&other)),
+        }
+    }
+
+    /// The number of [`GroupCoordinator::share_partitions`], for an estimate.
+    pub fn share_partition_count(&self, group: &str) -> usize {
+        self.look_at(group, |machine| machine.share_partition_count(group))
+    }
+
+    /// True while a share group on this broker waits for the end of `job`.
+    pub fn awaits(&self, job: &Arc<StateJob>) -> bool {
+        self.look_at(&job.group, |machine| machine.awaits(job))
+    }
+
+    /// Tells a share group that its job has ended.
+    pub async fn job_ended(&self, outcome: JobOutcome) -> Result<(), ErrorCode> {
+        let group = outcome.job.group.clone();
+        let submitted = self.submit(&group, |id| ShareCommand::JobEnded(id, outcome).into());
+        submitted.await.map(|_| ())
+    }
+
+    /// What `look` finds in the machine of `group`; the default if that is not on this broker.
+    fn look_at<T: Default>(&self, group: &str, look: impl FnOnce(&GroupMachine) -> T) -> T {
+        let mut found = T::default();
+        self.coordinator.look_at(group, |machine| found = look(machine));
+        found
+    }
+
     /// Adds the approximate size of [`GroupCoordinator::list`].
     pub fn estimate_list(&self, size: &mut Estimate) {
         self.coordinator.look_at_all(|machine| machine.estimate_list(size));
@@ -364,12 +453,20 @@ impl GroupCoordinator {
             .look_at(group, |machine| machine.estimate_offsets(group, partitions, size));
     }
 
+    /// Deletes groups. Each share group waits by itself for its durable state to be deleted.
     pub fn delete(
         &self,
         caller: &GroupCaller,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<DeletableGroupResult>> + Send + use<> {
-        let submitted = self.by_partition(caller, groups, Command::Delete);
+        let is_shared = |id: &Str| self.look_at(id, |machine| machine.is_share_group(id));
+        let (shared, others): (Vec<Str>, Vec<Str>) = groups.into_iter().partition(is_shared);
+        let mut submitted = self.by_partition(caller, others, Command::Delete);
+        for group in shared {
+            let make = self.request_maker(caller.clone(), group.clone());
+            let submission = self.submit(&group, |id| ShareCommand::Delete(make(id)).into());
+            submitted.push((vec![group], submission));
+        }
         let take = |response| match response {
             GroupResponse::Deleted(results) => Ok(results),
             other => Err(unexpected_response(&other)),

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use crate::coordinator::group::decode_record;
-use crate::coordinator::group::record::GroupRecord;
+use crate::coordinator::group::record::{GroupRecord, ShareRecord};
 use crate::coordinator::group::stored::{
     ConsumerGroupMemberMetadataValue, GroupMetadataValue, OffsetCommitValue, StoredMember,
-    StoredTopicPartitions,
+    StoredNamedPartitions, StoredTopicPartitions,
 };
 use crate::protocol::Message;
 use crate::protocol::consumer_protocol::{
@@ -136,6 +136,69 @@ fn fields(record: &GroupRecord, version: i16, opens_members: bool) -> (Value, Va
                 "timestamp": value.timestamp
             }))),
         ),
+        GroupRecord::Share { group, record } => {
+            let key = match record {
+                ShareRecord::Member(member, _)
+                | ShareRecord::Target(member, _)
+                | ShareRecord::Current(member, _) => {
+                    json!({ "groupId": &**group, "memberId": &**member })
+                }
+                _ => json!({ "groupId": &**group }),
+            };
+            (key, share_value(record).unwrap_or_default())
+        }
+    }
+}
+
+/// The fields of a record of a share group; none for a tombstone.
+fn share_value(record: &ShareRecord) -> Option<Value> {
+    let id = |uuid| crate::types::TopicId(uuid).to_string();
+    let named = |topics: &[StoredNamedPartitions]| -> Vec<Value> {
+        let topic = |it: &StoredNamedPartitions| {
+            let (id, name) = (id(it.topic_id), &*it.topic_name);
+            json!({ "topicId": id, "topicName": name, "partitions": it.partitions })
+        };
+        topics.iter().map(topic).collect()
+    };
+    match record {
+        ShareRecord::Member(_, value) => value.as_ref().map(|value| {
+            json!({
+                "rackId": value.rack_id.as_deref(),
+                "clientId": &*value.client_id,
+                "clientHost": &*value.client_host,
+                "subscribedTopicNames": texts(&value.subscribed_topic_names)
+            })
+        }),
+        ShareRecord::Epoch(value) => {
+            value.as_ref().map(|it| json!({ "epoch": it.epoch, "metadataHash": it.metadata_hash }))
+        }
+        ShareRecord::TargetEpoch(value) => value.as_ref().map(|value| {
+            json!({
+                "assignmentEpoch": value.assignment_epoch,
+                "assignmentTimestamp": value.assignment_timestamp
+            })
+        }),
+        ShareRecord::Target(_, value) => value
+            .as_ref()
+            .map(|value| json!({ "topicPartitions": topic_partitions(&value.topic_partitions) })),
+        ShareRecord::Current(_, value) => value.as_ref().map(|value| {
+            json!({
+                "memberEpoch": value.member_epoch,
+                "previousMemberEpoch": value.previous_member_epoch,
+                "state": value.state,
+                "assignedPartitions": topic_partitions(&value.assigned_partitions)
+            })
+        }),
+        ShareRecord::Partitions(value) => value.as_ref().map(|value| {
+            let deleting = value.deleting_topics.iter();
+            let deleting = deleting
+                .map(|it| json!({ "topicId": id(it.topic_id), "topicName": &*it.topic_name }));
+            json!({
+                "initializingTopics": named(&value.initializing_topics),
+                "initializedTopics": named(&value.initialized_topics),
+                "deletingTopics": deleting.collect::<Vec<Value>>()
+            })
+        }),
     }
 }
 

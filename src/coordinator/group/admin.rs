@@ -41,6 +41,7 @@ fn state(group: &Group) -> &'static str {
     match group {
         Group::Classic(group) => group.state().name(),
         Group::Consumer(group) => group.state_name(),
+        Group::Share(group) => group.state_name(),
     }
 }
 
@@ -48,6 +49,7 @@ fn listed(id: &GroupId, group: &Group) -> ListedGroup {
     let (protocol_type, kind) = match group {
         Group::Classic(group) => (group.protocol_type().unwrap_or_default(), "classic"),
         Group::Consumer(_) => (CONSUMER, "consumer"),
+        Group::Share(_) => ("share", "share"),
     };
     ListedGroup {
         group_id: Str::from(&**id),
@@ -62,7 +64,7 @@ impl GroupsSnapshot {
     pub fn describe_classic(&self, version: i16) -> Vec<DescribedGroup> {
         let described = self.groups.iter().map(|(id, group)| match group.as_deref() {
             Some(Group::Classic(group)) => group.described(&GroupId::from(id.as_str())),
-            Some(Group::Consumer(_)) => dead(id, "is not a classic group", version),
+            Some(_) => dead(id, "is not a classic group", version),
             None => dead(id, "not found", version),
         });
         described.collect()
@@ -101,6 +103,8 @@ fn delete_one(draft: &mut Draft<'_>, name: &str) -> Result<(), ErrorCode> {
     let is_empty = match &*group {
         Group::Classic(group) => group.is_empty(),
         Group::Consumer(group) => group.is_empty(),
+        // It has been made since the request was routed. The client asks again.
+        Group::Share(_) => return Err(ErrorCode::CoordinatorLoadInProgress),
     };
     if !is_empty {
         return Err(ErrorCode::NonEmptyGroup);
@@ -110,6 +114,7 @@ fn delete_one(draft: &mut Draft<'_>, name: &str) -> Result<(), ErrorCode> {
     match &*group {
         Group::Classic(_) => classic::remove(draft, &id),
         Group::Consumer(group) => consumer::remove(draft, &id, group),
+        Group::Share(_) => {}
     }
     Ok(())
 }

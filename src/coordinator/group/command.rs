@@ -4,14 +4,21 @@
 use std::sync::Arc;
 
 use crate::coordinator::group::rebalance::Rebalance;
+use crate::coordinator::group::share::job::{JobOutcome, StateJob};
 use crate::coordinator::group::snapshot::GroupsSnapshot;
 use crate::coordinator::shard::RequestId;
 use crate::metadata::Image;
 use crate::protocol::Str;
+use crate::protocol::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
+};
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 use crate::protocol::messages::delete_groups::DeletableGroupResult;
+use crate::protocol::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
+};
 use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 use crate::protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
@@ -19,6 +26,9 @@ use crate::protocol::messages::list_groups::ListedGroup;
 use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
 use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 use crate::protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
+use crate::protocol::messages::share_group_heartbeat::{
+    ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+};
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use crate::record::TransactionEnd;
 use crate::types::{ErrorCode, ProducerIdAndEpoch};
@@ -58,10 +68,32 @@ pub enum Command {
     DeleteOffsets(GroupRequest<OffsetDeleteRequest>),
     /// ListGroups, for the groups of this partition.
     List(GroupRequest<ListFilter>),
-    /// DescribeGroups and ConsumerGroupDescribe, for groups of this partition.
+    /// The requests that describe groups, for groups of this partition.
     Describe(GroupRequest<Vec<Str>>),
-    /// DeleteGroups, for groups of this partition.
+    /// DeleteGroups, for groups of this partition that are no share groups.
     Delete(GroupRequest<Vec<Str>>),
+    Share(ShareCommand),
+}
+
+/// A command to a share group.
+#[derive(Debug, Clone)]
+pub enum ShareCommand {
+    /// ShareGroupHeartbeat.
+    Heartbeat(GroupRequest<ShareGroupHeartbeatRequest>),
+    /// AlterShareGroupOffsets.
+    AlterOffsets(GroupRequest<AlterShareGroupOffsetsRequest>),
+    /// DeleteShareGroupOffsets.
+    DeleteOffsets(GroupRequest<DeleteShareGroupOffsetsRequest>),
+    /// DeleteGroups, for one group.
+    Delete(GroupRequest<Str>),
+    /// The shell has carried out [`Effect::ChangeShareState`].
+    JobEnded(RequestId, JobOutcome),
+}
+
+impl From<ShareCommand> for Command {
+    fn from(command: ShareCommand) -> Self {
+        Self::Share(command)
+    }
 }
 
 /// True to wait for the offsets of open transactions (KIP-447).
@@ -73,7 +105,7 @@ pub struct RequireStable(pub bool);
 pub struct ListFilter {
     /// Case does not matter.
     pub states: Vec<Str>,
-    /// `classic` or `consumer`; case does not matter.
+    /// `classic`, `consumer` or `share`; case does not matter.
     pub types: Vec<Str>,
 }
 
@@ -104,8 +136,16 @@ pub enum GroupResponse {
     Listed(Vec<ListedGroup>),
     /// To [`Command::Describe`].
     Described(GroupsSnapshot),
-    /// To [`Command::Delete`].
+    /// To [`Command::Delete`] and [`ShareCommand::Delete`].
     Deleted(Vec<DeletableGroupResult>),
+    /// To [`ShareCommand::Heartbeat`].
+    ShareHeartbeat(ShareGroupHeartbeatResponse),
+    /// To [`ShareCommand::AlterOffsets`].
+    ShareOffsetsAltered(AlterShareGroupOffsetsResponse),
+    /// To [`ShareCommand::DeleteOffsets`].
+    ShareOffsetsDeleted(DeleteShareGroupOffsetsResponse),
+    /// To [`ShareCommand::JobEnded`].
+    JobNoted,
 }
 
 /// An action for the shell.
@@ -113,4 +153,6 @@ pub enum GroupResponse {
 pub enum Effect {
     /// Add a rebalance to the history.
     Rebalanced(Rebalance),
+    /// Change the durable state of a share group, then send [`ShareCommand::JobEnded`].
+    ChangeShareState(Arc<StateJob>),
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::metadata::share_settings::ShareDefaults;
 use crate::metadata::{ConfigResource, Image};
 use crate::types::NodeId;
 
@@ -63,6 +64,8 @@ pub struct GroupConfig {
     pub offsets_retention: Duration,
     /// `offsets.retention.check.interval.ms`
     pub offsets_retention_check_interval: Duration,
+    /// `group.share.*`
+    pub share: ShareDefaults,
 }
 
 impl Default for GroupConfig {
@@ -87,6 +90,7 @@ impl Default for GroupConfig {
             offset_metadata_max_bytes: 4096,
             offsets_retention: Duration::from_secs(10_080 * 60),
             offsets_retention_check_interval: Duration::from_secs(600),
+            share: ShareDefaults::default(),
         }
     }
 }

@@ -20,7 +20,7 @@ impl GroupMachine {
         size.add(self.groups.keys().map(|id| GROUP_BYTES + id.len()));
     }
 
-    /// Adds a group of DescribeGroups or ConsumerGroupDescribe.
+    /// Adds a group of DescribeGroups, ConsumerGroupDescribe or ShareGroupDescribe.
     pub fn estimate_description(&self, id: &str, size: &mut Estimate) {
         size.add([GROUP_BYTES + id.len()]);
         match self.groups.get(id).map(|group| &**group) {
@@ -29,6 +29,7 @@ impl GroupMachine {
                 MEMBER_BYTES + member.id.len() + member.client.id.len() + opaque
             })),
             Some(Group::Consumer(group)) => group.estimate_members(MEMBER_BYTES, TOPIC_BYTES, size),
+            Some(Group::Share(group)) => group.estimate_members(MEMBER_BYTES, TOPIC_BYTES, size),
             None => {}
         }
     }

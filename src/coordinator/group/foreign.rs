@@ -1,9 +1,9 @@
-//! Records that only Kafka uses, on disks that were Kafka's: those of share groups, of streams
-//! groups, and the partition metadata of Kafka 4.0.
+//! Records that only Kafka uses, on disks that were Kafka's: those of streams groups, and the
+//! partition metadata of Kafka 4.0.
 //!
 //! They stay in the log, so that Kafka finds its groups after the way back. But Kafka cannot load a
-//! partition in which one id is a share group and then a consumer group. So before the first record
-//! of a group with such an id, they get the tombstones that Kafka writes when it deletes a group.
+//! partition in which one id is a streams group and then a consumer group. So before the first
+//! record of a group with such an id, they get the tombstones that Kafka writes when it deletes a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,17 +19,9 @@ struct Kinds {
     group: i16,
 }
 
-const TYPES: [Kinds; 3] = [
+const TYPES: [Kinds; 2] = [
     // The partition metadata of a consumer group.
     Kinds { assignments: &[], target_epoch: &[], member: None, others: &[], group: 4 },
-    // Share groups.
-    Kinds {
-        assignments: &[14, 13],
-        target_epoch: &[12],
-        member: Some(10),
-        others: &[15],
-        group: 11,
-    },
     // Streams groups.
     Kinds {
         assignments: &[22, 21],

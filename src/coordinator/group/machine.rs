@@ -5,7 +5,7 @@ use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::record::GroupRecord;
 use crate::coordinator::group::state::{Group, GroupMachine, Note};
-use crate::coordinator::group::{admin, classic, consumer, offsets};
+use crate::coordinator::group::{admin, classic, consumer, offsets, share};
 use crate::coordinator::shard::RequestId;
 use crate::types::machine::{Decision, Machine, Now};
 
@@ -23,6 +23,7 @@ impl GroupMachine {
             match self.groups.get(id).map(|group| &**group) {
                 Some(Group::Classic(group)) => classic::expire(draft, id, group),
                 Some(Group::Consumer(group)) => consumer::expire(draft, id, group),
+                Some(Group::Share(group)) => share::expire(draft, id, group),
                 None => {}
             }
         }
@@ -36,6 +37,7 @@ impl GroupMachine {
             match &**group {
                 Group::Classic(group) => classic::loaded(draft, id, group),
                 Group::Consumer(group) => consumer::loaded(draft, id, group),
+                Group::Share(group) => share::loaded(draft, id, group),
             }
         }
         offsets::loaded(draft);
@@ -106,6 +108,7 @@ impl Machine for GroupMachine {
             Command::Describe(request) => draft
                 .reply(request.request_id, GroupResponse::Described(self.snapshot(request.body))),
             Command::Delete(request) => admin::delete(&mut draft, request),
+            Command::Share(command) => share::decide(&mut draft, command),
         }
         draft.finish()
     }
@@ -135,6 +138,11 @@ impl Machine for GroupMachine {
             GroupRecord::Foreign { group, key, exists } => self.foreign.apply(group, key, *exists),
             GroupRecord::Classic { group, value } => {
                 classic::apply(&mut self.groups, group, value.as_ref());
+                self.keep_for_offsets(group);
+                self.index(group);
+            }
+            GroupRecord::Share { group, record } => {
+                share::apply(&mut self.groups, group, record);
                 self.keep_for_offsets(group);
                 self.index(group);
             }

@@ -1,5 +1,5 @@
-//! Consumer groups and their committed offsets. Each partition of `__consumer_offsets` has one
-//! machine, which does no I/O.
+//! Groups and their committed offsets. Each partition of `__consumer_offsets` has one machine, which
+//! does no I/O.
 //!
 //! - [`command`]: requests and responses; `request`: their senders
 //! - [`record`], [`stored`]: the records in Kafka's format;
@@ -8,7 +8,8 @@
 //!   command; `draft`: a decision that is being made
 //! - `classic`: groups whose members assign the partitions among themselves
 //! - `consumer`: groups whose partitions the broker assigns (KIP-848); `assignor`: its assignors
-//! - `foreign`: the share and streams groups that Kafka left in the log
+//! - [`share`]: groups whose members share partitions (KIP-932); `fnv`: the hash of a group's topics
+//! - `foreign`: the streams groups that Kafka left in the log
 //! - `offsets`: committed offsets and their expiry
 //! - `admin`: listing, describing and deleting groups; `snapshot`: groups that are described outside
 //!   their shard; `estimate`: the sizes of responses about groups
@@ -24,6 +25,7 @@ mod consumer;
 mod draft;
 mod encoding;
 mod estimate;
+mod fnv;
 mod foreign;
 pub mod ids;
 mod machine;
@@ -31,6 +33,7 @@ mod offsets;
 pub mod rebalance;
 pub mod record;
 mod request;
+pub mod share;
 mod snapshot;
 mod state;
 pub mod stored;

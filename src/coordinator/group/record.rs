@@ -5,7 +5,9 @@ use crate::coordinator::group::stored::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
     ConsumerGroupMetadataValue, ConsumerGroupRegularExpressionValue,
     ConsumerGroupTargetAssignmentMemberValue, ConsumerGroupTargetAssignmentMetadataValue,
-    GroupMetadataValue, OffsetCommitValue,
+    GroupMetadataValue, OffsetCommitValue, ShareGroupCurrentMemberAssignmentValue,
+    ShareGroupMemberMetadataValue, ShareGroupMetadataValue, ShareGroupStatePartitionMetadataValue,
+    ShareGroupTargetAssignmentMemberValue, ShareGroupTargetAssignmentMetadataValue,
 };
 use crate::record::TransactionEnd;
 use crate::types::{ProducerIdAndEpoch, TopicPartition};
@@ -69,8 +71,54 @@ pub enum GroupRecord {
         /// The matching topics.
         value: Option<ConsumerGroupRegularExpressionValue>,
     },
+    /// A part of a share group.
+    Share { group: GroupId, record: ShareRecord },
     /// A record that only Kafka uses. Its value is not read, and only tombstones are written.
     Foreign { group: GroupId, key: ForeignKey, exists: bool },
+}
+
+/// A record of a share group. Without a value it is a tombstone.
+#[derive(Debug, Clone, PartialEq)]
+pub enum ShareRecord {
+    /// The metadata that a member sent about itself.
+    Member(MemberId, Option<ShareGroupMemberMetadataValue>),
+    /// The group's epoch, and the hash of its topics' metadata. Its tombstone ends the group.
+    Epoch(Option<ShareGroupMetadataValue>),
+    /// The epoch of the target assignment.
+    TargetEpoch(Option<ShareGroupTargetAssignmentMetadataValue>),
+    /// The target assignment of a member.
+    Target(MemberId, Option<ShareGroupTargetAssignmentMemberValue>),
+    /// The current assignment of a member.
+    Current(MemberId, Option<ShareGroupCurrentMemberAssignmentValue>),
+    /// The partitions with durable state.
+    Partitions(Option<ShareGroupStatePartitionMetadataValue>),
+}
+
+impl ShareRecord {
+    pub(super) fn is_tombstone(&self) -> bool {
+        matches!(
+            self,
+            Self::Member(_, None)
+                | Self::Epoch(None)
+                | Self::TargetEpoch(None)
+                | Self::Target(_, None)
+                | Self::Current(_, None)
+                | Self::Partitions(None)
+        )
+    }
+
+    /// The approximate size of what a decision about many groups writes: tombstones of members, and
+    /// the partitions.
+    fn size_bytes(&self) -> usize {
+        match self {
+            Self::Member(id, _) | Self::Target(id, _) | Self::Current(id, _) => id.len(),
+            Self::Epoch(_) | Self::TargetEpoch(_) | Self::Partitions(None) => 0,
+            Self::Partitions(Some(value)) => {
+                let topics = value.initializing_topics.iter().chain(&value.initialized_topics);
+                topics.map(|it| FRAME_BYTES + it.topic_name.len() + 4 * it.partitions.len()).sum()
+            }
+        }
+    }
 }
 
 /// The key of a record that only Kafka uses, without the group's id.
@@ -84,7 +132,7 @@ pub struct ForeignKey {
 const FRAME_BYTES: usize = 64;
 
 impl GroupRecord {
-    /// The classic or consumer group that the record is a part of. Offsets are no part of a group.
+    /// The group that the record is a part of. Offsets are no part of a group.
     pub(super) fn part_of(&self) -> Option<&GroupId> {
         match self {
             Self::Offset { .. } | Self::TransactionEnded(_) | Self::Foreign { .. } => None,
@@ -94,7 +142,8 @@ impl GroupRecord {
             | Self::TargetEpoch { group, .. }
             | Self::Target { group, .. }
             | Self::Current { group, .. }
-            | Self::Regex { group, .. } => Some(group),
+            | Self::Regex { group, .. }
+            | Self::Share { group, .. } => Some(group),
         }
     }
 
@@ -118,6 +167,7 @@ impl GroupRecord {
                 | Self::Target { group, member, .. }
                 | Self::Current { group, member, .. } => group.len() + member.len(),
                 Self::Regex { group, regex, .. } => group.len() + regex.len(),
+                Self::Share { group, record } => group.len() + record.size_bytes(),
                 Self::Foreign { group, key, .. } => {
                     group.len() + key.member.as_ref().map_or(0, |member| member.len())
                 }

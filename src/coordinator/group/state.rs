@@ -11,10 +11,11 @@ use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::offsets::pending::PendingOffsets;
 use crate::coordinator::group::offsets::store::Offsets;
 use crate::coordinator::group::offsets::sweep::Sweep;
+use crate::coordinator::group::share::state::ShareGroup;
 use crate::metadata::Image;
 use crate::types::clock::Monotonic;
 
-/// A group of either protocol.
+/// A group of any protocol.
 #[derive(Debug, Clone, PartialEq)]
 #[allow(clippy::large_enum_variant)] // always behind an `Arc` of its own
 pub(super) enum Group {
@@ -22,6 +23,8 @@ pub(super) enum Group {
     Classic(ClassicGroup),
     /// The broker computes the assignment.
     Consumer(ConsumerGroup),
+    /// The broker computes an assignment in which members may share partitions.
+    Share(ShareGroup),
 }
 
 impl Group {
@@ -30,6 +33,14 @@ impl Group {
         match self {
             Group::Classic(group) => group.next_deadline(),
             Group::Consumer(group) => group.next_deadline(),
+            Group::Share(group) => group.next_deadline(),
+        }
+    }
+
+    pub fn as_share(&self) -> Option<&ShareGroup> {
+        match self {
+            Group::Share(group) => Some(group),
+            Group::Classic(_) | Group::Consumer(_) => None,
         }
     }
 }

@@ -118,4 +118,54 @@ message! {
         version: i64 [0..];
         timestamp: i64 [0..];
     }
+
+    /// Key 10: the metadata that a member of a share group sent about itself.
+    pub message ShareGroupMemberMetadataValue (flexible 0) {
+        rack_id: Option<Str> [0..];
+        client_id: Str [0..];
+        client_host: Str [0..];
+        subscribed_topic_names: Vec<Str> [0..];
+    }
+
+    /// Key 11: a share group.
+    pub message ShareGroupMetadataValue (flexible 0) {
+        epoch: i32 [0..];
+        /// A hash of the subscribed topics' metadata.
+        metadata_hash: i64 [0..];
+    }
+
+    /// Key 14: the current assignment of a member of a share group.
+    pub message ShareGroupCurrentMemberAssignmentValue (flexible 0) {
+        member_epoch: i32 [0..];
+        previous_member_epoch: i32 [0..];
+        /// Always 0, stable: no member waits for another.
+        state: i8 [0..];
+        assigned_partitions: Vec<StoredTopicPartitions> [0..];
+    }
+
+    /// Key 15: the partitions for which a share group has state in `__share_group_state`.
+    pub message ShareGroupStatePartitionMetadataValue (flexible 0) {
+        initializing_topics: Vec<StoredNamedPartitions> [0..];
+        initialized_topics: Vec<StoredNamedPartitions> [0..];
+        deleting_topics: Vec<StoredTopicName> [0..];
+    }
+
+    /// Partitions of one topic, with its name.
+    pub struct StoredNamedPartitions {
+        topic_id: Uuid [0..];
+        topic_name: Str [0..];
+        partitions: Vec<i32> [0..];
+    }
+
+    /// A topic's id and name.
+    pub struct StoredTopicName {
+        topic_id: Uuid [0..];
+        topic_name: Str [0..];
+    }
 }
+
+/// Key 12: the group epoch of a share group's target assignment.
+pub type ShareGroupTargetAssignmentMetadataValue = ConsumerGroupTargetAssignmentMetadataValue;
+
+/// Key 13: the target assignment of a member of a share group.
+pub type ShareGroupTargetAssignmentMemberValue = ConsumerGroupTargetAssignmentMemberValue;

@@ -1,5 +1,5 @@
 //! DeleteGroups (key 42), versions 0-2. A group that is named twice is deleted once, and has one
-//! result.
+//! result. A share group loses its durable state first.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -58,7 +58,7 @@ pub(super) fn join(draft: &mut Draft<'_>, request: GroupRequest<JoinGroupRequest
     let id = GroupId::from(request.body.group_id.as_str());
     let mut group = match draft.group(&id).map(|group| &**group) {
         Some(Group::Classic(group)) => group.clone(),
-        Some(Group::Consumer(_)) => {
+        Some(Group::Consumer(_) | Group::Share(_)) => {
             return refuse_join(
                 draft,
                 request.request_id,
@@ -193,7 +193,7 @@ fn find(draft: &Draft<'_>, id: &str) -> Result<(GroupId, ClassicGroup), ErrorCod
     }
     match draft.group(id).map(|group| &**group) {
         Some(Group::Classic(group)) => Ok((GroupId::from(id), group.clone())),
-        Some(Group::Consumer(_)) | None => Err(ErrorCode::UnknownMemberId),
+        Some(Group::Consumer(_) | Group::Share(_)) | None => Err(ErrorCode::UnknownMemberId),
     }
 }
 

@@ -151,7 +151,7 @@ impl GroupsSnapshot {
                 let assignor_name = Str::from(&*assignor_name(group, &self.config));
                 ConsumerGroupDescribedGroup { assignor_name, ..described(id, group, &self.image) }
             }
-            Some(Group::Classic(_)) => not_found(id, "is not a consumer group."),
+            Some(Group::Classic(_) | Group::Share(_)) => not_found(id, "is not a consumer group."),
             None => not_found(id, "not found."),
         });
         groups.collect()

@@ -26,7 +26,7 @@ pub(super) fn open<'a>(
     match known.as_deref() {
         Some(Group::Consumer(group)) => Ok(Edit::new(draft, id, group.clone())),
         Some(Group::Classic(group)) if joins => migrate::upgrade(draft, id, group),
-        Some(Group::Classic(_)) => Err(ConsumerGroupRefusal::new(
+        Some(Group::Classic(_) | Group::Share(_)) => Err(ConsumerGroupRefusal::new(
             ErrorCode::GroupIdNotFound,
             format!("Group {group_id} is not a consumer group."),
         )),

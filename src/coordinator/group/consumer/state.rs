@@ -119,6 +119,7 @@ impl ConsumerGroup {
             GroupRecord::Regex { regex, value, .. } => self.set_regex(regex, value.as_ref()),
             GroupRecord::Offset { .. }
             | GroupRecord::TransactionEnded(_)
+            | GroupRecord::Share { .. }
             | GroupRecord::Foreign { .. }
             | GroupRecord::Classic { .. } => {}
         }

@@ -12,6 +12,7 @@ use crate::coordinator::group::consumer::edit::Edit;
 use crate::coordinator::group::consumer::history::Pending;
 use crate::coordinator::group::consumer::member::Metadata;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
+use crate::coordinator::group::fnv::Fnv;
 use crate::coordinator::group::ids::MemberId;
 use crate::coordinator::group::rebalance::{Rebalance, RebalanceCause};
 use crate::metadata::{Image, Topic as TopicImage};
@@ -57,26 +58,6 @@ pub(super) fn metadata_hash(group: &ConsumerGroup, image: &Image) -> i64 {
         }
     }
     hash.finish()
-}
-
-/// The 64-bit hash FNV-1a (Fowler, Noll and Vo): the same in every process.
-struct Fnv(u64);
-
-impl Fnv {
-    fn new() -> Self {
-        Self(0xcbf2_9ce4_8422_2325)
-    }
-
-    fn add(&mut self, bytes: &[u8]) {
-        let length = (bytes.len() as u64).to_be_bytes();
-        for byte in length.iter().chain(bytes) {
-            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-        }
-    }
-
-    fn finish(&self) -> i64 {
-        self.0.cast_signed()
-    }
 }
 
 /// The racks of each partition's replicas, sorted.

@@ -14,7 +14,13 @@
 //! | 7     | group, member           | `ConsumerGroupTargetAssignmentMemberValue` 0   | 0  |
 //! | 8     | group, member           | `ConsumerGroupCurrentMemberAssignmentValue` 0  | 0  |
 //! | 16    | group, expression       | `ConsumerGroupRegularExpressionValue` 0   | 0       |
-//! | 10-15, 17-23 | share and streams groups | the keys of groups and members    | tombstones |
+//! | 10    | group, member           | `ShareGroupMemberMetadataValue` 0         | 0       |
+//! | 11    | group                   | `ShareGroupMetadataValue` 0               | 0       |
+//! | 12    | group                   | `ShareGroupTargetAssignmentMetadataValue` 0 | 0     |
+//! | 13    | group, member           | `ShareGroupTargetAssignmentMemberValue` 0 | 0       |
+//! | 14    | group, member           | `ShareGroupCurrentMemberAssignmentValue` 0 | 0      |
+//! | 15    | group                   | `ShareGroupStatePartitionMetadataValue` 0 | 0       |
+//! | 17-23 | streams groups          | the keys of groups and members            | tombstones |
 //! | other | -                       | skipped                                   | -       |
 //!
 //! As in Kafka, bytes after a message's last field are ignored.
@@ -31,7 +37,7 @@ use bytes::Bytes;
 
 use crate::coordinator::group::foreign;
 use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::record::{ForeignKey, GroupRecord};
+use crate::coordinator::group::record::{ForeignKey, GroupRecord, ShareRecord};
 use crate::coordinator::group::stored::{GroupMetadataValue, OffsetCommitValue};
 use crate::message;
 use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
@@ -44,6 +50,12 @@ const CONSUMER_GROUP_MEMBER: i16 = 5;
 const CONSUMER_GROUP_TARGET_EPOCH: i16 = 6;
 const CONSUMER_GROUP_TARGET_MEMBER: i16 = 7;
 const CONSUMER_GROUP_CURRENT_MEMBER: i16 = 8;
+const SHARE_GROUP_MEMBER: i16 = 10;
+const SHARE_GROUP_METADATA: i16 = 11;
+const SHARE_GROUP_TARGET_EPOCH: i16 = 12;
+const SHARE_GROUP_TARGET_MEMBER: i16 = 13;
+const SHARE_GROUP_CURRENT_MEMBER: i16 = 14;
+const SHARE_GROUP_PARTITIONS: i16 = 15;
 const CONSUMER_GROUP_REGEX: i16 = 16;
 
 message! {
@@ -102,10 +114,34 @@ pub fn encode(record: &GroupRecord) -> (Bytes, Option<Bytes>) {
         GroupRecord::Regex { group, regex, value } => {
             (named_key(CONSUMER_GROUP_REGEX, group, regex), value.as_ref().map(value_bytes))
         }
+        GroupRecord::Share { group, record } => encode_share(group, record),
         GroupRecord::Foreign { group, key, .. } => match &key.member {
             Some(member) => (named_key(key.kind, group, member), None),
             None => (group_key(key.kind, group), None),
         },
+    }
+}
+
+fn encode_share(group: &str, record: &ShareRecord) -> (Bytes, Option<Bytes>) {
+    match record {
+        ShareRecord::Member(member, value) => {
+            (named_key(SHARE_GROUP_MEMBER, group, member), value.as_ref().map(value_bytes))
+        }
+        ShareRecord::Epoch(value) => {
+            (group_key(SHARE_GROUP_METADATA, group), value.as_ref().map(value_bytes))
+        }
+        ShareRecord::TargetEpoch(value) => {
+            (group_key(SHARE_GROUP_TARGET_EPOCH, group), value.as_ref().map(value_bytes))
+        }
+        ShareRecord::Target(member, value) => {
+            (named_key(SHARE_GROUP_TARGET_MEMBER, group, member), value.as_ref().map(value_bytes))
+        }
+        ShareRecord::Current(member, value) => {
+            (named_key(SHARE_GROUP_CURRENT_MEMBER, group, member), value.as_ref().map(value_bytes))
+        }
+        ShareRecord::Partitions(value) => {
+            (group_key(SHARE_GROUP_PARTITIONS, group), value.as_ref().map(value_bytes))
+        }
     }
 }
 
@@ -140,9 +176,33 @@ pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<GroupRecord>, D
         | CONSUMER_GROUP_TARGET_MEMBER
         | CONSUMER_GROUP_CURRENT_MEMBER
         | CONSUMER_GROUP_REGEX => return read_named(kind, &mut key, value).map(Some),
+        // The preview in Kafka 4.0 stored other fields under the same kinds and versions. Those must
+        // not keep the partition's other groups from loading.
+        SHARE_GROUP_MEMBER..=SHARE_GROUP_PARTITIONS => {
+            return Ok(read_share(kind, &mut key, value).ok());
+        }
         _ => return Ok(read_foreign(kind, &mut key, value.is_some())),
     };
     Ok(Some(record))
+}
+
+fn read_share(
+    kind: i16,
+    key: &mut Reader,
+    value: Option<Bytes>,
+) -> Result<GroupRecord, DecodeError> {
+    let group = read_group(key)?;
+    // The member's id follows the group's, in the same form.
+    let mut member = || read_group(key).map(|id| MemberId::from(&*id));
+    let record = match kind {
+        SHARE_GROUP_MEMBER => ShareRecord::Member(member()?, read_value(value, 0..=0)?),
+        SHARE_GROUP_METADATA => ShareRecord::Epoch(read_value(value, 0..=0)?),
+        SHARE_GROUP_TARGET_EPOCH => ShareRecord::TargetEpoch(read_value(value, 0..=0)?),
+        SHARE_GROUP_TARGET_MEMBER => ShareRecord::Target(member()?, read_value(value, 0..=0)?),
+        SHARE_GROUP_CURRENT_MEMBER => ShareRecord::Current(member()?, read_value(value, 0..=0)?),
+        _ => ShareRecord::Partitions(read_value(value, 0..=0)?),
+    };
+    Ok(GroupRecord::Share { group, record })
 }
 
 /// Nothing that is served depends on these records, so one that cannot be read is skipped.

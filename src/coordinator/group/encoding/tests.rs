@@ -207,7 +207,7 @@ fn taken_back(record: &GroupRecord) -> GroupRecord {
         GroupRecord::Current { value, .. } => *value = None,
         GroupRecord::Regex { value, .. } => *value = None,
         GroupRecord::Foreign { exists, .. } => *exists = false,
-        GroupRecord::TransactionEnded(_) => {}
+        GroupRecord::TransactionEnded(_) | GroupRecord::Share { .. } => {}
     }
     record
 }
@@ -302,7 +302,7 @@ fn a_member_that_kafka_marks_as_not_classic_is_read() {
 
 #[test]
 fn unused_record_types_are_skipped() {
-    // Partition metadata of Kafka 4.0, share groups, streams groups, and kinds that do not exist
+    // Partition metadata and share groups of Kafka 4.0, streams groups, and kinds that do not exist
     // yet.
     for kind in [4_i16, 9, 10, 11, 12, 13, 14, 15, 17, 23, 99, i16::MAX, -1, i16::MIN] {
         let mut key = kind.to_be_bytes().to_vec();

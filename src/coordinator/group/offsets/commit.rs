@@ -29,6 +29,7 @@ const GROUP_ID_NOT_FOUND_VERSION: i16 = 9;
 /// |------------------|---------------------|-------------------------------------------------------|
 /// | does not exist   | < 0                 | committed, for a group that does not use membership   |
 /// | does not exist   | >= 0                | GROUP_ID_NOT_FOUND; before version 9 ILLEGAL_GENERATION |
+/// | a share group    | any                 | GROUP_ID_NOT_FOUND                                    |
 /// | exists           | any                 | depends on the group's protocol                       |
 ///
 /// In a group of the consumer protocol, an epoch that the member has left is still valid for
@@ -73,6 +74,7 @@ fn check(
         Some(Group::Consumer(group)) => {
             group.check_commit(&body.member_id, instance, generation, request.version)
         }
+        Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
     }
 }
 
@@ -86,8 +88,9 @@ fn check_in_transaction(
     let is_member = body.generation_id_or_member_epoch >= 0
         || !body.member_id.is_empty()
         || body.group_instance_id.is_some();
+    let is_share_group = draft.machine.is_share_group(&body.group_id);
     match check(draft, request) {
-        _ if !is_member => Ok(CommitCheck::All),
+        _ if !is_member && !is_share_group => Ok(CommitCheck::All),
         Err(ErrorCode::RebalanceInProgress) => Ok(CommitCheck::All),
         checked => checked,
     }

@@ -21,7 +21,7 @@ pub(in crate::coordinator::group) fn delete(
     let id = GroupId::from(&*request.body.group_id);
     let checked = match draft.group(&id).map(|group| &**group) {
         _ if id.is_empty() => Err(ErrorCode::InvalidGroupId),
-        None => Err(ErrorCode::GroupIdNotFound),
+        None | Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
         Some(Group::Classic(group)) => group.check_delete_offsets(),
         Some(Group::Consumer(_)) => Ok(()),
     };

@@ -108,6 +108,8 @@ fn remove(draft: &mut Draft<'_>, id: &GroupId, group: &Arc<Group>) {
     match &**group {
         Group::Classic(_) => classic::remove(draft, id),
         Group::Consumer(group) => consumer::remove(draft, id, group),
+        // As in Kafka, it stays until it is deleted: it has no commits whose age could be told.
+        Group::Share(_) => {}
     }
 }
 
@@ -117,7 +119,7 @@ impl Group {
     fn retention_from(&self) -> RetentionFrom {
         match self {
             Group::Classic(group) => group.retention_from(),
-            Group::Consumer(_) => RetentionFrom::Commit,
+            Group::Consumer(_) | Group::Share(_) => RetentionFrom::Commit,
         }
     }
 
@@ -125,6 +127,7 @@ impl Group {
         match self {
             Group::Classic(group) => group.is_empty(),
             Group::Consumer(group) => group.is_empty(),
+            Group::Share(group) => group.is_empty(),
         }
     }
 
@@ -132,6 +135,7 @@ impl Group {
         match self {
             Group::Classic(group) => group.is_subscribed_to(topic),
             Group::Consumer(group) => group.is_subscribed_to(topic),
+            Group::Share(_) => false,
         }
     }
 }

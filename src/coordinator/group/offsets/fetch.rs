@@ -15,8 +15,8 @@ use crate::types::{ErrorCode, PartitionId, TopicId, TopicName, TopicPartition};
 const GROUP_ERROR_VERSION: i16 = 2;
 
 /// OffsetFetch of one group, for the named partitions or for all with offsets. The offset is -1 if
-/// none is committed, or if it was committed for a topic with another id. An unknown group has no
-/// offsets, which is no error.
+/// none is committed, or if it was committed for a topic with another id. An unknown group or a share
+/// group has no offsets, which is no error.
 ///
 /// With `RequireStable`, an offset that an open transaction may still change is answered with
 /// UNSTABLE_OFFSET_COMMIT (KIP-447).
@@ -27,7 +27,7 @@ pub(in crate::coordinator::group) fn fetch(
 ) {
     let body = request.body;
     let checked = match draft.group(&body.group_id).map(|group| &**group) {
-        None | Some(Group::Classic(_)) => Ok(()),
+        None | Some(Group::Classic(_) | Group::Share(_)) => Ok(()),
         Some(Group::Consumer(group)) => {
             group.check_fetch(body.member_id.as_deref(), body.member_epoch)
         }

@@ -19,7 +19,7 @@ pub(super) fn check_group(draft: &Draft<'_>, group: &str) -> Result<(), ErrorCod
     match draft.group(group).map(|group| &**group) {
         None => Ok(()),
         Some(Group::Classic(group)) if group.was_never_joined() => Ok(()),
-        Some(Group::Classic(_) | Group::Consumer(_)) => Err(ErrorCode::NonEmptyGroup),
+        Some(_) => Err(ErrorCode::NonEmptyGroup),
     }
 }
 

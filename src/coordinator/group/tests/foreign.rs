@@ -1,4 +1,4 @@
-//! Share and streams groups that Kafka left in the log.
+//! Streams groups that Kafka left in the log.
 
 use bytes::Bytes;
 
@@ -41,20 +41,15 @@ fn deleted_for_a_new_group(machine: &mut GroupMachine) -> Vec<Bytes> {
 #[test]
 fn a_foreign_group_is_deleted_once_in_kafkas_order_when_its_id_is_used() {
     type Keys = &'static [(u8, &'static str)];
-    let cases: [(Keys, Keys, Keys); 5] = [
+    let cases: [(Keys, Keys, Keys); 4] = [
         (
-            &[(10, "gm"), (10, "gn"), (11, "g"), (14, "gm"), (11, "h")],
-            &[(10, "gn")],
-            &[(14, "gm"), (13, "gm"), (12, "g"), (10, "gm"), (15, "g"), (11, "g")],
-        ),
-        (
-            &[(19, "gm"), (23, "g"), (17, "g")],
-            &[],
+            &[(19, "gm"), (19, "gn"), (23, "g"), (17, "g"), (22, "gm"), (17, "h")],
+            &[(19, "gn")],
             &[(22, "gm"), (21, "gm"), (20, "g"), (19, "gm"), (23, "g"), (17, "g")],
         ),
         (&[(4, "g")], &[], &[(4, "g")]),
-        (&[(11, "g")], &[(11, "g")], &[]),
-        (&[(11, "h"), (17, "i")], &[], &[]),
+        (&[(17, "g")], &[(17, "g")], &[]),
+        (&[(4, "h"), (17, "i")], &[], &[]),
     ];
     for (written, deleted, expected) in cases {
         let mut machine = having_read(written, deleted);

@@ -149,7 +149,10 @@ impl Bench {
 
     /// All rebalances so far.
     pub fn rebalances(&self) -> Vec<Rebalance> {
-        let Self { effects, .. } = self;
-        effects.iter().map(|Effect::Rebalanced(rebalance)| rebalance.clone()).collect()
+        let rebalances = self.effects.iter().filter_map(|effect| match effect {
+            Effect::Rebalanced(rebalance) => Some(rebalance.clone()),
+            Effect::ChangeShareState(_) => None,
+        });
+        rebalances.collect()
     }
 }

@@ -109,7 +109,7 @@ impl Play {
     fn has_members(&self) -> bool {
         match self.world.machine.groups.get(GROUP).map(|group| &**group) {
             Some(Group::Consumer(group)) => !group.is_empty(),
-            Some(Group::Classic(_)) => panic!("nobody may go back"),
+            Some(_) => panic!("nobody may go back"),
             None => false,
         }
     }

@@ -120,7 +120,7 @@ impl World {
             self.machine.note(note);
         }
         for effect in decision.effects {
-            let Effect::Rebalanced(rebalance) = effect;
+            let Effect::Rebalanced(rebalance) = effect else { panic!("{effect:?}") };
             self.rebalances.push(rebalance);
         }
         decision.replies
@@ -227,7 +227,7 @@ pub struct DurableGroup {
 fn durable(machine: &GroupMachine) -> Vec<(GroupId, DurableGroup)> {
     let groups = machine.groups.iter().filter_map(|(id, group)| match &**group {
         Group::Consumer(group) => Some((id.clone(), group)),
-        Group::Classic(_) => None,
+        Group::Classic(_) | Group::Share(_) => None,
     });
     let member = |(id, member): (&MemberId, &Arc<Member>)| {
         let target = member.target.as_deref().cloned();

@@ -1,0 +1,119 @@
+//! An operator alters and deletes offsets, and deletes the group.
+
+use super::world::*;
+use crate::types::ErrorCode::{
+    self, CoordinatorLoadInProgress, CoordinatorNotAvailable, GroupIdNotFound, InvalidRequest,
+    NonEmptyGroup, UnknownTopicOrPartition,
+};
+
+const DONE: ErrorCode = ErrorCode::None;
+
+#[test]
+fn reset_makes_the_group_and_a_member_that_joins_later_keeps_its_offsets() {
+    let mut world = World::new(&[("t", 2)]);
+    let offsets = [("t", 0, 5), ("t", 1, -1), ("t", 2, 0), ("t", -1, 0), ("u", 0, 0), ("t", 0, -2)];
+    let request = world.alter(&offsets);
+    assert_eq!(world.errors(request), None, "it is not durable yet");
+    assert_eq!(world.says(join("a", &["t"])), "COORDINATOR_LOAD_IN_PROGRESS");
+    let second = world.delete_group();
+    assert_eq!(world.errors(second).unwrap(), [CoordinatorLoadInProgress]);
+    world.work();
+    let unknown = UnknownTopicOrPartition;
+    let expected = [DONE, DONE, unknown, unknown, unknown, InvalidRequest];
+    assert_eq!(world.errors(request).unwrap(), expected);
+    world.fail_over();
+    assert_eq!(world.says(join("a", &["t"])), "3 5000 t:0,1");
+    assert!(world.next_job().is_none());
+    assert_eq!(world.start_offsets("t"), [5, -1]);
+}
+
+#[test]
+fn every_reset_has_a_higher_state_epoch_even_than_a_state_that_an_earlier_group_left() {
+    let mut world = World::new(&[("t", 1)]);
+    let partition = world.partition("t", 0);
+    world.states.insert(partition, (40, Some(9)));
+    for (offset, epoch) in [(7, 41), (3, 42)] {
+        let request = world.alter(&[("t", 0, offset)]);
+        world.work();
+        assert_eq!(world.errors(request).unwrap(), [DONE]);
+        assert_eq!(world.states[&partition], (epoch, Some(offset)));
+    }
+    world.states.insert(partition, (i32::MAX, Some(9)));
+    let request = world.alter(&[("t", 0, 0)]);
+    world.work();
+    assert_eq!(world.errors(request).unwrap(), [ErrorCode::FencedStateEpoch]);
+}
+
+#[test]
+fn reset_that_fails_or_is_interrupted_leaves_the_other_offsets_alone() {
+    let mut world = World::new(&[("t", 2)]);
+    world.alter(&[("t", 0, 5), ("t", 1, 6)]);
+    world.work();
+    let request = world.alter(&[("t", 0, 1), ("t", 1, 2)]);
+    world.work_partly(1);
+    assert_eq!(world.errors(request).unwrap(), [DONE, CoordinatorNotAvailable]);
+    world.alter(&[("t", 1, 3)]);
+    world.fail_over();
+    world.visit(&["t"]);
+    assert_eq!(world.start_offsets("t"), [1, 6]);
+}
+
+#[test]
+fn offsets_are_deleted_by_topic_and_begin_anew() {
+    let mut world = World::new(&[("t", 2), ("u", 1), ("v", 1)]);
+    world.alter(&[("t", 0, 5), ("t", 1, 6), ("u", 0, 7)]);
+    world.work();
+    let request = world.delete_offsets(&["t", "v", "missing"]);
+    world.work();
+    let unknown = UnknownTopicOrPartition;
+    assert_eq!(world.errors(request).unwrap(), [DONE, unknown, unknown]);
+    assert_eq!((world.start_offsets("t").len(), world.start_offsets("u")), (0, vec![7]));
+    world.visit(&["t"]);
+    assert_eq!(world.start_offsets("t"), [-1, -1]);
+}
+
+#[test]
+fn deletion_that_has_failed_is_finished_before_the_topic_is_read_again() {
+    let mut world = World::new(&[("t", 2)]);
+    world.alter(&[("t", 0, 5), ("t", 1, 6)]);
+    world.work();
+    let request = world.delete_offsets(&["t"]);
+    world.work_partly(1);
+    assert_eq!(world.errors(request).unwrap(), [CoordinatorNotAvailable]);
+    assert_eq!(world.says(join("a", &["t"])), "3 50 nothing");
+    world.fail_over();
+    world.work();
+    assert_eq!(world.says(beat("a", 3)), "4 5000 t:0,1");
+    assert_eq!(world.start_offsets("t"), [-1, -1]);
+}
+
+#[test]
+fn group_is_deleted_only_after_its_durable_state() {
+    let mut world = World::new(&[("t", 2)]);
+    world.visit(&["t"]);
+    let request = world.delete_group();
+    world.work_partly(1);
+    assert_eq!(world.errors(request).unwrap(), [CoordinatorNotAvailable]);
+    assert!(world.group().is_some());
+    let request = world.delete_group();
+    world.work();
+    assert_eq!(world.errors(request).unwrap(), [DONE]);
+    assert!(world.states.is_empty() && world.bench.replayed().groups.is_empty());
+    world.visit(&["missing"]);
+    let request = world.delete_group();
+    assert_eq!(world.errors(request).unwrap(), [DONE]);
+    assert!(world.group().is_none());
+}
+
+#[test]
+fn operator_is_refused_by_a_group_that_is_missing_or_has_members() {
+    let mut world = World::new(&[("t", 1)]);
+    for request in [world.delete_offsets(&["t"]), world.delete_group()] {
+        assert_eq!(world.errors(request).unwrap(), [GroupIdNotFound]);
+    }
+    world.says(join("a", &["t"]));
+    for request in [world.alter(&[("t", 0, 0)]), world.delete_offsets(&["t"]), world.delete_group()]
+    {
+        assert_eq!(world.errors(request).unwrap(), [NonEmptyGroup]);
+    }
+}

@@ -1,0 +1,161 @@
+//! Random members, operators, topics, failing jobs and failovers. No member has a partition without
+//! state, only an operator takes progress away, a replay of the log gives the same group, also after
+//! compaction, and left alone the members read everything.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::world::*;
+use crate::coordinator::group::GroupConfig;
+use crate::coordinator::group::encoding::{decode, encode};
+use crate::coordinator::group::record::GroupRecord;
+use crate::coordinator::group::share::job::JobOutcome;
+use crate::coordinator::group::tests::Bench;
+use crate::types::random::next_mixed;
+use crate::types::{TopicId, TopicIdPartition};
+
+const TOPICS: [&str; 3] = ["t", "u", "v"];
+const MEMBERS: [&str; 3] = ["a", "b", "c"];
+
+struct Run {
+    world: World,
+    seed: u64,
+    random: u64,
+    /// The epoch that each member believes to have.
+    epochs: BTreeMap<&'static str, i32>,
+    /// The start offsets that members have reached, and that no operator has touched since.
+    progress: BTreeMap<TopicIdPartition, i64>,
+    /// Jobs that are done and not yet reported.
+    outcomes: Vec<JobOutcome>,
+}
+
+impl Run {
+    fn below(&mut self, bound: usize) -> usize {
+        (next_mixed(&mut self.random) % bound as u64) as usize
+    }
+
+    fn heartbeat(&mut self, member: &'static str, topics: Option<&[&str]>) {
+        let request = match (self.epochs.get(member), topics) {
+            (Some(&epoch), None) => beat(member, epoch),
+            (epoch, topics) => subscribe(member, *epoch.unwrap_or(&0), topics.unwrap_or(&TOPICS)),
+        };
+        let response = self.world.heartbeat(request);
+        match response.error_code {
+            0 => self.epochs.insert(member, response.member_epoch),
+            _ => self.epochs.remove(member),
+        };
+    }
+
+    /// The members make progress in all their partitions.
+    fn consume(&mut self) {
+        let members = self.world.group().map(|group| group.members.clone()).unwrap_or_default();
+        for one in members.values().flat_map(|member| member.assigned.iter()) {
+            if self.world.image.topic_by_id(one.topic_id).is_some() {
+                let state = self.world.states.get_mut(&one);
+                let (_, start) = state.unwrap_or_else(|| panic!("seed {}: no state", self.seed));
+                self.progress.insert(one, *start.insert(start.unwrap_or(0) + 1));
+            }
+        }
+    }
+
+    /// An operator's request that is parked may change `topic`, or all topics.
+    fn operate(&mut self, topic: &str) {
+        let id = self.world.image.topic(topic).map(|topic| topic.id);
+        let (request, touched): (_, Option<TopicId>) = match self.below(3) {
+            0 => (self.world.alter(&[(topic, 0, 0)]), id),
+            1 => (self.world.delete_offsets(&[topic]), id),
+            _ => (self.world.delete_group(), None),
+        };
+        if self.world.errors(request).is_none() {
+            self.progress.retain(|one, _| touched.is_some_and(|id| id != one.topic_id));
+        }
+    }
+
+    fn step(&mut self) {
+        let (member, topic) = (MEMBERS[self.below(3)], TOPICS[self.below(3)]);
+        let count = self.world.image.topic(topic).map_or(0, |topic| topic.partitions.len());
+        match self.below(20) {
+            0..=3 => self.heartbeat(member, None),
+            4 => self.heartbeat(member, Some(&[topic])),
+            5 => drop(self.world.says(beat(member, -1))),
+            6 => MEMBERS.iter().for_each(|member| drop(self.world.says(beat(member, -1)))),
+            7..=9 => self.operate(topic),
+            10 if count > 2 => {
+                let id = self.world.partition(topic, 0).topic_id;
+                self.progress.retain(|one, _| one.topic_id != id);
+                self.world.delete_topic(topic);
+            }
+            10 | 11 => self.world.topic(topic, count as i32 + 1),
+            12 => self.world.fail_over(),
+            13 => {
+                let seconds = [1, 1, 30][self.below(3)];
+                self.world.bench.pass(seconds * SECOND);
+            }
+            14..=16 => {
+                let successes = [0, 1, 2, usize::MAX, usize::MAX][self.below(5)];
+                let job = self.world.next_job();
+                self.outcomes.extend(job.map(|job| self.world.carry_out(job, successes)));
+            }
+            _ => self.report_all(),
+        }
+    }
+
+    fn report_all(&mut self) {
+        for outcome in std::mem::take(&mut self.outcomes) {
+            self.world.report(outcome);
+        }
+    }
+
+    fn check_progress(&self) {
+        for (one, start) in &self.progress {
+            let stored = self.world.states.get(one).and_then(|(_, start)| *start);
+            assert_eq!(stored, Some(*start), "seed {}: {one:?}", self.seed);
+        }
+    }
+
+    fn settle(&mut self) {
+        self.report_all();
+        for _ in 0..5 {
+            self.world.work();
+            self.world.bench.pass(SECOND);
+            MEMBERS.iter().for_each(|&member| self.heartbeat(member, Some(&TOPICS)));
+        }
+        let members = self.world.group().unwrap().members.values();
+        let read: BTreeSet<_> = members.flat_map(|member| member.assigned.iter()).collect();
+        let count: usize = self.world.image.topics.values().map(|it| it.partitions.len()).sum();
+        assert_eq!(read.len(), count, "seed {}", self.seed);
+        assert!(self.world.bench.parked.is_empty(), "seed {}", self.seed);
+    }
+}
+
+/// The last record of each key, through its bytes, without tombstones.
+fn compacted(log: &[GroupRecord]) -> Vec<GroupRecord> {
+    let mut keys = BTreeSet::new();
+    let mut last: Vec<_> =
+        log.iter().rev().map(encode).filter(|(key, _)| keys.insert(key.clone())).collect();
+    last.reverse();
+    last.retain(|(_, value)| value.is_some());
+    last.into_iter().map(|(key, value)| decode(key, value).unwrap().unwrap()).collect()
+}
+
+#[test]
+fn random_histories_keep_progress_and_replay_to_the_same_group() {
+    for seed in 0..60 {
+        let config = if seed % 2 == 0 { at_once() } else { GroupConfig::default() };
+        let world = World::with(config.clone(), &[("t", 2)]);
+        let (epochs, progress) = (BTreeMap::new(), BTreeMap::new());
+        let mut run = Run { world, seed, random: seed, epochs, progress, outcomes: Vec::new() };
+        for step in 0..200 {
+            run.step();
+            run.check_progress();
+            run.consume();
+            if step % 50 == 49 {
+                let bench = &run.world.bench;
+                let compacted = Bench::replaying(config.clone(), &compacted(&bench.log)).machine;
+                assert_eq!(durable(&bench.replayed()), durable(&bench.machine), "seed {seed}");
+                assert_eq!(durable(&compacted), durable(&bench.machine), "seed {seed}");
+            }
+        }
+        run.settle();
+        run.check_progress();
+    }
+}

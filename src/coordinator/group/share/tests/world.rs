@@ -1,0 +1,301 @@
+//! A machine with its topics, and a stand-in for the shell that carries out its jobs.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use crate::coordinator::group::GroupConfig;
+use crate::coordinator::group::command::{
+    Command, Effect, GroupRequest, GroupResponse, ShareCommand,
+};
+use crate::coordinator::group::share::job::{JobOutcome, StateJob};
+use crate::coordinator::group::share::state::{ShareGroup, Soft};
+use crate::coordinator::group::state::GroupMachine;
+use crate::coordinator::group::tests::Bench;
+use crate::coordinator::shard::RequestId;
+use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
+use crate::protocol::Str;
+use crate::protocol::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
+    AlterShareGroupOffsetsRequestTopic,
+};
+use crate::protocol::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
+};
+use crate::protocol::messages::share_group_heartbeat::{
+    ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+};
+use crate::types::share::StateEpoch;
+use crate::types::{
+    DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, PartitionId, TopicId,
+    TopicIdPartition, TopicName,
+};
+
+pub const GROUP: &str = "g";
+pub const SECOND: Duration = Duration::from_secs(1);
+
+pub(super) struct World {
+    pub bench: Bench,
+    pub image: Image,
+    /// The durable state: the epoch and the start offset of each partition.
+    pub states: BTreeMap<TopicIdPartition, (i32, Option<i64>)>,
+    /// The jobs that nobody has begun.
+    jobs: VecDeque<Arc<StateJob>>,
+}
+
+impl World {
+    pub fn new(topics: &[(&str, i32)]) -> Self {
+        Self::with(GroupConfig::default(), topics)
+    }
+
+    pub fn with(config: GroupConfig, topics: &[(&str, i32)]) -> Self {
+        let (bench, image) = (Bench::with(config), Image::default());
+        let mut world = Self { bench, image, states: BTreeMap::new(), jobs: VecDeque::new() };
+        topics.iter().for_each(|(name, count)| world.topic(name, *count));
+        world
+    }
+
+    /// Makes a topic with `count` partitions, or extends an existing one.
+    pub fn topic(&mut self, name: &str, count: i32) {
+        let known = self.image.topic(name).map(|topic| (topic.id, topic.partitions.len() as i32));
+        let mut records = Vec::new();
+        let (topic_id, from) = known.unwrap_or_else(|| {
+            let topic_id = TopicId(Uuid::from_u128(100 + u128::from(self.image.version())));
+            records.push(MetadataRecord::Topic { name: TopicName::new(name), topic_id });
+            (topic_id, 0)
+        });
+        records.extend((from..count).map(|partition| MetadataRecord::Partition {
+            topic_id,
+            partition: PartitionId(partition),
+            state: Arc::new(on_one_broker()),
+            cause: Cause::Created,
+        }));
+        self.change(&records);
+    }
+
+    pub fn delete_topic(&mut self, name: &str) {
+        let topic_id = self.image.topic(name).unwrap().id;
+        self.states.retain(|partition, _| partition.topic_id != topic_id);
+        self.change(&[MetadataRecord::TopicRemoved { topic_id }]);
+    }
+
+    pub fn change(&mut self, records: &[MetadataRecord]) {
+        self.image.apply_entry(records, Offset(0)).unwrap();
+        self.bench.run(Command::MetadataChanged(Arc::new(self.image.clone())));
+    }
+
+    /// Moves the coordinator. The old one's jobs are left in the queue.
+    pub fn fail_over(&mut self) {
+        self.bench.fail_over();
+        self.bench.run(Command::MetadataChanged(Arc::new(self.image.clone())));
+        self.bench.pass(Duration::ZERO);
+    }
+
+    pub fn partition(&self, topic: &str, index: i32) -> TopicIdPartition {
+        let topic_id = self.image.topic(topic).unwrap().id;
+        TopicIdPartition { topic_id, partition: PartitionId(index) }
+    }
+
+    /// The start offsets of a topic's partitions that have state; -1 for none.
+    pub fn start_offsets(&self, topic: &str) -> Vec<i64> {
+        let topic_id = self.partition(topic, 0).topic_id;
+        let states = self.states.iter().filter(|(one, _)| one.topic_id == topic_id);
+        states.map(|(_, (_, start))| start.unwrap_or(-1)).collect()
+    }
+
+    pub fn next_job(&mut self) -> Option<Arc<StateJob>> {
+        self.jobs.extend(self.bench.effects.drain(..).filter_map(|effect| match effect {
+            Effect::ChangeShareState(job) => Some(job),
+            Effect::Rebalanced(_) => None,
+        }));
+        self.jobs.pop_front()
+    }
+
+    /// Carries out all jobs, also those that follow from others.
+    pub fn work(&mut self) {
+        while let Some(job) = self.next_job() {
+            let outcome = self.carry_out(job, usize::MAX);
+            self.report(outcome);
+        }
+    }
+
+    /// Changes the states as the shell does. After `successes` changes, the rest fails.
+    pub fn carry_out(&mut self, job: Arc<StateJob>, mut successes: usize) -> JobOutcome {
+        let (mut failed, mut found_epoch) = (BTreeMap::new(), 0);
+        let deletions = job.delete.iter().map(|one| (*one, None));
+        let starts = job.initialize.iter().map(|(one, start)| (*one, Some(start.map(|it| it.0))));
+        for (one, start) in deletions.chain(starts) {
+            if successes == 0 || !self.bench.machine.awaits(&job) {
+                failed.insert(one, ErrorCode::CoordinatorNotAvailable);
+                continue;
+            }
+            successes -= 1;
+            let Some(start) = start else {
+                self.states.remove(&one);
+                continue;
+            };
+            let found = self.states.get(&one).map(|(epoch, _)| *epoch);
+            found_epoch = found_epoch.max(found.unwrap_or(0));
+            if job.resets && found.is_some_and(|epoch| epoch >= job.state_epoch.0) {
+                failed.insert(one, ErrorCode::FencedStateEpoch);
+            } else if job.resets || found.is_none() {
+                self.states.insert(one, (job.state_epoch.0, start));
+            }
+        }
+        JobOutcome { job, failed, found_epoch: StateEpoch(found_epoch) }
+    }
+
+    pub fn report(&mut self, outcome: JobOutcome) {
+        let ended = |request: GroupRequest<()>| ShareCommand::JobEnded(request.request_id, outcome);
+        let request = self.send((), ended);
+        assert_eq!(self.bench.response(request), Some(GroupResponse::JobNoted));
+    }
+
+    /// Carries out the next job, of which all but `successes` changes fail.
+    pub fn work_partly(&mut self, successes: usize) {
+        let job = self.next_job().expect("no job");
+        let outcome = self.carry_out(job, successes);
+        self.report(outcome);
+    }
+
+    fn send<R>(
+        &mut self,
+        body: R,
+        command: impl FnOnce(GroupRequest<R>) -> ShareCommand,
+    ) -> RequestId {
+        self.bench.ask("client", 1, body, |request| command(request).into())
+    }
+
+    pub fn heartbeat(&mut self, body: ShareGroupHeartbeatRequest) -> ShareGroupHeartbeatResponse {
+        let request = self.send(body, ShareCommand::Heartbeat);
+        match self.bench.response(request) {
+            Some(GroupResponse::ShareHeartbeat(response)) => response,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Returns the response as `epoch interval assignment`, such as `3 5000 t:0,1`, or the error's name.
+    pub fn says(&mut self, body: ShareGroupHeartbeatRequest) -> String {
+        let response = self.heartbeat(body);
+        if response.error_code != 0 {
+            return ErrorCode::from_code(response.error_code).unwrap().name().to_owned();
+        }
+        let mut words =
+            vec![response.member_epoch.to_string(), response.heartbeat_interval_ms.to_string()];
+        if let Some(assignment) = response.assignment {
+            words.extend(assignment.topic_partitions.is_empty().then(|| "nothing".to_owned()));
+            words.extend(assignment.topic_partitions.iter().map(|topic| {
+                let name = self.image.topic_name(TopicId(topic.topic_id)).unwrap();
+                let indexes: Vec<String> = topic.partitions.iter().map(i32::to_string).collect();
+                format!("{name}:{}", indexes.join(","))
+            }));
+        }
+        words.join(" ")
+    }
+
+    /// A member joins, gets its partitions, and leaves.
+    pub fn visit(&mut self, topics: &[&str]) {
+        self.says(join("a", topics));
+        self.work();
+        assert_eq!(self.says(beat("a", -1)), "-1 0");
+    }
+
+    pub fn alter(&mut self, offsets: &[(&str, i32, i64)]) -> RequestId {
+        let topics = offsets.iter().map(|&(topic, partition_index, start_offset)| {
+            let partition =
+                AlterShareGroupOffsetsRequestPartition { partition_index, start_offset };
+            AlterShareGroupOffsetsRequestTopic {
+                topic_name: topic.into(),
+                partitions: vec![partition],
+            }
+        });
+        let body =
+            AlterShareGroupOffsetsRequest { group_id: GROUP.into(), topics: topics.collect() };
+        self.send(body, ShareCommand::AlterOffsets)
+    }
+
+    pub fn delete_offsets(&mut self, topics: &[&str]) -> RequestId {
+        let topics = topics.iter();
+        let topics =
+            topics.map(|&it| DeleteShareGroupOffsetsRequestTopic { topic_name: it.into() });
+        let body =
+            DeleteShareGroupOffsetsRequest { group_id: GROUP.into(), topics: topics.collect() };
+        self.send(body, ShareCommand::DeleteOffsets)
+    }
+
+    pub fn delete_group(&mut self) -> RequestId {
+        self.send(Str::from(GROUP), ShareCommand::Delete)
+    }
+
+    /// The errors in the response to an operator: that of the whole, or else those of its parts.
+    pub fn errors(&mut self, request: RequestId) -> Option<Vec<ErrorCode>> {
+        let codes: Vec<i16> = match self.bench.response(request)? {
+            GroupResponse::ShareOffsetsAltered(it) if it.error_code != 0 => vec![it.error_code],
+            GroupResponse::ShareOffsetsDeleted(it) if it.error_code != 0 => vec![it.error_code],
+            GroupResponse::ShareOffsetsAltered(it) => {
+                let partitions = it.responses.iter().flat_map(|topic| &topic.partitions);
+                partitions.map(|one| one.error_code).collect()
+            }
+            GroupResponse::ShareOffsetsDeleted(it) => {
+                it.responses.iter().map(|topic| topic.error_code).collect()
+            }
+            GroupResponse::Deleted(results) => results.iter().map(|it| it.error_code).collect(),
+            other => panic!("{other:?}"),
+        };
+        Some(codes.into_iter().map(|code| ErrorCode::from_code(code).unwrap()).collect())
+    }
+
+    pub(super) fn group(&self) -> Option<&ShareGroup> {
+        self.bench.machine.groups.get(GROUP)?.as_share()
+    }
+}
+
+/// The durable state of the group.
+pub(super) fn durable(machine: &GroupMachine) -> Option<ShareGroup> {
+    let mut group = machine.groups.get(GROUP)?.as_share()?.clone();
+    group.soft = Soft::default();
+    for id in group.members.clone().keys() {
+        group.members.get_mut(id).unwrap().session = None;
+    }
+    Some(group)
+}
+
+/// The settings of a broker that gathers no changes.
+pub fn at_once() -> GroupConfig {
+    let mut config = GroupConfig::default();
+    config.share.assignment_interval = Duration::ZERO;
+    config
+}
+
+/// A heartbeat without changes.
+pub fn beat(member: &str, member_epoch: i32) -> ShareGroupHeartbeatRequest {
+    let (group_id, member_id) = (GROUP.into(), member.into());
+    ShareGroupHeartbeatRequest { group_id, member_id, member_epoch, ..Default::default() }
+}
+
+pub fn subscribe(member: &str, epoch: i32, topics: &[&str]) -> ShareGroupHeartbeatRequest {
+    let subscribed_topic_names = Some(topics.iter().map(|&name| Str::from(name)).collect());
+    ShareGroupHeartbeatRequest { subscribed_topic_names, ..beat(member, epoch) }
+}
+
+pub fn join(member: &str, topics: &[&str]) -> ShareGroupHeartbeatRequest {
+    subscribe(member, 0, topics)
+}
+
+fn on_one_broker() -> Partition {
+    Partition {
+        replicas: vec![NodeId(1)],
+        directories: vec![DirectoryId::ZERO],
+        isr: vec![NodeId(1)],
+        elr: Vec::new(),
+        last_known_elr: Vec::new(),
+        leader: Some(NodeId(1)),
+        leader_epoch: LeaderEpoch(0),
+        partition_epoch: PartitionEpoch(0),
+        recovery: LeaderRecoveryState::Recovered,
+        adding: Vec::new(),
+        removing: Vec::new(),
+    }
+}
