@@ -146,22 +146,23 @@ fn pages(
         if span.start >= span.end {
             return Ok(None);
         }
-        let (records, next) = page(cluster, options, &topic_partition, &span).await?;
+        let (records, next) = page(cluster, options, &topic_partition, &span, PAGE).await?;
         Ok(Some((records, (topic_partition, next..span.end))))
     })
 }
 
 /// Returns the next records of `span`, and the offset after them. Retention may have deleted its
 /// beginning in the meantime, and a new leader may not know at once that it may return them.
-async fn page(
+pub(super) async fn page(
     cluster: &Cluster,
     options: &ConsumerOptions,
     topic_partition: &TopicPartition,
     span: &Range<Offset>,
+    size: PageSize,
 ) -> Result<(Vec<ConsumedRecord>, Offset), ClientFailure> {
     let begun = cluster.clock().monotonic();
     loop {
-        match cluster.read_records(topic_partition, span.clone(), PAGE, options).await {
+        match cluster.read_records(topic_partition, span.clone(), size, options).await {
             Ok(read) if read.next_offset > span.start => {
                 return Ok((read.records, read.next_offset));
             }

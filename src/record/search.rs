@@ -169,6 +169,12 @@ impl Search {
         Ok(found)
     }
 
+    /// True if the search finds this record.
+    pub fn matches(&self, record: &Record) -> bool {
+        let decoded = self.decode.as_ref().and_then(|decode| decode(record));
+        self.is_meant(decoded.as_ref().unwrap_or(record))
+    }
+
     fn is_meant(&self, record: &Record) -> bool {
         if self.from.is_some_and(|from| record.timestamp < from) {
             return false;

@@ -27,6 +27,7 @@ use crate::types::{Offset, watch};
 
 pub(crate) use contract::Contracts;
 pub(crate) use decider::Decider;
+pub(crate) use searching::search_decoded_by;
 
 /// The longest wait until this node has read what the leader has written.
 const PATIENCE: Duration = Duration::from_secs(10);

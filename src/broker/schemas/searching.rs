@@ -14,12 +14,16 @@ use crate::schema::registry::Registry;
 impl Schemas {
     /// Has a search also find records whose keys or values match once they are decoded.
     pub fn search_decoded(&self, search: Search) -> Search {
-        let registry = self.view();
-        // Without schemas the search stays as fast as it is.
-        match *registry == Registry::default() {
-            true => search,
-            false => search.decoding(decode(registry)),
-        }
+        search_decoded_by(search, self.view())
+    }
+}
+
+/// Like [`Schemas::search_decoded`], for a tool that has read the registry itself.
+pub fn search_decoded_by(search: Search, registry: Arc<Registry>) -> Search {
+    // Without schemas the search stays as fast as it is.
+    match *registry == Registry::default() {
+        true => search,
+        false => search.decoding(decode(registry)),
     }
 }
 

@@ -1,0 +1,147 @@
+//! `dlq list` and `dlq show`.
+
+use std::io::Write;
+use std::process::ExitCode;
+
+use anyhow::Context;
+use clap::{Args, ValueEnum};
+
+use crate::cli::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
+use crate::cli::dlq::text::{self, brief, labelled};
+use crate::cli::table::Table;
+use crate::client::dead_letters::letter::{Letter, LetterId, Origin};
+use crate::client::dead_letters::scan::Extent;
+use crate::types::TimestampMs;
+use crate::types::text::printable;
+
+const COLUMNS: [(&str, usize); 7] = [
+    ("LETTER", 8),
+    ("DIED-UTC", 19),
+    ("SOURCE", 12),
+    ("DELIVERIES", 10),
+    ("STATE", 8),
+    ("KEY", 10),
+    ("VALUE", 0),
+];
+
+/// List letters that were not sent back: partition by partition, the oldest first
+#[derive(Debug, Clone, Args)]
+pub(super) struct ListArgs {
+    #[command(flatten)]
+    filter: FilterArgs,
+    /// Begin at this letter
+    #[arg(long, value_name = "PARTITION:OFFSET")]
+    from: Option<LetterId>,
+    /// The most letters to list
+    #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    limit: u32,
+}
+
+/// Show one letter: why it died, and its record
+#[derive(Debug, Clone, Args)]
+pub(super) struct ShowArgs {
+    /// The letter, as 'list' names it
+    #[arg(long, value_name = "PARTITION:OFFSET")]
+    letter: LetterId,
+    /// Print only these bytes, unchanged, e.g. to edit them for 'redrive --value-file'
+    #[arg(long, value_name = "PART")]
+    raw: Option<RawPart>,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum RawPart {
+    Key,
+    Value,
+}
+
+pub(super) async fn list(letters: &Letters, args: &ListArgs) -> anyhow::Result<ExitCode> {
+    let mut scan = letters.scan(Extent::From(args.from.unwrap_or_default()), &args.filter).await?;
+    let (mut table, mut count) = (Table::new(&COLUMNS), 0);
+    while count < args.limit && scan.position().is_some() {
+        if let Some(letter) = scan.step().await? {
+            table.row(row(&letter));
+            count += 1;
+        }
+    }
+    warn_of_unsearched(&scan);
+    let mut out = std::io::stdout().lock();
+    match count {
+        0 => writeln!(out, "No dead letters.")?,
+        _ => write!(out, "{table}")?,
+    }
+    if let Some(next) = scan.position() {
+        eprintln!("There may be more: go on with --from {next}");
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn row(letter: &Letter) -> Vec<String> {
+    let origin = letter.origin.as_ref();
+    let (key, value) = match &letter.content {
+        Ok(content) => (brief(content.key.as_ref(), 24), brief(content.value.as_ref(), 60)),
+        Err(obstacle) => ("-".to_owned(), format!("({})", printable(&obstacle.to_string()))),
+    };
+    vec![
+        letter.id.to_string(),
+        time(letter.written_at),
+        origin.map_or("-".to_owned(), |it| format!("{}:{}", it.source, it.offset)),
+        origin.and_then(|it| it.delivery_count).map_or("-".to_owned(), |it| it.to_string()),
+        state(letter).to_owned(),
+        key,
+        value,
+    ]
+}
+
+fn state(letter: &Letter) -> &'static str {
+    match (letter.is_redriven, &letter.origin) {
+        (true, _) => "redriven",
+        (false, Some(_)) => "dead",
+        (false, None) => "foreign",
+    }
+}
+
+/// To the second.
+fn time(at: TimestampMs) -> String {
+    let time_of_day = at.time_of_day();
+    format!("{} {}", at.date(), time_of_day.split('.').next().unwrap_or_default())
+}
+
+pub(super) async fn show(letters: &Letters, args: &ShowArgs) -> anyhow::Result<ExitCode> {
+    let scan = letters.scan(Extent::One(args.letter), &FilterArgs::default()).await?;
+    let letter = scan.only(args.letter).await?;
+    let mut out = std::io::stdout().lock();
+    match args.raw {
+        None => write!(out, "{}", details(&letter))?,
+        Some(part) => {
+            let content = letter.content.with_context(|| format!("letter {}", letter.id))?;
+            let bytes = match part {
+                RawPart::Key => content.key.context("its key is null")?,
+                RawPart::Value => content.value.context("its value is null")?,
+            };
+            out.write_all(&bytes)?;
+        }
+    }
+    out.flush()?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn details(letter: &Letter) -> String {
+    let mut facts = vec![
+        ("Letter", format!("{} ({})", letter.id, state(letter))),
+        ("Died", format!("{} UTC", time(letter.written_at))),
+    ];
+    if let Some(Origin { source, offset, group, delivery_count, reason }) = &letter.origin {
+        facts.push(("Source", format!("{source}, offset {offset}")));
+        facts.push(("Group", group.clone()));
+        facts.extend(delivery_count.map(|count| ("Deliveries", count.to_string())));
+        facts.extend(reason.clone().map(|reason| ("Reason", reason)));
+    }
+    let record = match &letter.content {
+        Ok(_) if letter.is_copy => "as the letter has it".to_owned(),
+        Ok(_) => "read from its source; the letter has only headers".to_owned(),
+        Err(obstacle) => obstacle.to_string(),
+    };
+    facts.push(("Record", record));
+    let facts = facts.iter().map(|(label, fact)| labelled(label, &printable(fact)));
+    facts.chain(letter.content.iter().map(text::content)).collect()
+}

@@ -1,0 +1,153 @@
+//! The flags that choose letters, and the scan for them.
+
+use std::sync::Arc;
+
+use anyhow::{Context, bail};
+use clap::{Args, ValueEnum};
+
+use crate::broker::schemas::search_decoded_by;
+use crate::client::Cluster;
+use crate::client::dead_letters::scan::{Extent, Scan, Selection};
+use crate::client::options::ConsumerOptions;
+use crate::record::{Search, SearchIn, SearchQuery};
+use crate::types::{TimestampMs, TopicName};
+
+/// Whose letters are meant.
+#[derive(Debug, Clone, Args)]
+pub(super) struct QueueArgs {
+    /// The share group whose letters are meant
+    #[arg(long, global = true)]
+    group: Option<String>,
+    /// The dead-letter topic (default: the group's). Without --group, the letters of all its groups
+    #[arg(long, global = true)]
+    topic: Option<String>,
+}
+
+impl QueueArgs {
+    pub fn check(&self) -> anyhow::Result<()> {
+        if self.group.is_none() && self.topic.is_none() {
+            bail!(
+                "say whose letters: a share group with --group, or a dead-letter topic with --topic"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Which of them.
+#[derive(Debug, Clone, Default, Args)]
+pub(super) struct FilterArgs {
+    /// Only letters whose record has this text. The originals of letters are searched too
+    #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    search: Option<String>,
+    /// The part of the record to search (default: all)
+    #[arg(long = "in", value_name = "PART", requires = "search", conflicts_with = "json_path")]
+    part: Option<SearchedPart>,
+    /// Only JSON values that have this path, such as customer.name; --search looks there
+    #[arg(long, value_name = "PATH")]
+    json_path: Option<String>,
+    /// Do not ignore case
+    #[arg(long, requires = "search")]
+    match_case: bool,
+    /// Only letters that came from this topic
+    #[arg(long, value_name = "TOPIC")]
+    source: Option<String>,
+    /// Only letters of the last MINUTES
+    #[arg(long, value_name = "MINUTES")]
+    last_minutes: Option<u32>,
+    /// Also letters that were sent back before
+    #[arg(long)]
+    include_redriven: bool,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum SearchedPart {
+    Key,
+    Value,
+    Header,
+}
+
+impl FilterArgs {
+    fn query(&self) -> Option<SearchQuery> {
+        (self.search.is_some() || self.json_path.is_some()).then(|| SearchQuery {
+            text: self.search.clone().unwrap_or_default(),
+            ignores_case: !self.match_case,
+            place: match self.part {
+                None => SearchIn::Any,
+                Some(SearchedPart::Key) => SearchIn::Key,
+                Some(SearchedPart::Value) => SearchIn::Value,
+                Some(SearchedPart::Header) => SearchIn::Headers,
+            },
+            json_path: self.json_path.clone(),
+            from: None,
+        })
+    }
+}
+
+/// The letters of a group, or of a topic.
+pub(super) struct Letters {
+    cluster: Arc<Cluster>,
+    reading: ConsumerOptions,
+    topic: TopicName,
+    group: Option<String>,
+}
+
+impl Letters {
+    /// Finds the group's dead-letter topic, unless one is named.
+    pub async fn find(
+        cluster: Arc<Cluster>,
+        reading: ConsumerOptions,
+        QueueArgs { group, topic }: QueueArgs,
+    ) -> anyhow::Result<Letters> {
+        let id = group.as_deref().unwrap_or_default();
+        let topic = match topic {
+            Some(topic) => TopicName::new(&topic),
+            None => match cluster.dead_letter_topic(id).await? {
+                Some(found) => found.topic,
+                None => bail!(
+                    "group '{id}' has no dead-letter topic; name one with 'ottla configs --alter \
+                     --group {id} --add-config errors.deadletterqueue.topic.name=dlq.NAME'"
+                ),
+            },
+        };
+        Ok(Letters { cluster, reading, topic, group })
+    }
+
+    /// Begins a scan, and warns of the partitions that it leaves out.
+    pub async fn scan(&self, extent: Extent, filter: &FilterArgs) -> anyhow::Result<Scan> {
+        let now = self.cluster.clock().wall();
+        let selection = Selection {
+            topic: self.topic.clone(),
+            extent,
+            group: self.group.clone(),
+            source: filter.source.as_deref().map(TopicName::new),
+            since: filter.last_minutes.map(|it| TimestampMs(now.0 - i64::from(it) * 60_000)),
+            search: self.search(filter).await?,
+            with_redriven: filter.include_redriven,
+        };
+        let scan = Scan::begin(&self.cluster, &self.reading, selection, None).await?;
+        for partition in scan.unreadable() {
+            eprintln!("WARN {}-{partition} has no leader: its letters are left out", self.topic);
+        }
+        Ok(scan)
+    }
+
+    async fn search(&self, filter: &FilterArgs) -> anyhow::Result<Option<Search>> {
+        let Some(query) = filter.query() else { return Ok(None) };
+        let search = Search::new(&query)?;
+        let registry = self.cluster.schemas(&self.reading).await;
+        let registry =
+            registry.context("cannot read the schemas, by which records are searched")?;
+        Ok(Some(search_decoded_by(search, Arc::new(registry))))
+    }
+}
+
+/// Warns of letters that a search could not look into.
+pub(super) fn warn_of_unsearched(scan: &Scan) {
+    if scan.unsearched() > 0 {
+        eprintln!(
+            "WARN letters that were not searched, because their originals cannot be read: {}",
+            scan.unsearched()
+        );
+    }
+}

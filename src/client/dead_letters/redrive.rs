@@ -1,0 +1,300 @@
+//! Sends the letters of a scan back to their source partitions, at a limited rate.
+//!
+//! It works in rounds: letters are sent, and those that their source has acknowledged are then noted in
+//! the ledger. So no letter is lost. If the process dies, the letters of one round may be sent twice.
+
+use std::collections::BTreeSet;
+use std::num::NonZeroU32;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use crate::client::dead_letters::ledger::Ledger;
+use crate::client::dead_letters::letter::{Content, Edit, Letter, LetterId, Obstacle};
+use crate::client::dead_letters::scan::{Extent, Scan};
+use crate::client::dead_letters::sources::Checked;
+use crate::client::error::ClientFailure;
+use crate::client::options::{Acks, ProducerOptions};
+use crate::client::producer::{Delivery, Producer, ProducerRecord};
+use crate::security::acl::Operation;
+use crate::types::{Monotonic, TopicPartition};
+
+/// The letters per second, unless the user says otherwise.
+pub const DEFAULT_RATE: NonZeroU32 = NonZeroU32::new(100).unwrap();
+/// The most times that one record is sent back, unless the user says otherwise.
+pub const DEFAULT_MAX_REDRIVES: NonZeroU32 = NonZeroU32::new(3).unwrap();
+/// A round ends at the first of these.
+const ROUND_TIME: Duration = Duration::from_secs(1);
+const ROUND_LETTERS: usize = 2_000;
+const ROUND_BYTES: usize = 1 << 20;
+/// The largest record. Its topic has taken it before, so this client does not refuse it.
+const MAX_RECORD_BYTES: usize = 128 << 20;
+/// Timers are coarse, so a sender may catch up on this much time.
+const SLACK: Duration = Duration::from_millis(20);
+
+/// How letters are sent back.
+#[derive(Debug, Clone)]
+pub struct Redrive {
+    pub edit: Edit,
+    /// The most letters per second.
+    pub rate: NonZeroU32,
+    /// A record that was sent back so often is skipped.
+    pub max_redrives: NonZeroU32,
+    /// False for a dry run, which writes nothing and does not wait.
+    pub executes: bool,
+}
+
+/// The progress of a redrive.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// The letters that their sources have acknowledged; in a dry run, those that would be sent.
+    pub sent: u64,
+    pub skipped: u64,
+    /// The offsets of the dead-letter topic that are left.
+    pub left_offsets: i64,
+}
+
+/// Whoever watches a redrive.
+pub trait Watcher: Send {
+    /// A letter goes to `source` with this content, or would in a dry run.
+    fn sending(&mut self, _id: LetterId, _source: &TopicPartition, _content: &Content) {}
+
+    fn skipped(&mut self, id: LetterId, obstacle: &Obstacle);
+
+    /// Called after each step. Returns false to stop; the round is then finished.
+    fn goes_on(&mut self, progress: Progress) -> bool;
+}
+
+impl Redrive {
+    /// Runs until the end of `scan`, or until `watcher` stops it. Letters that were sent back before are
+    /// sent again only if the selection includes them. Dropping the future may leave a round unnoted.
+    pub async fn run(
+        &self,
+        scan: &mut Scan,
+        writing: &ProducerOptions,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Progress, ClientFailure> {
+        let sender = Sender::new(scan, writing);
+        let mut run = Run { redrive: self, scan, watcher, sender, progress: Progress::default() };
+        let ended = run.send_all().await;
+        // Also after a failure: what has arrived must not be sent again.
+        let finished = run.finish_round().await;
+        run.report();
+        let Progress { sent, skipped, .. } = run.progress;
+        ended.and(finished)?;
+        match run.scan.selection.extent {
+            Extent::One(id) if sent + skipped == 0 && run.scan.position().is_none() => {
+                Err(run.scan.selection.missing(id))
+            }
+            _ => Ok(run.progress),
+        }
+    }
+}
+
+struct Run<'a> {
+    redrive: &'a Redrive,
+    scan: &'a mut Scan,
+    watcher: &'a mut dyn Watcher,
+    sender: Sender,
+    progress: Progress,
+}
+
+impl Run<'_> {
+    async fn send_all(&mut self) -> Result<(), ClientFailure> {
+        while self.scan.position().is_some() && self.report() {
+            if let Some(letter) = self.scan.step().await? {
+                match self.outgoing(&letter).await? {
+                    Ok((source, content)) => self.send(letter.id, source, content).await?,
+                    Err(obstacle) => self.skip(letter.id, &obstacle),
+                }
+            }
+            if self.sender.round.is_over(self.now()) {
+                self.finish_round().await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn now(&self) -> Monotonic {
+        self.scan.cluster.clock().monotonic()
+    }
+
+    fn report(&mut self) -> bool {
+        self.progress.left_offsets = self.scan.left_offsets();
+        self.watcher.goes_on(self.progress)
+    }
+
+    fn skip(&mut self, id: LetterId, obstacle: &Obstacle) {
+        self.progress.skipped += 1;
+        self.watcher.skipped(id, obstacle);
+    }
+
+    async fn outgoing(&mut self, letter: &Letter) -> Checked<(TopicPartition, Content)> {
+        let Some(origin) = &letter.origin else { return Ok(Err(Obstacle::NoOrigin)) };
+        if letter.is_redriven && !self.scan.selection.with_redriven {
+            return Ok(Err(Obstacle::Redriven));
+        }
+        let checked = self.scan.sources.check(&origin.source, Operation::Write).await?;
+        let Redrive { edit, max_redrives, .. } = self.redrive;
+        let content = checked.and_then(|_| letter.outgoing(edit, max_redrives.get()));
+        Ok(content.map(|content| (origin.source.clone(), content)))
+    }
+
+    async fn send(
+        &mut self,
+        id: LetterId,
+        source: TopicPartition,
+        content: Content,
+    ) -> Result<(), ClientFailure> {
+        self.watcher.sending(id, &source, &content);
+        if !self.redrive.executes {
+            self.progress.sent += 1;
+            return Ok(());
+        }
+        if !self.sender.can_note {
+            self.scan.ledger.create().await?;
+            self.note(vec![Ledger::probe()]).await?;
+            self.sender.can_note = true;
+        }
+        let now = self.now();
+        let wait = self.sender.pace.wait(now, self.redrive.rate);
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        let token = self.sender.round.add(id, content.size_bytes(), now);
+        let Content { key, value, headers } = content;
+        // It gets the time of now: with its old one, retention might delete it before it is delivered.
+        let partition = Some(source.partition);
+        let record = ProducerRecord { partition, timestamp: None, key, value, headers, token };
+        self.sender.producer.send(&source.topic, record).await
+    }
+
+    /// Waits for the letters of this round, and notes those that have arrived.
+    async fn finish_round(&mut self) -> Result<(), ClientFailure> {
+        let letters = std::mem::take(&mut self.sender.round).letters;
+        let (mut sent, mut lost) = (BTreeSet::new(), None);
+        for Delivery { tokens, outcome, .. } in self.sender.flush().await {
+            let ids = tokens.into_iter().filter_map(|it| letters.get(it as usize).copied());
+            match outcome {
+                Ok(_) => sent.extend(ids),
+                // One letter that is never taken must not hold up those behind it.
+                Err(failure) if failure.code().is_some() && !failure.is_retriable() => {
+                    let obstacle = Obstacle::Refused(failure.to_string());
+                    ids.for_each(|id| self.skip(id, &obstacle));
+                }
+                Err(failure) => lost = Some(failure),
+            }
+        }
+        self.progress.sent += sent.len() as u64;
+        let notes = self.scan.ledger.notes(&sent).await?;
+        self.note(notes).await?;
+        lost.map_or(Ok(()), Err)
+    }
+
+    async fn note(&mut self, notes: Vec<ProducerRecord>) -> Result<(), ClientFailure> {
+        let ledger = &self.scan.ledger;
+        for note in notes {
+            let sent = self.sender.producer.send(ledger.topic(), note).await;
+            sent.map_err(|failure| ledger.explain(failure))?;
+        }
+        for delivery in self.sender.flush().await {
+            delivery.outcome.map_err(|failure| ledger.explain(failure))?;
+        }
+        Ok(())
+    }
+}
+
+struct Sender {
+    producer: Producer,
+    deliveries: Arc<Mutex<Vec<Delivery>>>,
+    round: Round,
+    pace: Pace,
+    /// True once the ledger has taken a record. No letter is sent before.
+    can_note: bool,
+}
+
+impl Sender {
+    fn new(scan: &Scan, writing: &ProducerOptions) -> Sender {
+        let options = ProducerOptions {
+            // A letter that is noted is not offered again.
+            acks: Acks::All,
+            max_request_size_bytes: MAX_RECORD_BYTES,
+            buffer_memory_bytes: MAX_RECORD_BYTES,
+            ..writing.clone()
+        };
+        let deliveries: Arc<Mutex<Vec<Delivery>>> = Arc::default();
+        let shared = Arc::clone(&deliveries);
+        let sink = Box::new(move |delivery| shared.lock().push(delivery));
+        let producer = Producer::new(Arc::clone(&scan.cluster), options, sink);
+        let (round, pace) = (Round::default(), Pace::default());
+        Sender { producer, deliveries, round, pace, can_note: false }
+    }
+
+    async fn flush(&self) -> Vec<Delivery> {
+        self.producer.flush().await;
+        std::mem::take(&mut *self.deliveries.lock())
+    }
+}
+
+/// The letters that are sent but not noted.
+#[derive(Debug, Default)]
+struct Round {
+    letters: Vec<LetterId>,
+    size_bytes: usize,
+    begun: Option<Monotonic>,
+}
+
+impl Round {
+    /// Returns the letter's token.
+    fn add(&mut self, id: LetterId, size_bytes: usize, now: Monotonic) -> u64 {
+        self.begun.get_or_insert(now);
+        self.size_bytes += size_bytes;
+        self.letters.push(id);
+        self.letters.len() as u64 - 1
+    }
+
+    fn is_over(&self, now: Monotonic) -> bool {
+        self.letters.len() >= ROUND_LETTERS
+            || self.size_bytes >= ROUND_BYTES
+            || self.begun.is_some_and(|begun| now.since(begun) >= ROUND_TIME)
+    }
+}
+
+/// Spaces letters evenly. Time in which none was sent is not made up for by a burst.
+#[derive(Debug, Default)]
+struct Pace {
+    due: Option<Monotonic>,
+}
+
+impl Pace {
+    /// Returns the time to wait before the next letter.
+    fn wait(&mut self, now: Monotonic, rate: NonZeroU32) -> Duration {
+        let due = self.due.map_or(now, |due| due.max(Monotonic(now.0.saturating_sub(SLACK))));
+        self.due = Some(due.plus(Duration::from_secs(1) / rate.get()));
+        due.0.saturating_sub(now.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn letters_are_spaced_evenly_and_a_pause_is_followed_by_no_burst() {
+        let mut pace = Pace::default();
+        for (now_ms, wait_ms) in [
+            (1_000, 0),
+            (1_000, 10),
+            (1_011, 9),
+            // Only the slack is made up for.
+            (9_000, 0),
+            (9_000, 0),
+            (9_000, 0),
+            (9_000, 10),
+        ] {
+            let wait = pace.wait(Monotonic(Duration::from_millis(now_ms)), DEFAULT_RATE);
+            assert_eq!(wait.as_millis(), wait_ms, "at {now_ms} ms");
+        }
+    }
+}

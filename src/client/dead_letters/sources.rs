@@ -1,0 +1,247 @@
+//! The partitions that letters came from, and the originals of letters that have only headers.
+//!
+//! Whoever may write to a dead-letter topic can name any source. So each one is checked before it is
+//! read or written.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use crate::client::cluster::Cluster;
+use crate::client::consumed::ConsumedRecord;
+use crate::client::dead_letters::letter::{Content, LEDGER_SUFFIX, Letter, Obstacle, Origin};
+use crate::client::error::ClientFailure;
+use crate::client::log_offsets::LogPoint;
+use crate::client::options::ConsumerOptions;
+use crate::protocol::messages::metadata::{
+    MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
+};
+use crate::protocol::own::{GROUP_HISTORY, SCHEMAS};
+use crate::security::acl::Operation;
+use crate::types::{ErrorCode, Offset, TimestampMs, TopicName, TopicPartition};
+
+/// The most sources that are remembered.
+const MAX_SOURCES: usize = 4_096;
+/// The originals of the next letters are read along, if they are within so many offsets and bytes.
+const NEAR_OFFSETS: i64 = 2_000;
+const NEAR_BYTES: usize = 512 << 10;
+/// The most bytes of originals that wait for their letters.
+const AHEAD_BYTES: usize = 1 << 20;
+/// By default brokers take no record that is dated further ahead (`message.timestamp.after.max.ms`).
+const MAX_AHEAD_MS: i64 = 3_600_000;
+
+/// Tells whether the user may read or write a topic. It is for a client that has more rights than its
+/// user; otherwise the brokers refuse.
+pub type Permit = Arc<dyn Fn(Operation, &str) -> bool + Send + Sync>;
+
+/// The result for one letter, unless the cluster failed.
+pub(super) type Checked<T> = Result<Result<T, Obstacle>, ClientFailure>;
+
+pub(super) struct Sources {
+    cluster: Arc<Cluster>,
+    options: ConsumerOptions,
+    letters: TopicName,
+    permit: Option<Permit>,
+    /// For each source that can be used, an offset before which everything is deleted.
+    known: BTreeMap<TopicPartition, Result<Offset, Obstacle>>,
+    ahead: BTreeMap<(TopicPartition, Offset), (TimestampMs, Content)>,
+    ahead_bytes: usize,
+}
+
+impl Sources {
+    /// The sources of the letters in the topic `letters`.
+    pub fn new(
+        cluster: Arc<Cluster>,
+        options: ConsumerOptions,
+        letters: TopicName,
+        permit: Option<Permit>,
+    ) -> Sources {
+        let (known, ahead) = (BTreeMap::new(), BTreeMap::new());
+        Sources { cluster, options, letters, permit, known, ahead, ahead_bytes: 0 }
+    }
+
+    /// Checks that a source can be read or written. Returns an offset before which it has nothing.
+    pub async fn check(
+        &mut self,
+        source: &TopicPartition,
+        operation: Operation,
+    ) -> Checked<Offset> {
+        if self.permit.as_ref().is_some_and(|permit| !permit(operation, &source.topic)) {
+            return Ok(Err(forbidden(source, operation)));
+        }
+        if let Some(known) = self.known.get(source) {
+            return Ok(known.clone());
+        }
+        let found = match describe(&self.cluster, &source.topic).await {
+            Err(failure) if failure.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                Err(forbidden(source, operation))
+            }
+            described => judge(source, &self.letters, described?.as_ref()),
+        };
+        if found.is_ok() {
+            // The client may know a deleted topic of this name.
+            self.cluster.refresh(Some(std::slice::from_ref(&source.topic)), false).await?;
+        }
+        if self.known.len() >= MAX_SOURCES {
+            self.known.clear();
+        }
+        let found = found.map(|()| Offset::ZERO);
+        self.known.insert(source.clone(), found.clone());
+        Ok(found)
+    }
+
+    /// Returns the original of a letter that was written at `written_at`. `next` are the letters after it.
+    pub async fn original(
+        &mut self,
+        origin: &Origin,
+        written_at: TimestampMs,
+        next: &VecDeque<Letter>,
+    ) -> Checked<Content> {
+        let Origin { source, offset, .. } = origin;
+        let start = match self.check(source, Operation::Read).await? {
+            Ok(start) => start,
+            Err(obstacle) => return Ok(Err(obstacle)),
+        };
+        let key = (source.clone(), *offset);
+        if *offset >= start && !self.ahead.contains_key(&key) {
+            match self.read(origin, next).await {
+                Err(failure) if failure.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                    self.learn_start(source).await?;
+                }
+                Err(failure) if failure.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                    return Ok(Err(forbidden(source, Operation::Read)));
+                }
+                read => read?,
+            }
+        }
+        let Some((timestamp, content)) = self.ahead.remove(&key) else {
+            return Ok(Err(Obstacle::Gone(key.0, key.1)));
+        };
+        self.ahead_bytes -= content.size_bytes();
+        Ok(match timestamp.0.saturating_sub(written_at.0) > MAX_AHEAD_MS {
+            true => Err(Obstacle::Replaced(key.0, key.1)),
+            false => Ok(content),
+        })
+    }
+
+    /// Reads an original, and those of the next letters that lie near it: records often die in runs.
+    async fn read(
+        &mut self,
+        origin: &Origin,
+        next: &VecDeque<Letter>,
+    ) -> Result<(), ClientFailure> {
+        let Origin { source, offset: first, .. } = origin;
+        let wanted = near(origin, next);
+        let span = *first..wanted.last().unwrap_or(first).plus(1);
+        let (ahead, ahead_bytes, mut read_bytes) = (&mut self.ahead, &mut self.ahead_bytes, 0);
+        let keep = |record: ConsumedRecord| {
+            let key = (source.clone(), record.offset);
+            if wanted.contains(&record.offset) && !ahead.contains_key(&key) {
+                *ahead_bytes += record.size_bytes();
+                ahead.insert(key, (record.timestamp, Content::of(&record)));
+            }
+            read_bytes += record.size_bytes();
+            match read_bytes >= NEAR_BYTES || *ahead_bytes >= AHEAD_BYTES {
+                true => ControlFlow::Break(record.offset),
+                false => ControlFlow::Continue(()),
+            }
+        };
+        self.cluster.visit_records(source, span, &self.options, keep).await.map(|_| ())
+    }
+
+    /// Asks where a source begins, so that the letters before that cost no request each.
+    async fn learn_start(&mut self, source: &TopicPartition) -> Result<(), ClientFailure> {
+        let partitions = BTreeSet::from([source.clone()]);
+        let starts = self.cluster.log_offsets(&partitions, LogPoint::Start, false).await?;
+        self.known.extend(starts.into_iter().map(|(source, start)| (source, Ok(start))));
+        Ok(())
+    }
+}
+
+/// The offset of `origin`, and those of the originals that `next` needs shortly behind it.
+fn near(origin: &Origin, next: &VecDeque<Letter>) -> BTreeSet<Offset> {
+    let origins = next.iter().filter(|it| !it.is_copy).filter_map(|it| it.origin.as_ref());
+    let offsets = origins.filter(|it| it.source == origin.source).map(|it| it.offset);
+    let span = origin.offset..origin.offset.plus(NEAR_OFFSETS);
+    offsets.filter(|offset| span.contains(offset)).chain([origin.offset]).collect()
+}
+
+fn forbidden(source: &TopicPartition, operation: Operation) -> Obstacle {
+    Obstacle::Forbidden { right: operation.title(), topic: source.topic.clone() }
+}
+
+/// Decides whether letters in the topic `letters` may have this source. `topic` describes it.
+fn judge(
+    source: &TopicPartition,
+    letters: &TopicName,
+    topic: Option<&MetadataResponseTopic>,
+) -> Result<(), Obstacle> {
+    if source.topic == *letters {
+        return Err(Obstacle::OwnSource);
+    }
+    let is_own = [SCHEMAS, GROUP_HISTORY].contains(&source.topic.as_str())
+        || source.topic.ends_with(LEDGER_SUFFIX);
+    if is_own || topic.is_some_and(|topic| topic.is_internal) {
+        return Err(Obstacle::Internal(source.topic.clone()));
+    }
+    let mut partitions = topic.into_iter().flat_map(|topic| &topic.partitions);
+    match partitions.find(|it| it.partition_index == source.partition.0) {
+        None => Err(Obstacle::NoSource(source.clone())),
+        Some(partition) if partition.leader_id < 0 => Err(Obstacle::Leaderless(source.clone())),
+        Some(_) => Ok(()),
+    }
+}
+
+/// Describes a topic, if it exists. Unlike [`Cluster::topic`] this does not wait for a missing one, and
+/// the client does not remember its name.
+pub(super) async fn describe(
+    cluster: &Cluster,
+    topic: &TopicName,
+) -> Result<Option<MetadataResponseTopic>, ClientFailure> {
+    let named = MetadataRequestTopic { name: Some(topic.as_str().into()), ..Default::default() };
+    let request = MetadataRequest {
+        topics: Some(vec![named]),
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
+    let what = format!("metadata of topic {topic}");
+    let described = cluster.call_any(&request, &what, |response| {
+        let Some(topic) = response.topics.into_iter().next() else { return Ok(None) };
+        match ErrorCode::from_code(topic.error_code) {
+            Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException) => Ok(None),
+            _ => ClientFailure::check(topic.error_code, None).map(|()| Some(topic)),
+        }
+    });
+    described.await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::messages::metadata::MetadataResponsePartition;
+
+    #[test]
+    fn source_must_be_a_led_partition_of_another_ordinary_topic() {
+        let topic = |is_internal, leader_id| MetadataResponseTopic {
+            is_internal,
+            partitions: vec![MetadataResponsePartition { leader_id, ..Default::default() }],
+            ..Default::default()
+        };
+        for (name, partition, topic, expected) in [
+            ("orders", 0, Some(topic(false, 1)), ""),
+            ("orders", 1, Some(topic(false, 1)), "orders-1 does not exist"),
+            ("orders", 0, None, "orders-0 does not exist"),
+            ("orders", 0, Some(topic(false, -1)), "has no leader"),
+            ("dlq.orders", 0, Some(topic(false, 1)), "in a loop"),
+            ("dlq.orders.ottla-redriven", 0, Some(topic(false, 1)), "internal"),
+            ("_schemas", 0, Some(topic(false, 1)), "internal"),
+            ("__consumer_offsets", 0, Some(topic(true, 1)), "internal"),
+        ] {
+            let source = TopicPartition::new(name, partition);
+            let judged = judge(&source, &"dlq.orders".into(), topic.as_ref());
+            let sentence = judged.err().map(|it| it.to_string()).unwrap_or_default();
+            assert_eq!(sentence.is_empty(), expected.is_empty(), "{source}: {sentence}");
+            assert!(sentence.contains(expected), "{source}: {sentence}");
+        }
+    }
+}
