@@ -18,6 +18,7 @@ PAGES = [
     (f"topics/{TOPIC}/events", ".story", TOPIC),
     ("groups", ".list td", GROUP),
     (f"groups/{GROUP}", ".facts", "2 behind"),
+    ("queues", ".empty", "ottla console-share-consumer"),
     ("cluster", ".list td", "leader"),
     ("cluster", ".facts", "metadata.version 4.4-IV2"),
     ("mirrors", ".empty", "ottla mirror start"),

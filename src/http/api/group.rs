@@ -10,10 +10,12 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::broker::history::rebalances::rebalances;
+use crate::client::Cluster;
 use crate::client::activity::ActivityWanted;
 use crate::client::groups::describe::{GroupDescription, MemberDescription};
 use crate::client::groups::offsets::Offsets;
 use crate::client::log_offsets::LogPoint;
+use crate::client::shares::admin::ShareMember;
 use crate::coordinator::history::Remembered;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
@@ -29,7 +31,7 @@ pub(super) struct GroupView {
     group_id: String,
     /// Kafka's name of the group's state.
     state: String,
-    /// `classic` or `consumer`.
+    /// `classic` or `consumer`; `share` for a queue, of which `/api/v1/queues/{id}` has the offsets.
     protocol: &'static str,
     /// The assignor that distributes its partitions.
     assignor: String,
@@ -113,10 +115,13 @@ pub(super) async fn show(
     let described = cluster.describe_groups(std::slice::from_ref(&id)).await?;
     let unknown =
         || ApiError::kafka(ErrorCode::GroupIdNotFound, format!("there is no group '{id}'"));
-    let group = described.into_values().next().ok_or_else(unknown)??;
-    if group.is_dead() {
-        return Err(unknown());
-    }
+    let group = match described.into_values().next().ok_or_else(unknown)? {
+        Ok(group) if !group.is_dead() => group,
+        Err(failure) if failure.code() != Some(ErrorCode::GroupIdNotFound) => {
+            return Err(failure.into());
+        }
+        _ => return queue(&cluster, &id).await.map(Json).ok_or_else(unknown),
+    };
     let committed = cluster.committed_offsets(&id).await?;
     let readers = readers(&group.members);
     let partitions: BTreeSet<TopicPartition> =
@@ -131,6 +136,27 @@ pub(super) async fn show(
     let lag_over_time = lags.iter().map(|at| LagAt { at_ms: at.at_ms, lag: at.records }).collect();
     let offsets = offsets(&partitions, &committed, &ends, &readers);
     Ok(Json(view(group, offsets, &remembered?, lag_over_time)))
+}
+
+/// The share group of this name, if there is one.
+async fn queue(cluster: &Cluster, id: &String) -> Option<GroupView> {
+    let described = cluster.describe_share_groups(std::slice::from_ref(id)).await.ok()?;
+    let group = described.into_values().next()?.ok()?;
+    let members = group.members.into_iter().map(|it| {
+        let ShareMember { member_id, client_id, host, assignment, .. } = it;
+        member(MemberDescription { member_id, client_id, host, assignment, ..Default::default() })
+    });
+    Some(GroupView {
+        group_id: group.group_id,
+        state: group.state,
+        protocol: "share",
+        assignor: group.assignor,
+        coordinator: group.coordinator.node.0,
+        members: members.collect(),
+        offsets: Vec::new(),
+        rebalances: Vec::new(),
+        lag_over_time: Vec::new(),
+    })
 }
 
 fn view(

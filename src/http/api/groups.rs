@@ -1,4 +1,4 @@
-//! Lists the consumer groups with their lag, and deletes one.
+//! Lists the consumer groups and share groups with their lag, and deletes one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +14,7 @@ use crate::client::Cluster;
 use crate::client::groups::listing::ListedGroup;
 use crate::client::groups::offsets::Offsets;
 use crate::client::log_offsets::LogPoint;
+use crate::http::api::queues::list::share_groups;
 use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
@@ -23,7 +24,7 @@ use crate::types::{Offset, TopicPartition};
 /// The longest wait for the lags. The list is shown without them if they take longer.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// All consumer groups.
+/// All consumer groups and share groups.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Groups {
     groups: Vec<GroupSummary>,
@@ -35,7 +36,7 @@ struct GroupSummary {
     group_id: String,
     /// Kafka's name of the group's state.
     state: String,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer` or `share`.
     protocol: String,
     members: usize,
     /// The number of messages still to read; null if it is not known.
@@ -52,7 +53,7 @@ fn lag(committed: &Offsets, ends: &BTreeMap<TopicPartition, Offset>) -> Option<i
     lags.reduce(|one, other| Some(one?.saturating_add(other?))).flatten()
 }
 
-/// Lists all consumer groups, sorted by id.
+/// Lists all consumer groups and share groups, sorted by id.
 #[utoipa::path(
     get,
     path = "/api/v1/groups",
@@ -67,7 +68,8 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Groups>, 
         let lags = tokio::time::timeout(PATIENCE, lags(&cluster, &ids)).await;
         lags.unwrap_or_default()
     };
-    let (described, lags) = tokio::join!(cluster.describe_groups(&ids), lags);
+    let (described, lags, queues) =
+        tokio::join!(cluster.describe_groups(&ids), lags, share_groups(&cluster, PATIENCE));
     let described = described?;
     let groups = listed.into_iter().map(|ListedGroup { group_id, state, group_type }| {
         let members = described.get(&group_id).and_then(|group| group.as_ref().ok());
@@ -79,7 +81,16 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Groups>, 
             group_id,
         }
     });
-    Ok(Json(Groups { groups: groups.collect() }))
+    let queues = queues?.into_iter().map(|queue| GroupSummary {
+        protocol: "share".to_owned(),
+        members: queue.members,
+        lag: queue.lag(),
+        group_id: queue.listed.group_id,
+        state: queue.listed.state,
+    });
+    let mut groups: Vec<GroupSummary> = groups.chain(queues).collect();
+    groups.sort_by(|one, other| one.group_id.cmp(&other.group_id));
+    Ok(Json(Groups { groups }))
 }
 
 async fn lags(cluster: &Cluster, groups: &[String]) -> BTreeMap<String, i64> {
@@ -94,7 +105,7 @@ async fn lags(cluster: &Cluster, groups: &[String]) -> BTreeMap<String, i64> {
     lags.filter_map(|(group, offsets)| Some((group, lag(&offsets, &ends)?))).collect()
 }
 
-/// The groups that have committed offsets in a topic.
+/// The groups that have committed offsets in a topic, or use it as a queue.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Readers {
     groups: Vec<Reader>,
@@ -106,6 +117,8 @@ struct Reader {
     group_id: String,
     /// Kafka's name of the group's state.
     state: String,
+    /// True for a share group.
+    is_queue: bool,
     /// The number of the topic's partitions with committed offsets.
     partitions: usize,
     /// The number of the topic's messages still to read; null if it is not known.
@@ -128,9 +141,10 @@ pub(super) async fn of_topic(
     let cluster = node.cluster()?;
     let listed = cluster.list_groups(&[], &[]).await?;
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
-    let (committed, ends) = tokio::join!(
+    let (committed, ends, queues) = tokio::join!(
         cluster.committed_offsets_of(&ids),
-        cluster.log_offsets_now(&selected, LogPoint::End, PATIENCE)
+        cluster.log_offsets_now(&selected, LogPoint::End, PATIENCE),
+        share_groups(&cluster, PATIENCE),
     );
     let mut committed = committed?;
     let mut groups = Vec::new();
@@ -140,7 +154,15 @@ pub(super) async fn of_topic(
         offsets.retain(|partition, _| selected.contains(partition));
         if !offsets.is_empty() {
             let (partitions, lag) = (offsets.len(), lag(&offsets, &ends));
-            groups.push(Reader { group_id, state, partitions, lag });
+            groups.push(Reader { group_id, state, is_queue: false, partitions, lag });
+        }
+    }
+    for mut queue in queues? {
+        queue.offsets.retain(|partition, _| selected.contains(partition));
+        let (partitions, lag) = (queue.offsets.len(), queue.lag());
+        if partitions > 0 {
+            let ListedGroup { group_id, state, .. } = queue.listed;
+            groups.push(Reader { group_id, state, is_queue: true, partitions, lag });
         }
     }
     Ok(Json(Readers { groups }))

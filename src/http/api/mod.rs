@@ -15,6 +15,7 @@
 //! - `groups`, `group`: consumer groups; `offsets`: sets the offsets of a group; `producers`: those that
 //!   write to a topic; `transactions`: those that readers of a topic wait for, and those that were
 //!   aborted
+//! - `queues`: share groups, their dead letters, and sending those back
 //! - `quorum`, `log_dirs`, `features`: the nodes themselves, and the releases that they run
 //! - `brokers`: what each broker has; `plans`: spreads that evenly, or takes a broker away; `reassignments`:
 //!   carries plans out, and shows how far they are, by the `pace` of the copying
@@ -51,6 +52,7 @@ mod page_reader;
 mod plans;
 mod producers;
 mod purge;
+pub(super) mod queues;
 mod quorum;
 mod reassignments;
 mod schemas;
@@ -99,6 +101,11 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(transactions::interruptions))
         .routes(routes!(group::show, groups::delete))
         .routes(routes!(offsets::reset))
+        .routes(routes!(queues::list::list))
+        .routes(routes!(queues::queue::show))
+        .routes(routes!(queues::letters::list))
+        .routes(routes!(queues::letters::show))
+        .routes(routes!(queues::redrive::begin, queues::redrive::show, queues::redrive::stop))
         .routes(routes!(quorum::show))
         .routes(routes!(features::show))
         .routes(routes!(log_dirs::show))

@@ -67,6 +67,10 @@ export function show(main, { path: [, name] }, signal) {
       return unknown(name);
     },
     show: (group) => {
+      if (group.protocol === 'share') {
+        location.replace(link(['queues', name]));
+        return;
+      }
       parts.hidden = false;
       members = new Map(group.members.map((member) => [member.member_id, member]));
       const total = group.offsets.reduce((sum, row) => sum + (row.lag ?? 0), 0);
@@ -110,7 +114,7 @@ function reader(member) {
 }
 
 /** `orders 0-3, 7` */
-function assignment({ partitions }) {
+export function assignment({ partitions }) {
   const topics = Map.groupBy(partitions, (partition) => partition.topic);
   const each = [...topics].map(([topic, all]) => `${topic} ${ranges(all.map(({ partition }) => partition))}`);
   return h('span', { title: each.join('\n') }, each.join('; ') || 'none');

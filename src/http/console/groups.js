@@ -1,4 +1,4 @@
-// All consumer groups, those that are furthest behind first.
+// All groups, those that are furthest behind first. Share groups lead to their queues.
 
 import { search } from './dialog.js';
 import { draw, h } from './dom.js';
@@ -15,13 +15,15 @@ export function standing(state) {
   return badge(state.replace(/\B[A-Z]/g, ' $&').toLowerCase(), STATES[state.toLowerCase()] ?? 'warn');
 }
 
+const path = (group) => [group.protocol === 'share' ? 'queues' : 'groups', group.group_id];
+
 export function show(main, { query }, signal) {
   const alert = h('div');
   const found = h('span.hint', { role: 'status' });
   let groups = null;
   let shown = [];
   const list = table({
-    label: 'Groups', signal, key: (group) => group.group_id, href: (group) => link(['groups', group.group_id]),
+    label: 'Groups', signal, key: (group) => group.group_id, href: (group) => link(path(group)),
     sort: { name: 'Lag', down: true }, empty: () => groups && nothing(groups.length),
     columns: [
       { name: 'Group', by: (group) => group.group_id, cell: (group) => group.group_id },
@@ -43,7 +45,7 @@ export function show(main, { query }, signal) {
     oninput: () => { keep({ q: text.value }); filter(); },
     onkeydown: (event) => {
       if (event.key !== 'Enter') return;
-      if (text.value && shown.length === 1) go(['groups', shown[0].group_id]);
+      if (text.value && shown.length === 1) go(path(shown[0]));
       else list.enter();
     },
   });

@@ -8,7 +8,7 @@ import { link } from './router.js';
 const MOST = 12;
 
 export function jump() {
-  let places = ['Overview', 'Topics', 'Groups', 'Cluster', 'Mirrors', 'Timeline'].map((name) =>
+  let places = ['Overview', 'Topics', 'Groups', 'Queues', 'Cluster', 'Mirrors', 'Timeline'].map((name) =>
     ({ name, kind: 'page', path: name === 'Overview' ? [] : [name.toLowerCase()] }));
   let matches = [];
   let chosen = 0;
@@ -57,7 +57,10 @@ export function jump() {
   get(['topics'], {}, leave.signal).then(({ topics }) =>
     add(topics.map(({ name }) => ({ name, kind: 'topic', path: ['topics', name] }))), refuse);
   get(['groups'], {}, leave.signal).then(({ groups }) =>
-    add(groups.map(({ group_id: name }) => ({ name, kind: 'group', path: ['groups', name] }))), refuse);
+    add(groups.map(({ group_id: name, protocol }) => {
+      const kind = protocol === 'share' ? 'queue' : 'group';
+      return { name, kind, path: [`${kind}s`, name] };
+    })), refuse);
 
   dialog.addEventListener('close', () => {
     leave.abort();

@@ -4,9 +4,9 @@ import { h } from './dom.js';
 import { ask } from './dialog.js';
 import { go } from './router.js';
 
-const PLACES = { o: '', t: 'topics', g: 'groups', c: 'cluster', m: 'mirrors', l: 'timeline' };
+const PLACES = { o: '', t: 'topics', g: 'groups', q: 'queues', c: 'cluster', m: 'mirrors', l: 'timeline' };
 const SHORTCUTS = [
-  ['g then o, t, g, c, m, l', 'Overview, topics, groups, cluster, mirrors, timeline (the log of what happened)'],
+  ['g then o, t, g, q, c, m, l', 'Overview, topics, groups, queues, cluster, mirrors, timeline (the log of what happened)'],
   ['Ctrl K', 'Go to a topic or a group by its name'],
   ['/', 'Search on this page'],
   ['↑ ↓ or k j', 'Move through the rows of a list; also Home, End, Page Up and Page Down'],

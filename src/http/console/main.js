@@ -4,6 +4,7 @@
 // - messages: seeking (where and what for), reading (how they come), record (one in full), produce, export; found
 //   marks what was searched, long draws what is long
 // - whole topics: copying, purge
+// - queues: share groups; queue shows one, letters its dead letters, and redrive sends those back
 // - brokers: their list; moving shows what a plan for them costs, and how far it is
 // - mirrors: topics on their way here from another cluster; promotion makes them writable
 // - parts: table, chart, story, dialog, notices; dom draws them, format writes numbers and times
@@ -26,11 +27,13 @@ const PAGES = {
   topic: () => import('./topic.js'),
   groups: () => import('./groups.js'),
   group: () => import('./group.js'),
+  queues: () => import('./queues.js'),
+  queue: () => import('./queue.js'),
   cluster: () => import('./cluster.js'),
   mirrors: () => import('./mirrors.js'),
   timeline: () => import('./timeline.js'),
 };
-const ONE = { topics: 'topic', groups: 'group' };
+const ONE = { topics: 'topic', groups: 'group', queues: 'queue' };
 
 let leaving = new AbortController();
 // Pages need to know whether anything may be changed.

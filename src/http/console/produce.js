@@ -18,8 +18,32 @@ export function produce(topic, partitions, pattern, written) {
   });
   const key = datum('Key', pattern ? pattern.key : null, 1);
   const value = datum('Value', pattern ? pattern.value : { text: '' }, 9);
-  const headers = h('div.rows');
+  const headers = headerRows(pattern?.headers ?? []);
   const done = h('p.done', { role: 'status' });
+  value.input.autofocus = true;
+
+  ask({
+    title: pattern ? 'Send again' : `Write to ${topic}`, action: 'Send', stays: true, wide: true,
+    fields: [
+      pattern ? h('div.pair', null, field('Topic', target), field('Partition', partition)) : field('Partition', partition),
+      key.element, value.element, headers.element, done,
+    ],
+    submit: async () => {
+      draw(done);
+      const at = await post(['topics', target.value, 'messages'], {
+        partition: partition.value === '' || partition.disabled ? null : Number(partition.value),
+        key: key.read(), value: value.read(), headers: headers.read(),
+      });
+      const place = target.value === topic ? '' : ` of ${target.value}`;
+      draw(done, `Written to partition ${at.partition}${place} at offset ${count(at.offset)}.`);
+      if (!place) written(at);
+    },
+  });
+}
+
+/** Headers to change, add and remove. */
+export function headerRows(given) {
+  const headers = h('div.rows');
   const add = ([header, data]) => {
     const name = h('input', { value: header, placeholder: 'Name', 'aria-label': 'Name of the header' });
     const content = datum(null, data, 1);
@@ -29,36 +53,19 @@ export function produce(topic, partitions, pattern, written) {
     headers.append(row);
     return name;
   };
-  (pattern?.headers ?? []).forEach(add);
-  value.input.autofocus = true;
-
-  ask({
-    title: pattern ? 'Send again' : `Write to ${topic}`, action: 'Send', stays: true, wide: true,
-    fields: [
-      pattern ? h('div.pair', null, field('Topic', target), field('Partition', partition)) : field('Partition', partition),
-      key.element, value.element,
-      h('fieldset', null, h('legend', null, 'Headers'), headers,
-        h('button', { type: 'button', onclick: () => add(['', { text: '' }]).focus() }, 'Add a header')),
-      done,
-    ],
-    submit: async () => {
-      draw(done);
-      const at = await post(['topics', target.value, 'messages'], {
-        partition: partition.value === '' || partition.disabled ? null : Number(partition.value),
-        key: key.read(), value: value.read(), headers: [...headers.children].map((row) => row.read()),
-      });
-      const place = target.value === topic ? '' : ` of ${target.value}`;
-      draw(done, `Written to partition ${at.partition}${place} at offset ${count(at.offset)}.`);
-      if (!place) written(at);
-    },
-  });
+  given.forEach(add);
+  return {
+    element: h('fieldset', null, h('legend', null, 'Headers'), headers,
+      h('button', { type: 'button', onclick: () => add(['', { text: '' }]).focus() }, 'Add a header')),
+    read: () => [...headers.children].map((row) => row.read()),
+  };
 }
 
 /**
  * A key, a value or a header's value: text, bytes in base64, or none. What nobody has changed is sent as it
  * came: fields make other line ends of some.
  */
-function datum(label, given, rows) {
+export function datum(label, given, rows) {
   // A number has characters that a field does not take.
   const data = given && !isText(given) ? { base64: base64(given) } : given;
   const input = rows > 1 || data?.text?.includes('\n')

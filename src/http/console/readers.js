@@ -3,7 +3,7 @@
 import { draw, h } from './dom.js';
 import { fresh } from './fresh.js';
 import { standing } from './groups.js';
-import { command, empty } from './notices.js';
+import { badge, command, empty } from './notices.js';
 import { link } from './router.js';
 import { figure, table } from './table.js';
 
@@ -11,10 +11,10 @@ export function readers(topic, signal) {
   const alert = h('div');
   let groups = null;
   const list = table({
-    label: 'Groups', signal, key: (group) => group.group_id, href: (group) => link(['groups', group.group_id]),
+    label: 'Groups', signal, key: (group) => group.group_id, href: (group) => link([group.is_queue ? 'queues' : 'groups', group.group_id]),
     sort: { name: 'Lag', down: true }, empty: () => groups && nobody(topic),
     columns: [
-      { name: 'Group', by: (group) => group.group_id, cell: (group) => group.group_id },
+      { name: 'Group', by: (group) => group.group_id, cell: (group) => [group.group_id, group.is_queue && [' ', badge('queue', 'ink')]] },
       { name: 'State', width: '8.5rem', live: true, by: (group) => group.state, cell: (group) => standing(group.state) },
       figure('Partitions', '7rem', (group) => group.partitions, { class: 'roomy' }),
       figure('Lag', '8rem', (group) => group.lag),
@@ -32,7 +32,7 @@ export function readers(topic, signal) {
   });
   return {
     element: h('section', null,
-      h('p.hint', null, 'Groups with committed offsets in this topic. The lag counts this topic only.'),
+      h('p.hint', null, 'Groups with committed offsets in this topic, and those that use it as a queue. The lag counts this topic only.'),
       waiting, alert, list.element),
   };
 }

@@ -53,30 +53,38 @@ const parts = (message) => [message.key, message.value, ...message.headers.map((
 export const isCut = (message) => parts(message).some((data) => data?.truncated_from_bytes);
 
 /** Whether it is too long to be told in full, so that it cannot be sent again from here. */
-const isTooLong = (message) => parts(message).some((data) => data?.truncated_from_bytes > MOST_ALONE_BYTES);
+export const isTooLong = (message) => parts(message).some((data) => data?.truncated_from_bytes > MOST_ALONE_BYTES);
 
 /** The message with its place, and what can be done with it. `find` marks what was searched. */
 export function record(topic, message, { close, again, find }) {
-  const { partition, offset, excerpt: found } = message;
-  const of = (name) => part(name, message[name], {
-    find, found: found?.of === name && found, path: ['topics', topic, 'messages', String(partition), String(offset), name],
-  });
+  const { partition, offset } = message;
   const tooLong = isTooLong(message);
   return h('div', null,
     h('div.head', null, h('h2', null, `Partition ${partition}, offset ${count(offset)}`),
       h('button.quiet', { type: 'button', 'aria-label': 'Close', title: 'Close (Esc)', onclick: close }, '✕')),
     h('p.facts', null, `${date(message.timestamp_ms)} ${clock(message.timestamp_ms)}, set by the `,
       message.timestamp_type === 'log_append_time' ? 'broker' : 'producer', `, ${bytes(message.size_bytes)}`),
-    of('key'), of('value'),
-    message.headers.length > 0 && h('section.part', null, h('h3', null, 'Headers'),
-      found?.of === 'header' && around(found, find),
-      h('dl.headers', null, message.headers.map(([name, value]) =>
-        [h('dt', null, marked(name, find, 'header')), h('dd', null, whole(value, find))]))),
+    contents(topic, message, find),
     h('div.actions', null,
       again && h('button', {
         type: 'button', disabled: tooLong, title: tooLong ? 'It is too long for a form' : '', onclick: again,
       }, 'Send again…'),
       copy(location.href, 'Copy the link')));
+}
+
+/** Its key, its value and its headers. */
+export function contents(topic, message, find) {
+  const { partition, offset, excerpt: found } = message;
+  const of = (name) => part(name, message[name], {
+    find, found: found?.of === name && found, path: ['topics', topic, 'messages', String(partition), String(offset), name],
+  });
+  return [
+    of('key'), of('value'),
+    message.headers.length > 0 && h('section.part', null, h('h3', null, 'Headers'),
+      found?.of === 'header' && around(found, find),
+      h('dl.headers', null, message.headers.map(([name, value]) =>
+        [h('dt', null, marked(name, find, 'header')), h('dd', null, whole(value, find))]))),
+  ];
 }
 
 /** What was found where the text is not shown yet. */

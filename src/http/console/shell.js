@@ -10,7 +10,9 @@ import { leave, me } from './session.js';
 import { sentence } from './story.js';
 
 const THEMES = { auto: ['light', '◐ Auto'], light: ['dark', '○ Light'], dark: ['auto', '● Dark'] };
-const TITLES = { '': 'Overview', topics: 'Topics', groups: 'Groups', cluster: 'Cluster', mirrors: 'Mirrors', timeline: 'Timeline' };
+const TITLES = {
+  '': 'Overview', topics: 'Topics', groups: 'Groups', queues: 'Queues', cluster: 'Cluster', mirrors: 'Mirrors', timeline: 'Timeline',
+};
 
 const byId = (id) => document.getElementById(id);
 

@@ -1,0 +1,297 @@
+//! Lists, searches and shows the dead letters of a queue.
+//!
+//! The path does not name the topics that are read: the group's config and the letters do. So the
+//! user's rights on them are checked here.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::broker::security::Rights;
+use crate::client::consumed::{ConsumedRecord, TimestampKind};
+use crate::client::dead_letters::Permit;
+use crate::client::dead_letters::letter::{Content, Letter, LetterId};
+use crate::client::dead_letters::scan::{Extent, Scan, Selection};
+use crate::http::api::message::{MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
+use crate::http::api::search_params::{Case, SearchPlace};
+use crate::http::error::{ApiError, Refused};
+use crate::http::extract::{Named, Params};
+use crate::http::node::Node;
+use crate::record::{Search, SearchIn, SearchQuery};
+use crate::schema::reader::Reader;
+use crate::security::acl::Operation;
+use crate::types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName};
+
+const DEFAULT_LIMIT: usize = 50;
+const MAX_LIMIT: usize = 500;
+/// A page ends at about this size, or after this time, even if it has fewer letters than its limit.
+const MAX_PAGE_BYTES: usize = 2 << 20;
+const PAGE_TIME: Duration = Duration::from_secs(2);
+/// The most characters shown of the reason in a letter.
+const MAX_REASON: usize = 1_000;
+
+/// A choice among a queue's letters.
+#[derive(Debug, Default, Deserialize, IntoParams, ToSchema)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http::api) struct LetterFilter {
+    /// Only letters whose record has this text. Case is ignored unless `case` is `exact`.
+    query: Option<String>,
+    /// The part of the record to search.
+    #[serde(rename = "in")]
+    #[param(inline)]
+    #[schema(inline)]
+    place: Option<SearchPlace>,
+    #[param(inline)]
+    #[schema(inline)]
+    case: Option<Case>,
+    /// The path of names to the text in a JSON value, such as `customer.name`.
+    json_path: Option<String>,
+    /// Only letters that came from this topic.
+    source: Option<String>,
+    /// Only letters from this time on.
+    from_ms: Option<i64>,
+    /// True to include letters that were sent back.
+    redriven: Option<bool>,
+    /// Only for the list: `next` of the previous response.
+    page: Option<String>,
+    /// Only for the list: the number of letters, 50 by default and at most 500.
+    limit: Option<usize>,
+}
+
+/// Letters, partition by partition, the oldest first.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http::api) struct LetterPage {
+    letters: Vec<LetterView>,
+    /// The value of `page` for the next request; null at the end. A page may be empty before that.
+    next: Option<String>,
+    /// The offsets of the dead-letter topic behind this page.
+    left_offsets: i64,
+    /// The letters that were not searched, because their originals cannot be read.
+    unsearched: u64,
+    /// Partitions that have no leader now. Their letters are missing.
+    unreadable: Vec<i32>,
+}
+
+/// A dead letter.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http::api) struct LetterView {
+    /// Its `partition:offset` in the dead-letter topic.
+    letter: String,
+    died_at_ms: i64,
+    source: Option<LetterSource>,
+    /// False if the letter has only headers, so that `message` is the original.
+    is_copy: bool,
+    /// True if this letter was sent back.
+    is_redriven: bool,
+    /// How often its record was sent back before it died this time.
+    redrives: u32,
+    /// The record that died, without the letter's own headers. Partition and offset are those at which it
+    /// was read, the time is the letter's.
+    message: Option<Message>,
+    /// Why there is no `message`.
+    problem: Option<String>,
+}
+
+/// Where a record died, and why.
+#[derive(Debug, Serialize, ToSchema)]
+struct LetterSource {
+    topic: String,
+    partition: i32,
+    offset: i64,
+    delivery_count: Option<i16>,
+    reason: Option<String>,
+}
+
+impl LetterFilter {
+    pub(super) fn with_redriven(redriven: bool) -> LetterFilter {
+        LetterFilter { redriven: Some(redriven), ..LetterFilter::default() }
+    }
+
+    /// True if it chooses letters by what they are, and names no page.
+    pub(super) fn is_search(&self) -> bool {
+        let texts = [&self.query, &self.json_path, &self.source];
+        let chooses = texts.iter().any(|it| it.is_some()) || self.from_ms.is_some();
+        chooses && self.page.is_none() && self.limit.is_none()
+    }
+
+    fn search(&self) -> Result<Option<Search>, ApiError> {
+        if self.query.is_none() && self.json_path.is_none() {
+            return Ok(None);
+        }
+        let place = match self.place {
+            None | Some(SearchPlace::Any) => SearchIn::Any,
+            Some(SearchPlace::Value) => SearchIn::Value,
+            Some(_) if self.json_path.is_some() => {
+                return Err(ApiError::invalid("a json_path leads into values: leave 'in' out"));
+            }
+            Some(SearchPlace::Key) => SearchIn::Key,
+            Some(SearchPlace::Header) => SearchIn::Headers,
+        };
+        let query = SearchQuery {
+            text: self.query.clone().unwrap_or_default(),
+            ignores_case: self.case != Some(Case::Exact),
+            place,
+            json_path: self.json_path.clone(),
+            from: None,
+        };
+        Search::new(&query).map(Some).map_err(|error| ApiError::invalid(error.to_string()))
+    }
+}
+
+pub(super) fn letter_id(text: &str) -> Result<LetterId, ApiError> {
+    text.parse::<LetterId>().map_err(ApiError::invalid)
+}
+
+/// Begins a scan of a group's letters, for a user with these rights.
+pub(super) async fn scan(
+    node: &Node,
+    rights: Option<Extension<Rights>>,
+    group: &str,
+    (extent, filter): (Extent, &LetterFilter),
+) -> Result<Scan, ApiError> {
+    let search = filter.search()?.map(|search| node.schemas.search_decoded(search));
+    let cluster = node.cluster()?;
+    let Some(found) = cluster.dead_letter_topic(group).await? else {
+        let message = format!(
+            "group '{group}' has no dead-letter topic: its config errors.deadletterqueue.topic.name \
+             names one"
+        );
+        return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
+    };
+    let permit = rights.map(|Extension(rights)| -> Permit {
+        Arc::new(move |operation: Operation, topic: &str| rights.topic(operation, topic))
+    });
+    if permit.as_ref().is_some_and(|permit| !permit(Operation::Read, found.topic.as_str())) {
+        let message = format!("that takes the right Read on the Topic {}", found.topic);
+        return Err(ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message));
+    }
+    node.known_topic(found.topic.as_str())?;
+    let selection = Selection {
+        topic: found.topic,
+        extent,
+        group: Some(group.to_owned()),
+        source: filter.source.as_deref().map(TopicName::new),
+        since: filter.from_ms.map(TimestampMs),
+        search,
+        with_redriven: filter.redriven == Some(true),
+    };
+    Ok(Scan::begin(&cluster, &node.reading, selection, permit).await?)
+}
+
+/// Lists or searches the dead letters of a share group.
+///
+/// Where a letter has only headers, its original is read from the source.
+#[utoipa::path(
+    get,
+    path = "/api/v1/queues/{id}/letters",
+    operation_id = "list_letters",
+    tag = "queues",
+    params(("id" = String, Path), LetterFilter),
+    responses(
+        (status = 200, body = LetterPage),
+        (status = "default", body = Refused),
+    )
+)]
+pub(in crate::http::api) async fn list(
+    State(node): State<Arc<Node>>,
+    rights: Option<Extension<Rights>>,
+    Named(id): Named<String>,
+    Params(filter): Params<LetterFilter>,
+) -> Result<Json<LetterPage>, ApiError> {
+    let limit = filter.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
+    let from = filter.page.as_deref().map(letter_id).transpose()?.unwrap_or_default();
+    let mut scan = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
+    let (mut letters, mut size_bytes) = (Vec::new(), 0);
+    let (first, begun) = (scan.position(), node.clock.monotonic());
+    while scan.position().is_some() && letters.len() < limit && size_bytes < MAX_PAGE_BYTES {
+        if let Some(letter) = scan.step().await? {
+            let letter = view(letter, MAX_SHOWN_BYTES);
+            size_bytes += letter.message.as_ref().map_or(0, Message::memory_bytes);
+            letters.push(letter);
+        }
+        // A page that ends where it began would be requested for ever.
+        if node.clock.monotonic().since(begun) >= PAGE_TIME && scan.position() != first {
+            break;
+        }
+    }
+    let mut schemas = node.schemas.reader();
+    Ok(Json(LetterPage {
+        letters: letters.into_iter().map(|it| it.decoded(&mut schemas)).collect(),
+        next: scan.position().map(|next| next.to_string()),
+        left_offsets: scan.left_offsets(),
+        unsearched: scan.unsearched(),
+        unreadable: scan.unreadable().iter().map(|it| it.0).collect(),
+    }))
+}
+
+/// Shows one dead letter, with up to 1 MiB of its key, its value and each header.
+#[utoipa::path(
+    get,
+    path = "/api/v1/queues/{id}/letters/{letter}",
+    operation_id = "show_letter",
+    tag = "queues",
+    params(("id" = String, Path), ("letter" = String, Path, description = "partition:offset")),
+    responses(
+        (status = 200, body = LetterView),
+        (status = "default", body = Refused),
+    )
+)]
+pub(in crate::http::api) async fn show(
+    State(node): State<Arc<Node>>,
+    rights: Option<Extension<Rights>>,
+    Named((id, letter)): Named<(String, String)>,
+) -> Result<Json<LetterView>, ApiError> {
+    let (letter, filter) = (letter_id(&letter)?, LetterFilter::default());
+    let scan = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
+    let letter = view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES);
+    Ok(Json(letter.decoded(&mut node.schemas.reader())))
+}
+
+impl LetterView {
+    fn decoded(self, reader: &mut Reader) -> LetterView {
+        LetterView { message: self.message.map(|message| message.decoded(reader)), ..self }
+    }
+}
+
+/// Keeps at most `most` bytes of the key, the value and each header.
+fn view(letter: Letter, most: usize) -> LetterView {
+    let Letter { id, written_at, origin, content, is_copy, is_redriven } = letter;
+    let (partition, offset) = match origin.as_ref().filter(|_| !is_copy) {
+        Some(origin) => (origin.source.partition, origin.offset),
+        None => (id.partition, id.offset),
+    };
+    let record = |Content { key, value, headers }| ConsumedRecord {
+        // A message does not name these two.
+        topic: TopicName::new(""),
+        leader_epoch: LeaderEpoch::NONE,
+        partition,
+        offset,
+        timestamp: written_at,
+        timestamp_kind: TimestampKind::CreateTime,
+        key,
+        value,
+        headers,
+    };
+    LetterView {
+        letter: id.to_string(),
+        died_at_ms: written_at.0,
+        source: origin.map(|origin| LetterSource {
+            topic: origin.source.topic.to_string(),
+            partition: origin.source.partition.0,
+            offset: origin.offset.0,
+            delivery_count: origin.delivery_count,
+            reason: origin.reason.map(|reason| reason.chars().take(MAX_REASON).collect()),
+        }),
+        is_copy,
+        is_redriven,
+        redrives: content.as_ref().map_or(0, Content::redrive_count),
+        problem: content.as_ref().err().map(ToString::to_string),
+        message: content.ok().map(|content| Message::of(record(content), most)),
+    }
+}

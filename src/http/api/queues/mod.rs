@@ -1,0 +1,11 @@
+//! Share groups, shown as queues.
+//!
+//! - `list`: all queues, and their part in the lists of groups; `queue`: one with its partitions and
+//!   members
+//! - `letters`: its dead letters; `redrive`: sends them back; `jobs`: the redrives of this node
+
+pub(in crate::http) mod jobs;
+pub(super) mod letters;
+pub(super) mod list;
+pub(super) mod queue;
+pub(super) mod redrive;

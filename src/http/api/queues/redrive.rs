@@ -1,0 +1,253 @@
+//! Starts a redrive or its dry run, shows its progress, and stops it.
+
+use std::num::NonZeroU32;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use futures::FutureExt;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::broker::security::Rights;
+use crate::client::dead_letters::letter::Edit;
+use crate::client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
+use crate::client::dead_letters::scan::{Extent, Scan};
+use crate::client::memory::Reservation;
+use crate::http::api::message::Data;
+use crate::http::api::queues::jobs::{Job, RedriveState, RedriveView};
+use crate::http::api::queues::letters::{LetterFilter, letter_id, scan};
+use crate::http::error::{ApiError, Refused};
+use crate::http::extract::{Body, Named};
+use crate::http::node::Node;
+use crate::record::Header;
+use crate::types::ErrorCode;
+
+/// A dry run counts for so long. Its numbers are then those of the beginning.
+const DRY_RUN_TIME: Duration = Duration::from_secs(5);
+/// A redrive of one letter, or a stop, is answered with its end if that comes within this time.
+const SOON: Duration = Duration::from_secs(5);
+
+/// The letters to send back: say one of `letter`, `search` and `all`.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http::api) struct NewRedrive {
+    /// One letter, as `partition:offset`.
+    letter: Option<String>,
+    /// The letters that the list has with these parameters.
+    search: Option<LetterFilter>,
+    /// All letters that are there now and were not sent back.
+    #[serde(default)]
+    all: bool,
+    /// What to send instead of the record of `letter`.
+    record: Option<EditedRecord>,
+    /// True to send `letter` although it was sent back before.
+    #[serde(default)]
+    again: bool,
+    /// The most letters per second: 100 by default.
+    #[schema(minimum = 1)]
+    rate: Option<u32>,
+    /// A record that was sent back so often is skipped: 3 by default.
+    #[schema(minimum = 1)]
+    max_redrives: Option<u32>,
+    /// True to do it. Otherwise this is a dry run.
+    #[serde(default)]
+    execute: bool,
+}
+
+/// A whole record.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct EditedRecord {
+    key: Option<Data>,
+    value: Option<Data>,
+    /// The headers' names and values.
+    #[serde(default)]
+    headers: Vec<(String, Option<Data>)>,
+}
+
+/// The last redrive of a queue on this node.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http::api) struct RedriveOfQueue {
+    redrive: Option<RedriveView>,
+}
+
+impl EditedRecord {
+    fn edit(self) -> Result<Edit, ApiError> {
+        let bytes = |data: Option<Data>| data.map(Data::read).transpose();
+        let headers = self.headers.into_iter();
+        let headers =
+            headers.map(|(key, value)| Ok(Header { key: key.into(), value: bytes(value)? }));
+        Ok(Edit {
+            key: Some(bytes(self.key)?),
+            value: Some(bytes(self.value)?),
+            headers: Some(headers.collect::<Result<_, ApiError>>()?),
+            ..Edit::default()
+        })
+    }
+}
+
+impl NewRedrive {
+    fn read(self) -> Result<(Extent, LetterFilter, Redrive), ApiError> {
+        let (extent, filter) = match (self.letter, self.search, self.all) {
+            (Some(letter), None, false) => {
+                (Extent::One(letter_id(&letter)?), LetterFilter::with_redriven(self.again))
+            }
+            _ if self.record.is_some() || self.again => {
+                return Err(ApiError::invalid("'record' and 'again' are for one letter"));
+            }
+            (None, Some(filter), false) if filter.is_search() => (Extent::all(), filter),
+            (None, None, true) => (Extent::all(), LetterFilter::default()),
+            _ => {
+                return Err(ApiError::invalid(
+                    "say one of: a letter, a search without page and limit, all",
+                ));
+            }
+        };
+        let positive = |name: &str, given: Option<u32>, default: NonZeroU32| {
+            let zero = || ApiError::invalid(format!("{name} is at least 1"));
+            given.map_or(Some(default), NonZeroU32::new).ok_or_else(zero)
+        };
+        let redrive = Redrive {
+            edit: self.record.map(EditedRecord::edit).transpose()?.unwrap_or_default(),
+            rate: positive("rate", self.rate, DEFAULT_RATE)?,
+            max_redrives: positive("max_redrives", self.max_redrives, DEFAULT_MAX_REDRIVES)?,
+            executes: self.execute,
+        };
+        Ok((extent, filter, redrive))
+    }
+}
+
+/// Sends dead letters back to the partitions that they came from, or counts what that would do.
+///
+/// They are new records there, so every group that reads the topic gets them. The node goes on in the
+/// background, up to the letters that are there now. A dry run counts for 5 seconds at most.
+#[utoipa::path(
+    post,
+    path = "/api/v1/queues/{id}/redrive",
+    operation_id = "begin_redrive",
+    tag = "queues",
+    params(("X-Ottla-Console" = String, Header), ("id" = String, Path)),
+    request_body = NewRedrive,
+    responses(
+        (status = 200, body = RedriveView),
+        (status = "default", body = Refused),
+    )
+)]
+pub(in crate::http::api) async fn begin(
+    State(node): State<Arc<Node>>,
+    rights: Option<Extension<Rights>>,
+    Named(id): Named<String>,
+    Body(wanted): Body<NewRedrive>,
+) -> Result<Json<RedriveView>, ApiError> {
+    let (extent, filter, redrive) = wanted.read()?;
+    let reservation = node.memory.scan().await?;
+    let scan = scan(&node, rights, &id, (extent, &filter)).await?;
+    let job = Arc::new(Job::new(&redrive, &scan));
+    if !redrive.executes {
+        let (clock, until) = (Arc::clone(&node.clock), node.clock.monotonic().plus(DRY_RUN_TIME));
+        job.run((redrive, scan), &node.writing, move || clock.monotonic() >= until).await?;
+        return Ok(Json(job.view()));
+    }
+    node.redrives.add(&id, &job)?;
+    // Not joined: it ends at the offsets that it began with, and notes its result.
+    tokio::spawn(run(node, id, Arc::clone(&job), (redrive, scan), reservation));
+    if matches!(extent, Extent::One(_)) {
+        // If it takes longer, the response says that it is running.
+        let _ = tokio::time::timeout(SOON, job.ended()).await;
+    }
+    Ok(Json(job.view()))
+}
+
+async fn run(
+    node: Arc<Node>,
+    group: String,
+    job: Arc<Job>,
+    work: (Redrive, Scan),
+    _memory: Reservation,
+) {
+    let stopping = Arc::clone(&node.stopping);
+    let running = job.run(work, &node.writing, move || *stopping.borrow());
+    if AssertUnwindSafe(running).catch_unwind().await.is_err() {
+        let reason = "the redrive itself has failed; see the node's log".to_owned();
+        job.end(RedriveState::Failed, Some(reason));
+    }
+    tracing::info!(?group, "a redrive has ended: {}", job.view().summary());
+}
+
+/// Shows the progress or the result of this node's last redrive of a queue.
+#[utoipa::path(
+    get,
+    path = "/api/v1/queues/{id}/redrive",
+    operation_id = "show_redrive",
+    tag = "queues",
+    params(("id" = String, Path)),
+    responses(
+        (status = 200, body = RedriveOfQueue),
+        (status = "default", body = Refused),
+    )
+)]
+pub(in crate::http::api) async fn show(
+    State(node): State<Arc<Node>>,
+    Named(id): Named<String>,
+) -> Result<Json<RedriveOfQueue>, ApiError> {
+    Ok(Json(RedriveOfQueue { redrive: node.redrives.find(&id).map(|job| job.view()) }))
+}
+
+/// Stops a redrive. The letters that were sent stay sent; the others stay dead letters.
+#[utoipa::path(
+    delete,
+    path = "/api/v1/queues/{id}/redrive",
+    operation_id = "stop_redrive",
+    tag = "queues",
+    params(("X-Ottla-Console" = String, Header), ("id" = String, Path)),
+    responses(
+        (status = 204),
+        (status = "default", body = Refused),
+    )
+)]
+pub(in crate::http::api) async fn stop(
+    State(node): State<Arc<Node>>,
+    Named(id): Named<String>,
+) -> Result<StatusCode, ApiError> {
+    let Some(job) = node.redrives.find(&id) else {
+        let message = format!("this node sends no letters of '{id}' back");
+        return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
+    };
+    job.stop();
+    // It sends no further letter, even if it still waits for a broker.
+    let _ = tokio::time::timeout(SOON, job.ended()).await;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn redrive_needs_one_way_to_choose_letters() {
+        for (body, is_valid) in [
+            (json!({}), false),
+            (json!({"all": true, "rate": 5, "execute": true}), true),
+            (json!({"all": true, "rate": 0}), false),
+            (json!({"all": true, "letter": "0:1"}), false),
+            (json!({"all": true, "record": {"value": {"text": "x"}}}), false),
+            (json!({"all": true, "again": true}), false),
+            (json!({"letter": "0:1", "again": true, "record": {"value": {"text": "x"}}}), true),
+            (json!({"letter": "1"}), false),
+            (json!({"search": {"query": "coffee", "in": "value"}}), true),
+            (json!({"search": {"query": "coffee", "limit": 1}}), false),
+            (json!({"search": {"qeury": "coffee", "source": "orders"}}), false),
+            (json!({"search": {}}), false),
+        ] {
+            let wanted = serde_json::from_value::<NewRedrive>(body.clone());
+            assert_eq!(wanted.is_ok_and(|it| it.read().is_ok()), is_valid, "{body}");
+        }
+    }
+}

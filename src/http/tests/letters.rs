@@ -1,0 +1,178 @@
+//! Tests that a dead letter gives nobody more than their rights, whatever source it names.
+
+use super::users::{RESTRICTED, signed_in};
+use super::*;
+use crate::protocol::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use crate::security::acl::{Acl, Operation, ResourceType};
+
+const LIST: &str = "GET /api/v1/queues/g/letters";
+const REDRIVE: &str = "POST /api/v1/queues/g/redrive";
+
+impl Served {
+    async fn send_as(&self, user: &str, request: &str, body: &Value) -> (u16, String) {
+        let signed_in = signed_in(user, "secret");
+        let headers =
+            format!("{signed_in}X-Ottla-Console: 1\r\nContent-Type: application/json\r\n");
+        let body = if body.is_null() {
+            String::new()
+        } else {
+            body.to_string()
+        };
+        self.send(request, &headers, &body).await
+    }
+
+    /// Gives the group `g` the topic `dlq.t`, with a letter for the first record of each source.
+    async fn with_letters(&self, sources: &[&str]) {
+        let config = AlterableConfig {
+            name: "errors.deadletterqueue.topic.name".into(),
+            value: Some("dlq.t".into()),
+            ..Default::default()
+        };
+        let group = AlterConfigsResource {
+            resource_type: 32,
+            resource_name: "g".into(),
+            configs: vec![config],
+        };
+        let request = IncrementalAlterConfigsRequest {
+            resources: vec![group],
+            ..Default::default()
+        };
+        let response = self.broker.connect().await.call(&request).await.unwrap();
+        assert_eq!(response.responses[0].error_code, 0, "{response:?}");
+        let letter = |source: &&str| {
+            let facts = [
+                ("topic", *source),
+                ("partition", "0"),
+                ("offset", "0"),
+                ("group", "g"),
+            ];
+            let headers =
+                facts.map(|(it, text)| json!([format!("__dlq.errors.{it}"), {"text": text}]));
+            (
+                "POST /api/v1/topics/dlq.t/messages",
+                json!({"headers": headers}),
+            )
+        };
+        let topic = |name| {
+            (
+                "POST /api/v1/topics",
+                json!({"name": name, "partitions": 1}),
+            )
+        };
+        let record = (
+            "POST /api/v1/topics/t/messages",
+            json!({"value": {"text": "salary"}}),
+        );
+        let first = [topic("t"), topic("dlq.t"), record];
+        for (request, body) in first.into_iter().chain(sources.iter().map(letter)) {
+            let (status, response) = self.send_as("admin", request, &body).await;
+            assert!(status < 300, "{request}: {response}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn letters_are_read_and_sent_back_with_the_users_rights() {
+    let served = Served::start_with(RESTRICTED).await;
+    let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER);
+    let topic = |operation, name| (operation, ResourceType::Topic, name);
+    let (sees, changes) = (cluster(Operation::Describe), cluster(Operation::Alter));
+    served
+        .with_user("admin", &[sees, changes, topic(Operation::All, Acl::ANY)])
+        .await;
+    served.with_user("viewer", &[sees]).await;
+    served
+        .with_user("clerk", &[sees, topic(Operation::Read, "dlq.t")])
+        .await;
+    served
+        .with_user("reader", &[sees, changes, topic(Operation::Read, Acl::ANY)])
+        .await;
+    served
+        .with_letters(&["t", "dlq.t", "missing", "_schemas"])
+        .await;
+    let search = format!("{LIST}?query=salary");
+    let one = |letter| json!({"letter": letter, "execute": true});
+    for (user, request, body, status, says) in [
+        (
+            "viewer",
+            LIST,
+            Value::Null,
+            403,
+            "right Read on the Topic dlq.t",
+        ),
+        (
+            "clerk",
+            LIST,
+            Value::Null,
+            200,
+            "right Read on its source topic 't'",
+        ),
+        (
+            "clerk",
+            search.as_str(),
+            Value::Null,
+            200,
+            r#""letters":[]"#,
+        ),
+        (
+            "clerk",
+            REDRIVE,
+            one("0:0"),
+            403,
+            "right Alter on the Cluster",
+        ),
+        (
+            "reader",
+            search.as_str(),
+            Value::Null,
+            200,
+            r#""value":{"text":"salary"}"#,
+        ),
+        (
+            "reader",
+            REDRIVE,
+            one("0:0"),
+            200,
+            "right Write on its source topic 't'",
+        ),
+        ("admin", REDRIVE, one("0:1"), 200, "in a loop"),
+        (
+            "admin",
+            REDRIVE,
+            one("0:2"),
+            200,
+            "missing-0 does not exist",
+        ),
+        ("admin", REDRIVE, one("0:3"), 200, "internal topic"),
+        (
+            "admin",
+            REDRIVE,
+            json!({"letter": "0:4"}),
+            404,
+            "has no letter 0:4",
+        ),
+        (
+            "admin",
+            REDRIVE,
+            json!({"all": true}),
+            200,
+            r#""sent":1,"skipped":3"#,
+        ),
+        (
+            "admin",
+            "GET /api/v1/topics/missing",
+            Value::Null,
+            404,
+            "does not exist",
+        ),
+    ] {
+        let (found, response) = served.send_as(user, request, &body).await;
+        assert!(
+            found == status && response.contains(says),
+            "{user}: {request}: {found} {response}"
+        );
+    }
+    served.stop().await;
+}

@@ -1,0 +1,153 @@
+"""A share group in the console: who holds what, why it stands still, and its dead letters, which are searched, edited and
+sent back. PICTURES names a folder for pictures."""
+
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import urllib.request
+
+sys.path.insert(0, "tests/clients")
+from secured import Node, free_ports, running, until
+
+BROKER, CONTROLLER, HTTP = free_ports(3)
+os.environ["CONSOLE"] = f"http://127.0.0.1:{HTTP}"
+from browser import CONSOLE, ask, browser  # noqa: E402  It reads the address.
+from playwright.sync_api import expect  # noqa: E402
+
+MARKUP = "<img src=x onerror=alert(1)>"
+VALUES = [MARKUP, '{"drink": "coffee"}'] + [f"tea {number}" for number in range(20)]
+
+
+def ottla(line: str, lines: str = "") -> None:
+    command = [os.environ["OTTLA"], *line.split(), "--bootstrap-server", f"127.0.0.1:{BROKER}"]
+    subprocess.run(command, input=lines, text=True, check=True, timeout=60, stdout=subprocess.DEVNULL)
+
+
+def work(action: str, body: dict | None = None) -> dict:
+    """A request of a worker that uses the queue over HTTP."""
+    request = urllib.request.Request(
+        f"{CONSOLE}/queues/workers/jobs/{action}", json.dumps(body or {}).encode(), {"Content-Type": "application/json"})
+    with urllib.request.urlopen(request, timeout=45) as answer:
+        return json.load(answer)
+
+
+def picture(one, name: str) -> None:
+    one.page.set_viewport_size({"width": 400, "height": 800})
+    assert one.page.evaluate("document.documentElement.scrollWidth - innerWidth") <= 0, f"{name} is too wide"
+    for width in [400, 1280]:
+        one.page.set_viewport_size({"width": width, "height": 800})
+        if folder := os.environ.get("PICTURES"):
+            one.page.screenshot(path=f"{folder}/queues-{name}-{width}.png")
+
+
+def rows(one, table: str):
+    return one.page.get_by_role("table", name=table).locator("tbody tr")
+
+
+def press(one, name: str, within: str = "main") -> None:
+    one.page.locator(within).get_by_role("button", name=name, exact=True).click()
+
+
+def groups_and_topics_lead_to_the_queue(one) -> None:
+    for place in ["groups", "topics/jobs/groups", "queues"]:
+        one.open(place)
+        link = one.page.locator(".list").get_by_role("link", name="workers")
+        expect(link).to_have_attribute("href", "#/queues/workers")
+    picture(one, "list")
+    one.open("groups/workers")
+    one.sees(".facts", "A share group of")
+
+
+def page_shows_who_holds_what_and_why_it_stands_still(one) -> None:
+    held = work("fetch?max_records=100&timeout=20000")["records"]
+    assert [record["value"] for record in held] == VALUES, held
+    one.open("queues/workers")
+    expect(rows(one, "In flight").locator("td").nth(2)).to_have_text("22")
+    one.sees(".health .number", "22in flight")
+    picture(one, "page")
+    work("reject", {"receipts": [record["receipt"] for record in held]})
+    # A worker that does not fetch leaves its group.
+    until("a standstill", lambda: not work("fetch?timeout=100")["records"] and one.page.locator(".attention").is_visible())
+    one.sees(".attention", "dlq.jobs", "the dead-letter topic is missing")
+    picture(one, "standstill")
+    one.page.get_by_role("link", name="Dead letters", exact=True).click()
+    one.sees(".empty", "ottla topics --create --topic dlq.jobs")
+    ottla("topics --create --topic dlq.jobs --config errors.deadletterqueue.group.enable=true")
+    until("the letters", lambda: not work("fetch?timeout=100")["records"] and len(ask("queues/workers/letters")["letters"]) == 22)
+    press(one, "Refresh")
+    expect(rows(one, "Dead letters")).to_have_count(22)
+
+
+def letter_is_edited_and_sent_back(one) -> None:
+    rows(one, "Dead letters").filter(has_text=MARKUP).click()
+    one.sees(".detail pre", MARKUP)
+    picture(one, "letter")
+    press(one, "Edit and send back…")
+    one.sees("dialog .notice", "Every group that reads jobs")
+    one.page.locator("dialog").get_by_label("Value", exact=True).fill("mended")
+    picture(one, "edit")
+    press(one, "Send back", "dialog")
+    expect(rows(one, "Dead letters")).to_have_count(21)
+    one.sees(".detail .badge", "sent back")
+    newest = ask("topics/jobs/messages?limit=1")["messages"][0]
+    assert (newest["value"], newest["headers"]) == ({"text": "mended"}, [["ottla.redrive.count", {"text": "1"}]]), newest
+    press(one, "Close", ".detail")
+
+
+def search_finds_originals_and_sends_only_those(one) -> None:
+    one.page.get_by_label("Search the records").fill("COFFEE")
+    press(one, "Search")
+    one.sees(".told", "1 letter found")
+    press(one, "Send back all that match…")
+    one.sees("dialog", "1 letter would be sent back")
+    press(one, "Send back", "dialog")
+    one.sees(".empty", "No letter matches")
+    one.page.get_by_label("Search the records").fill("")
+    expect(rows(one, "Dead letters")).to_have_count(20)
+    one.sees(".health .number", "20dead letters")
+
+
+def slow_redrive_is_stopped_and_the_next_sends_the_rest(one) -> None:
+    press(one, "Send back all…")
+    one.page.get_by_label("Letters per second").fill("1")
+    one.sees("dialog", "20 letters would be sent back, in about 20 s")
+    picture(one, "dry-run")
+    press(one, "Send back", "dialog")
+    one.sees(".notice.calm", "at 1 a second")
+    picture(one, "running")
+    until("a letter to be sent back", lambda: ask("queues/workers/redrive")["redrive"]["sent"] > 0)
+    press(one, "Stop", ".notice.calm")
+    one.sees(".notice.warn", "Stopped")
+    left = 20 - ask("queues/workers/redrive")["redrive"]["sent"]
+    expect(rows(one, "Dead letters")).to_have_count(left)
+    press(one, "Send back all…")
+    press(one, "Send back", "dialog")
+    one.sees(".notice.good", f"Done: {left} letters sent back")
+    one.sees(".empty", "No dead letters")
+    assert ask("topics/jobs")["partitions"][0]["end_offset"] == 2 * len(VALUES), "each was sent once"
+
+
+node = Node(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])) / "node", HTTP, {
+    "process.roles": "broker,controller",
+    "node.id": 1,
+    "controller.quorum.voters": f"1@127.0.0.1:{CONTROLLER}",
+    "controller.listener.names": "CONTROLLER",
+    "listeners": f"PLAINTEXT://127.0.0.1:{BROKER},CONTROLLER://127.0.0.1:{CONTROLLER}",
+    "offsets.topic.num.partitions": 1,
+    "share.coordinator.state.topic.num.partitions": 1,
+})
+with running([node]), browser() as window:
+    ottla("topics --create --topic jobs")
+    ottla("configs --alter --group workers --add-config share.auto.offset.reset=earliest,"
+          "share.record.lock.duration.ms=60000,errors.deadletterqueue.topic.name=dlq.jobs")
+    ottla("console-producer --topic jobs", "".join(f"{value}\n" for value in VALUES))
+    one = window()
+    page_shows_who_holds_what_and_why_it_stands_still(one)
+    letter_is_edited_and_sent_back(one)
+    search_finds_originals_and_sends_only_those(one)
+    slow_redrive_is_stopped_and_the_next_sends_the_rest(one)
+    groups_and_topics_lead_to_the_queue(one)
+    one.expect_no_trouble("queues")
