@@ -52,6 +52,16 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla consumer-groups --describe --group billing",
             "ottla consumer-groups --group billing --topic orders --reset-offsets --to-earliest --execute",
         ],
+        "console-share-consumer" => &[
+            "ottla console-share-consumer --topic orders --group workers",
+            "ottla console-share-consumer --topic orders --group workers --max-messages 1 --reject",
+            "ottla console-share-consumer --topic orders --release --formatter-property print.delivery=true",
+        ],
+        "share-groups" => &[
+            "ottla share-groups --list",
+            "ottla share-groups --describe --group workers --queue",
+            "ottla share-groups --group workers --topic orders --reset-offsets --to-earliest --execute",
+        ],
         "producer-perf-test" => &[
             "ottla producer-perf-test --topic orders --num-records 100000 --record-size 100 --throughput -1",
             "ottla producer-perf-test --topic orders --num-records 1000 --record-size 100 --throughput 100 \
@@ -79,7 +89,11 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla get-offsets --topic orders",
             "ottla get-offsets --topic orders --time earliest",
         ],
-        "groups" => &["ottla groups --list", "ottla groups --list --consumer"],
+        "groups" => &[
+            "ottla groups --list",
+            "ottla groups --list --consumer",
+            "ottla groups --list --share",
+        ],
         "leader-election" => &[
             "ottla leader-election --election-type preferred --all-topic-partitions",
             "ottla leader-election --election-type preferred --topic orders --partition 0",
@@ -111,6 +125,12 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla mirror status --wait",
             "ottla mirror verify",
             "ottla mirror promote",
+        ],
+        "dlq" => &[
+            "ottla dlq list --group workers",
+            "ottla dlq show --group workers --letter 0:17",
+            "ottla dlq redrive --group workers --search timeout",
+            "ottla dlq redrive --group workers --all --rate 500 --execute",
         ],
         "dump-log" => &[
             "ottla dump-log --files ottla-data/broker-1/orders-0",

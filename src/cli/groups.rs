@@ -10,6 +10,7 @@ use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of
 use crate::client::ClusterOptions;
 use crate::client::groups::listing::AnyGroup;
 use crate::protocol::consumer_protocol::CONSUMER;
+use crate::types::text::printable;
 
 /// List the groups of every kind
 #[derive(Debug, Clone, Args)]
@@ -24,18 +25,22 @@ pub struct GroupsArgs {
     /// Only groups of this type
     #[arg(long, value_name = "TYPE", ignore_case = true)]
     group_type: Option<GroupType>,
-    /// Only groups whose members speak this: consumer, connect
+    /// Only groups whose members speak this: consumer, share, connect
     #[arg(long, value_name = "PROTOCOL")]
     protocol: Option<String>,
     /// Only groups of consumers, of both types
     #[arg(long, conflicts_with_all = ["group_type", "protocol"])]
     consumer: bool,
+    /// Only share groups
+    #[arg(long, conflicts_with_all = ["group_type", "protocol", "consumer"])]
+    share: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum GroupType {
     Classic,
     Consumer,
+    Share,
 }
 
 /// Prints the groups that the flags select.
@@ -58,11 +63,15 @@ impl GroupsArgs {
             None => true,
             Some(GroupType::Classic) => is_of("classic"),
             Some(GroupType::Consumer) => is_of("consumer"),
+            Some(GroupType::Share) => is_of("share"),
         };
         let has_protocol = self.protocol.as_ref().is_none_or(|wanted| *wanted == group.protocol);
         // A client that only commits offsets has no protocol.
         let is_consumers = group.protocol == CONSUMER || group.protocol.is_empty();
-        has_type && has_protocol && (!self.consumer || is_consumers)
+        has_type
+            && has_protocol
+            && (!self.consumer || is_consumers)
+            && (!self.share || is_of("share"))
     }
 }
 
@@ -78,7 +87,7 @@ fn table(groups: &[AnyGroup]) -> String {
     for group in groups {
         let (first, rest) = group.group_type.split_at(group.group_type.len().min(1));
         let kind = first.to_uppercase() + rest;
-        line(&group.group_id, &kind, &group.protocol);
+        line(&printable(&group.group_id), &kind, &printable(&group.protocol));
     }
     text
 }
@@ -108,9 +117,12 @@ mod tests {
             group("b", "consumer", "consumer"),
             group("c", "classic", "connect"),
             group("d", "classic", ""),
+            group("e", "share", "share"),
         ];
         for (line, expected) in [
-            ("--list", "abcd"),
+            ("--list", "abcde"),
+            ("--list --share", "e"),
+            ("--list --group-type share", "e"),
             ("--list --consumer", "abd"),
             ("--list --group-type classic", "acd"),
             ("--list --group-type Consumer", "b"),

@@ -1,9 +1,9 @@
 //! The command line: `ottla broker`, `ottla dev`, and Kafka's tools by their own names and flags.
 //!
 //! - one module per command: [`broker`], [`dev`], [`topics`], [`configs`], [`acls`], [`delegation_tokens`], [`console_producer`],
-//!   [`console_consumer`], [`consumer_groups`], [`producer_perf`], [`consumer_perf`],
+//!   [`console_consumer`], [`console_share_consumer`], [`consumer_groups`], [`share_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
-//!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dump_log`], [`log_dirs`], [`timeline`],
+//!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dlq`], [`dump_log`], [`log_dirs`], [`timeline`],
 //!   [`storage`], [`takeover`], [`mirror`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
@@ -24,6 +24,7 @@ mod configs;
 mod connection;
 mod console_consumer;
 mod console_producer;
+mod console_share_consumer;
 mod consumer_groups;
 mod consumer_perf;
 mod container;
@@ -31,6 +32,7 @@ mod date_format;
 mod delegation_tokens;
 mod delete_records;
 mod dev;
+mod dlq;
 mod dump_log;
 mod examples;
 mod features;
@@ -51,6 +53,7 @@ mod producer_perf;
 mod quorum_table;
 mod reassign_partitions;
 mod schemas;
+mod share_groups;
 mod storage;
 mod table;
 mod takeover;
@@ -104,6 +107,10 @@ enum Command {
     ConsoleConsumer(console_consumer::ConsoleConsumerArgs),
     #[command(alias = "kafka-consumer-groups")]
     ConsumerGroups(consumer_groups::ConsumerGroupsArgs),
+    #[command(alias = "kafka-console-share-consumer")]
+    ConsoleShareConsumer(console_share_consumer::ConsoleShareConsumerArgs),
+    #[command(alias = "kafka-share-groups")]
+    ShareGroups(share_groups::ShareGroupsArgs),
     #[command(alias = "kafka-producer-perf-test")]
     ProducerPerfTest(producer_perf::ProducerPerfArgs),
     #[command(alias = "kafka-consumer-perf-test")]
@@ -133,6 +140,7 @@ enum Command {
     Storage(storage::StorageArgs),
     Takeover(takeover::TakeoverArgs),
     Mirror(mirror::MirrorArgs),
+    Dlq(dlq::DlqArgs),
     #[command(alias = "kafka-dump-log")]
     DumpLog(dump_log::DumpLogArgs),
     #[command(alias = "kafka-log-dirs")]
@@ -185,6 +193,8 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::ConsoleProducer(args) => console_producer::run(args).await,
         Command::ConsoleConsumer(args) => console_consumer::run(args).await,
         Command::ConsumerGroups(args) => consumer_groups::run(args).await,
+        Command::ConsoleShareConsumer(args) => console_share_consumer::run(args).await,
+        Command::ShareGroups(args) => share_groups::run(args).await,
         Command::ProducerPerfTest(args) => producer_perf::run(args).await,
         Command::ConsumerPerfTest(args) => consumer_perf::run(args).await,
         Command::MetadataQuorum(args) => metadata_quorum::run(args).await,
@@ -201,6 +211,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Storage(args) => storage::run(args).await,
         Command::Takeover(args) => takeover::run(&args),
         Command::Mirror(args) => mirror::run(args).await,
+        Command::Dlq(args) => dlq::run(args).await,
         Command::DumpLog(args) => dump_log::run(&args),
         Command::LogDirs(args) => log_dirs::run(args).await,
         Command::Timeline(args) => timeline::run(args).await,
@@ -397,6 +408,9 @@ mod tests {
             "consumer-groups --reset-offsets --group g --topic t:0,1 --shift-by -5 --execute \
              --command-config c.properties",
             "kafka-consumer-groups --delete-offsets --group g --topic t",
+            "kafka-share-groups --bootstrap-server a:1 --describe --group g --members --timeout 100",
+            "kafka-console-share-consumer --bootstrap-server a:1 --topic t --reject --consumer-config c \
+             --property print.delivery=true --reject-message-on-error --timeout-ms 100",
             "dump-log --files 00000000000000000000.log,b.log --print-data-log --deep-iteration \
              --cluster-metadata-decoder",
             "log-dirs --describe --bootstrap-server localhost:9092",

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use crate::client::error::ClientFailure;
 use crate::client::metadata::{Metadata, PartitionMetadata, TopicMetadata};
 use crate::client::options::ClusterOptions;
-use crate::net::client::{BrokerClient, ClientError, ClientOptions, introduction};
+use crate::net::client::{BrokerClient, ClientError, ClientOptions, Connection, introduction};
 use crate::net::secure::SecureNetwork;
 use crate::net::transport::{HostPort, Network, TcpNetwork};
 use crate::protocol::Request;
@@ -138,14 +138,26 @@ impl Cluster {
         address: &HostPort,
         request_timeout: Duration,
     ) -> Result<Arc<BrokerClient>, ClientFailure> {
-        let options = ClientOptions {
+        let options = self.client_options(request_timeout);
+        Ok(Arc::new(BrokerClient::connect(Arc::clone(&self.network), address, options).await?))
+    }
+
+    /// Opens a single connection that nobody else uses. Requests of all APIs arrive on it in order.
+    pub(super) async fn own_connection(&self, node: NodeId) -> Result<Connection, ClientFailure> {
+        let address = self.metadata().brokers.get(&node).cloned();
+        let address = address.ok_or(ClientFailure::UnknownBroker(node))?;
+        let options = self.client_options(self.options.request_timeout);
+        Ok(Connection::connect(&*self.network, &address, options).await?)
+    }
+
+    fn client_options(&self, request_timeout: Duration) -> ClientOptions {
+        ClientOptions {
             client_id: self.options.client_id.clone(),
             connect_timeout: self.options.connect_timeout,
             request_timeout,
             max_response_bytes: MAX_RESPONSE_BYTES,
             ..ClientOptions::default()
-        };
-        Ok(Arc::new(BrokerClient::connect(Arc::clone(&self.network), address, options).await?))
+        }
     }
 
     /// Sends a request to any broker, and retries while the error may be temporary. `check` turns

@@ -6,7 +6,7 @@ use crate::net::client::ClientError;
 use crate::types::{ErrorCode, NodeId, TopicName};
 
 /// The reason why a request failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum ClientFailure {
     /// None of the named brokers can be reached.
     #[error(

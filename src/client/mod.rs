@@ -6,8 +6,10 @@
 //! - [`activity`]: the brokers' recent traffic
 //! - [`admin`]: requests about topics and the quorum; [`configs`]: about configurations
 //! - [`features`]: the cluster's feature levels
+//! - [`dead_letters`]: looks at the dead letters of share groups, and sends them back
 //! - [`deletions`]: deletes the oldest records
 //! - [`groups`]: requests to the coordinators of groups
+//! - [`shares`]: share groups, and the consumer that is a member of one
 //! - [`transactions`]: transactions, and the producers that partitions remember; [`waiting`]: who waits
 //!   for them
 //! - [`schemas`]: has the schema registry changed
@@ -33,6 +35,7 @@ pub mod configs;
 pub mod consumed;
 pub mod consumer;
 pub mod copying;
+pub mod dead_letters;
 pub mod deletions;
 pub mod description;
 mod error;
@@ -51,6 +54,7 @@ pub mod properties;
 pub mod reading;
 pub mod reassignments;
 pub mod schemas;
+pub mod shares;
 #[cfg(test)]
 mod tests;
 pub mod throttles;

@@ -28,6 +28,7 @@ TOOLS = {
     "configs": "ConfigCommand",
     "console-consumer": "consumer.ConsoleConsumer",
     "console-producer": "ConsoleProducer",
+    "console-share-consumer": "consumer.ConsoleShareConsumer",
     "consumer-groups": "consumer.group.ConsumerGroupCommand",
     "consumer-perf-test": "ConsumerPerformance",
     "delete-records": "DeleteRecordsCommand",
@@ -39,6 +40,7 @@ TOOLS = {
     "log-dirs": "LogDirsCommand",
     "metadata-quorum": "MetadataQuorumCommand",
     "producer-perf-test": "ProducerPerformance",
+    "share-groups": "consumer.group.ShareGroupCommand",
     "topics": "TopicCommand",
 }
 # Each side has topics and groups of its own. Their names are equally long, so that tables are equally wide.

@@ -9,7 +9,9 @@
 //! - `compaction`: compacted topics as clients see them
 //! - `configs`: configurations that change while the cluster runs
 //! - `console_groups`: groups as the command line's user sees them
+//! - `share_tools`: share groups through Ottla's own client and commands
 //! - `console_tools`: the console tools and perf tests as scripts use them
+//! - `dlq`: dead letters are listed, edited and sent back, once and in no loop
 //! - `failover`: kills under load; nothing acknowledged is lost, doubled or moved
 //! - `damage`: a killed broker's directory is damaged; it comes back whole or says why not
 //! - `chaos`: mixed load while brokers die and their files are damaged; nothing acknowledged is
@@ -58,6 +60,7 @@ mod copies;
 mod damage;
 mod data_path;
 mod distance;
+mod dlq;
 mod failover;
 mod first_start;
 mod full_disk;
@@ -79,6 +82,7 @@ mod open_files;
 mod operator;
 mod recorded;
 mod schemas;
+mod share_tools;
 mod start_errors;
 mod topics;
 mod unsafe_recovery;

@@ -1,6 +1,7 @@
 //! The consumer group that the flags and properties name.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use anyhow::bail;
 
@@ -9,34 +10,44 @@ use crate::client::consumer::group::GroupOptions;
 use crate::client::properties::Properties;
 
 impl ConsoleConsumerArgs {
-    /// The options for joining a group, if one is named. All places that name a group must agree.
+    /// The options for joining a group, if one is named.
     pub(super) fn group_options(
         &self,
         properties: &Properties,
     ) -> anyhow::Result<Option<GroupOptions>> {
-        let file = self.command_config.as_deref().map(Properties::from_file).transpose()?;
-        let flags = Properties::from_pairs(&self.command_property)?;
-        let named: BTreeSet<&str> = [
+        let named = named_group(
             self.group.as_deref(),
-            flags.get("group.id"),
-            file.as_ref().and_then(|file| file.get("group.id")),
-        ]
-        .into_iter()
-        .flatten()
-        .collect();
-        let mut named = named.into_iter();
-        match (named.next(), named.next()) {
-            (None, _) => Ok(None),
-            (Some(_), _) if self.partition.is_some() => {
+            &self.command_property,
+            self.command_config.as_deref(),
+        );
+        match named? {
+            None => Ok(None),
+            Some(_) if self.partition.is_some() => {
                 bail!("Options group and partition cannot be specified together.")
             }
-            (Some(group), None) => Ok(Some(GroupOptions::from_properties(group, properties)?)),
-            (Some(first), Some(second)) => bail!(
-                "The group ids provided in different places (directly using '--group', via \
-                 '--consumer-property', or via '--consumer.config') do not match. Detected group \
-                 ids: '{first}', '{second}'"
-            ),
+            Some(group) => Ok(Some(GroupOptions::from_properties(&group, properties)?)),
         }
+    }
+}
+
+/// The group that a flag, pairs or a file name. All that name one must agree.
+pub(in crate::cli) fn named_group(
+    flag: Option<&str>,
+    pairs: &[String],
+    file: Option<&Path>,
+) -> anyhow::Result<Option<String>> {
+    let file = file.map(Properties::from_file).transpose()?;
+    let pairs = Properties::from_pairs(pairs)?;
+    let named = [flag, pairs.get("group.id"), file.as_ref().and_then(|file| file.get("group.id"))];
+    let named: BTreeSet<&str> = named.into_iter().flatten().collect();
+    let mut named = named.into_iter();
+    match (named.next(), named.next()) {
+        (Some(first), Some(second)) => bail!(
+            "The group ids provided in different places (directly using '--group', via \
+             '--consumer-property', or via '--consumer.config') do not match. Detected group \
+             ids: '{first}', '{second}'"
+        ),
+        (only, _) => Ok(only.map(str::to_owned)),
     }
 }
 

@@ -3,19 +3,19 @@
 //! With a group it joins as a member and shares the topics with the other members. Without one it
 //! reads all partitions. (Kafka's tool then makes up a group of its own, which nobody sees.)
 //!
-//! - [`formatter`]: prints records; [`deserializer`]: converts their bytes to text
+//! - [`printer`]: prints records, by the flags that both console consumers have
+//! - [`formatter`]: the form of a record; [`deserializer`]: converts their bytes to text
 //! - [`group`]: the consumer group that the flags and properties name
 //! - [`source`]: reads the records, from assigned partitions or as a member of a group
 
 mod deserializer;
 mod formatter;
-mod group;
+pub(in crate::cli) mod group;
+pub(in crate::cli) mod printer;
 pub(in crate::cli) mod source;
 
-use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -23,13 +23,12 @@ use clap::{ArgGroup, Args};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::schemas::codec::Decoder;
 use crate::client::ClusterOptions;
 use crate::client::consumer::Start;
 use crate::client::options::ConsumerOptions;
 use crate::client::properties::Properties;
 use crate::types::{Offset, PartitionId};
-use formatter::{Formatter, PrintError};
+use printer::{FormatterArgs, Printer};
 use source::{Source, Wanted};
 
 /// Print the records of a topic
@@ -60,27 +59,8 @@ pub struct ConsoleConsumerArgs {
     /// Stop when no record has come for so long
     #[arg(long, value_name = "MS", allow_negative_numbers = true)]
     timeout_ms: Option<i64>,
-    /// What is printed: DefaultMessageFormatter, LoggingMessageFormatter (also logs it), NoOpMessageFormatter
-    /// (only counts); of __consumer_offsets OffsetsMessageFormatter and GroupMetadataMessageFormatter
-    #[arg(long, value_name = "CLASS")]
-    formatter: Option<String>,
-    /// How to print: print.key, print.value, print.timestamp, print.partition, print.offset,
-    /// print.epoch, print.headers (true or false), key.separator, line.separator,
-    /// headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer
-    #[arg(long, value_name = "KEY=VALUE", visible_alias = "property")]
-    formatter_property: Vec<String>,
-    /// A properties file with the same keys
-    #[arg(long, value_name = "FILE")]
-    formatter_config: Option<PathBuf>,
-    /// What keys are: StringDeserializer, LongDeserializer, IntegerDeserializer, ShortDeserializer,
-    /// DoubleDeserializer, FloatDeserializer, BooleanDeserializer, UUIDDeserializer, BytesDeserializer, or
-    /// one of these with Kafka's package (default: bytes, printed as they are; as JSON if they name a
-    /// registered schema)
-    #[arg(long, value_name = "CLASS")]
-    key_deserializer: Option<String>,
-    /// What values are; as --key-deserializer
-    #[arg(long, value_name = "CLASS")]
-    value_deserializer: Option<String>,
+    #[command(flatten)]
+    formatting: FormatterArgs,
     /// Print only what is committed, with read_committed
     #[arg(long, value_name = "LEVEL", default_value = "read_uncommitted")]
     isolation_level: String,
@@ -118,10 +98,7 @@ fn parse_offset(text: &str) -> Result<Start, String> {
 /// Prints records until a limit, a timeout, a signal or the end of the reader of stdout.
 pub(super) async fn run(args: ConsoleConsumerArgs) -> anyhow::Result<ExitCode> {
     args.connection.refuse_zookeeper()?;
-    let (formatter, unknown) = Formatter::new(args.formatter.as_deref(), &args.formatting()?)?;
-    for key in unknown {
-        eprintln!("WARN The formatter has no property '{key}'.");
-    }
+    let printer = Printer::new(&args.formatting)?;
     let properties = args.properties()?;
     warn_of_unknown(&properties);
     let servers = args.connection.servers(&properties)?;
@@ -131,11 +108,10 @@ pub(super) async fn run(args: ConsoleConsumerArgs) -> anyhow::Result<ExitCode> {
     let wanted = args.wanted(&properties, options.api_timeout);
 
     let cluster = connect(options).await?;
-    let reading = ConsumerOptions::from_properties(&Properties::default())?;
-    let decoder = formatter.decodes().then(|| Decoder::new(Arc::clone(&cluster), reading));
+    let printer = printer.with_schemas_of(&cluster)?;
     let mut source = Source::open(cluster, consumer_options, group, &wanted).await?;
     let mut count = 0;
-    let outcome = args.print(&mut source, (&formatter, decoder), &mut count).await;
+    let outcome = args.print(&mut source, printer, &mut count).await;
     source.close().await;
     eprintln!("Processed a total of {count} messages");
     if args.enable_systest_events {
@@ -145,22 +121,6 @@ pub(super) async fn run(args: ConsoleConsumerArgs) -> anyhow::Result<ExitCode> {
 }
 
 impl ConsoleConsumerArgs {
-    /// The formatter's properties. Pairs override flags, which override the file.
-    fn formatting(&self) -> anyhow::Result<Properties> {
-        let file = self.formatter_config.as_deref().map(Properties::from_file).transpose()?;
-        let mut properties = file.unwrap_or_default();
-        for (key, class) in [
-            ("key.deserializer", &self.key_deserializer),
-            ("value.deserializer", &self.value_deserializer),
-        ] {
-            if let Some(class) = class {
-                properties.set(key, class);
-            }
-        }
-        properties.extend(Properties::from_pairs(&self.formatter_property)?);
-        Ok(properties)
-    }
-
     fn properties(&self) -> anyhow::Result<Properties> {
         let mut properties = Properties::from_file_and_pairs(
             self.command_config.as_deref(),
@@ -205,10 +165,9 @@ impl ConsoleConsumerArgs {
     async fn print(
         &self,
         source: &mut Source,
-        (formatter, mut decoder): (&Formatter, Option<Decoder>),
+        mut printer: Printer,
         count: &mut i64,
     ) -> anyhow::Result<()> {
-        let mut out = BufWriter::with_capacity(64 * 1024, io::stdout());
         let limit = self.max_messages.filter(|limit| *limit >= 0).unwrap_or(i64::MAX);
         let mut interrupt = signal(SignalKind::interrupt()).context("cannot listen for SIGINT")?;
         let mut terminate = signal(SignalKind::terminate()).context("cannot listen for SIGTERM")?;
@@ -233,28 +192,15 @@ impl ConsoleConsumerArgs {
                 && let Some(record) = source.take_ready()
             {
                 *count += 1;
-                let record = match &mut decoder {
-                    Some(decoder) => decoder.decode(record).await?,
-                    None => record,
-                };
-                match formatter.print(&mut out, &record) {
-                    Ok(()) => {}
-                    Err(PrintError::Output(error)) => return Err(error.into()),
-                    Err(PrintError::Record(why)) => {
-                        let place = format!("{}-{}", record.topic, record.partition);
-                        let what = format!(
-                            "cannot print the record at offset {} of {place}: {why}",
-                            record.offset
-                        );
-                        if !self.skip_message_on_error {
-                            out.flush()?;
-                            bail!("{what}; --skip-message-on-error goes on with the next one");
-                        }
-                        eprintln!("Error: {what}");
+                if let Err(what) = printer.print(record, None).await? {
+                    if !self.skip_message_on_error {
+                        printer.flush()?;
+                        bail!("{what}; --skip-message-on-error goes on with the next one");
                     }
+                    eprintln!("Error: {what}");
                 }
             }
-            out.flush()?;
+            printer.flush()?;
             source.settle();
         }
         Ok(())

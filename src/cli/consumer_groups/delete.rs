@@ -10,6 +10,7 @@ use crate::cli::kafka_name;
 use crate::cli::table::Table;
 use crate::client::groups::PerGroup;
 use crate::client::{ClientFailure, Cluster};
+use crate::types::text::printable;
 use crate::types::{ErrorCode, TopicPartition};
 
 /// Deletes groups, and reports those that could not be deleted.
@@ -18,8 +19,15 @@ pub(super) async fn groups(
     args: &ConsumerGroupsArgs,
 ) -> anyhow::Result<ExitCode> {
     let groups = super::named_groups(cluster, args).await?;
-    let outcome = cluster.delete_groups(&groups).await?;
-    let (said, complaint) = report(&outcome);
+    print_deleted(&cluster.delete_groups(&groups).await?, "consumer")
+}
+
+/// Says which groups of a kind were deleted, and why the others were not.
+pub(in crate::cli) fn print_deleted(
+    outcome: &PerGroup<()>,
+    kind: &str,
+) -> anyhow::Result<ExitCode> {
+    let (said, complaint) = report(outcome, kind);
     if !complaint.is_empty() {
         super::complain(&complaint)?;
     }
@@ -28,28 +36,30 @@ pub(super) async fn groups(
 }
 
 /// The text for stdout and the text for stderr.
-fn report(outcome: &PerGroup<()>) -> (String, String) {
+fn report(outcome: &PerGroup<()>, kind: &str) -> (String, String) {
     let quoted = |is_wanted: fn(&Result<(), ClientFailure>) -> bool| {
         let wanted = outcome.iter().filter(|(_, outcome)| is_wanted(outcome));
-        wanted.map(|(group, _)| format!("'{group}'")).collect::<Vec<_>>().join(", ")
+        wanted.map(|(group, _)| format!("'{}'", printable(group))).collect::<Vec<_>>().join(", ")
     };
     let deleted = quoted(Result::is_ok);
     let failed: Vec<String> = outcome
         .iter()
         .filter_map(|(group, outcome)| {
             let failure = outcome.as_ref().err()?;
-            Some(format!("\n* Group '{group}' could not be deleted due to: {}", reason(failure)))
+            let line =
+                format!("* Group '{group}' could not be deleted due to: {}", reason(failure));
+            Some(format!("\n{}", printable(&line)))
         })
         .collect();
     if failed.is_empty() {
-        let said = format!("Deletion of requested consumer groups ({deleted}) was successful.\n");
+        let said = format!("Deletion of requested {kind} groups ({deleted}) was successful.\n");
         return (said, String::new());
     }
-    let complaint = format!("Deletion of some consumer groups failed:{}", failed.concat());
+    let complaint = format!("Deletion of some {kind} groups failed:{}", failed.concat());
     if deleted.is_empty() {
         return (String::new(), complaint);
     }
-    (format!("\nThese consumer groups were deleted successfully: {deleted}\n"), complaint)
+    (format!("\nThese {kind} groups were deleted successfully: {deleted}\n"), complaint)
 }
 
 type Outcome = BTreeMap<TopicPartition, Result<(), ClientFailure>>;
@@ -144,15 +154,18 @@ mod tests {
             all.iter().map(|&(group, is_ok)| (group.to_owned(), outcome(is_ok))).collect()
         };
         let all = "Deletion of requested consumer groups ('a', 'b') was successful.\n";
-        assert_eq!(report(&outcome(&[("a", true), ("b", true)])), (all.to_owned(), String::new()));
-        let (said, complaint) = report(&outcome(&[("a", true), ("b", false)]));
+        assert_eq!(
+            report(&outcome(&[("a", true), ("b", true)]), "consumer"),
+            (all.to_owned(), String::new())
+        );
+        let (said, complaint) = report(&outcome(&[("a", true), ("b", false)]), "consumer");
         assert_eq!(said, "\nThese consumer groups were deleted successfully: 'a'\n");
         assert_eq!(
             complaint,
             "Deletion of some consumer groups failed:\n\
              * Group 'b' could not be deleted due to: The group is not empty (NON_EMPTY_GROUP)"
         );
-        assert_eq!(report(&outcome(&[("a", false)])).0, "");
+        assert_eq!(report(&outcome(&[("a", false)]), "consumer").0, "");
     }
 
     #[test]

@@ -39,7 +39,7 @@ pub(super) fn types(text: &str) -> anyhow::Result<Vec<String>> {
 }
 
 /// Parses a list of names, ignoring case. An empty list means no filter.
-fn known(text: &str, names: &[&str]) -> Option<Vec<String>> {
+pub(in crate::cli) fn known(text: &str, names: &[&str]) -> Option<Vec<String>> {
     if text.is_empty() {
         return Some(Vec::new());
     }
@@ -49,7 +49,7 @@ fn known(text: &str, names: &[&str]) -> Option<Vec<String>> {
 
 /// Lists the groups' ids, one per line. Clients choose the ids, so terminal control characters are
 /// not printed.
-pub(super) fn plain(groups: &[ListedGroup]) -> String {
+pub(in crate::cli) fn plain(groups: &[ListedGroup]) -> String {
     groups.iter().map(|group| format!("{}\n", printable(&group.group_id))).collect()
 }
 

@@ -4,13 +4,13 @@
 //! that may be gone.
 //!
 //! - [`args`]: the flags and their valid combinations
-//! - [`list`], [`describe`], [`delete`], [`reset`]: one for each action
+//! - [`list`], [`describe`], [`delete`], [`reset`]: one for each action. `share-groups` uses parts of them
 
 mod args;
-mod delete;
-mod describe;
-mod list;
-mod reset;
+pub(super) mod delete;
+pub(super) mod describe;
+pub(super) mod list;
+pub(super) mod reset;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -61,7 +61,7 @@ pub(super) async fn run(args: ConsumerGroupsArgs) -> anyhow::Result<ExitCode> {
 const FAILED: &str = "Executing consumer group command failed due to";
 
 /// Prints an error on stderr, or on stdout if called by Kafka's name, as Kafka's tool does.
-fn complain(text: &str) -> std::io::Result<()> {
+pub(super) fn complain(text: &str) -> std::io::Result<()> {
     match kafka_name::is_used() {
         true => writeln!(std::io::stdout(), "\nError: {text}"),
         false => writeln!(std::io::stderr(), "Error: {text}"),
@@ -69,7 +69,7 @@ fn complain(text: &str) -> std::io::Result<()> {
 }
 
 /// The exit code when some of the groups may have failed.
-fn exit_code(is_whole: bool) -> ExitCode {
+pub(super) fn exit_code(is_whole: bool) -> ExitCode {
     if is_whole || kafka_name::is_used() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -24,9 +24,9 @@ use crate::types::{
 
 /// The memory that is reserved for a response: a batch of the largest size that brokers take by
 /// default. It comes whole, however little the request asks for.
-const RESPONSE_BYTES: usize = 1 << 20;
+pub(in crate::client) const RESPONSE_BYTES: usize = 1 << 20;
 /// The pause after a fetch that found nothing and could not be a long poll.
-const POLL_PAUSE: Duration = Duration::from_millis(200);
+pub(in crate::client) const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// One partition's part of a fetch response.
 #[derive(Debug)]

@@ -150,7 +150,7 @@ pub async fn commit(
     check_commit(&connection.call_at(version, &request).await?)
 }
 
-pub(super) fn by_topic<T>(
+pub(in crate::client) fn by_topic<T>(
     partitions: impl IntoIterator<Item = (TopicPartition, T)>,
 ) -> BTreeMap<TopicName, Vec<(i32, T)>> {
     let mut topics: BTreeMap<TopicName, Vec<(i32, T)>> = BTreeMap::new();

@@ -43,7 +43,7 @@ pub(super) async fn run(
                 if kafka_name::is_used() {
                     super::complain(&format!("{} {in_java}", super::FAILED))?;
                 }
-                eprintln!("Error: {line}");
+                eprintln!("Error: {line}{}", hint_at_share_group(cluster, &group).await);
                 is_whole = false;
                 continue;
             }
@@ -61,6 +61,15 @@ pub(super) async fn run(
         out.flush()?;
     }
     Ok(super::exit_code(is_whole))
+}
+
+/// Says where to look if a group that was not found is a share group.
+async fn hint_at_share_group(cluster: &Cluster, group: &str) -> &'static str {
+    let listed = cluster.list_share_groups().await.unwrap_or_default();
+    match listed.iter().any(|listed| listed.group_id == group) {
+        true => " A share group has this name: use 'ottla share-groups --describe'.",
+        false => "",
+    }
 }
 
 /// The description, or an error message.
@@ -134,7 +143,7 @@ async fn warn_of_open_transactions(cluster: &Cluster, partitions: &BTreeSet<Topi
 }
 
 /// Lists partitions by topic: `a:0,1;b:2`.
-fn assignment_text(partitions: &BTreeSet<TopicPartition>) -> String {
+pub(in crate::cli) fn assignment_text(partitions: &BTreeSet<TopicPartition>) -> String {
     if partitions.is_empty() {
         return MISSING.to_owned();
     }
@@ -147,7 +156,7 @@ fn assignment_text(partitions: &BTreeSet<TopicPartition>) -> String {
     topics.join(";")
 }
 
-fn or_missing(value: Option<impl ToString>) -> String {
+pub(in crate::cli) fn or_missing(value: Option<impl ToString>) -> String {
     value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
 }
 

@@ -5,9 +5,9 @@
 //! - [`time`]: dates and durations
 //! - [`csv`]: the file of `--export` and `--from-file`
 
-mod csv;
-pub(super) mod scenario;
-pub(super) mod scope;
+pub(in crate::cli) mod csv;
+pub(in crate::cli) mod scenario;
+pub(in crate::cli) mod scope;
 pub(super) mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,7 +73,7 @@ pub(super) async fn run(
 }
 
 /// Reads the plan from the file, if the scenario names one.
-fn read_file(scenario: &Scenario, groups: &[String]) -> anyhow::Result<Plan> {
+pub(in crate::cli) fn read_file(scenario: &Scenario, groups: &[String]) -> anyhow::Result<Plan> {
     let Scenario::FromFile(path) = scenario else { return Ok(Plan::new()) };
     let text = crate::storage::read_text(path)
         .with_context(|| format!("Unable to read file {}", path.display()))?;
@@ -121,11 +121,23 @@ async fn plan_group(
         None if args.all_topics => committed.keys().cloned().collect(),
         None => scope::partitions(cluster, &args.topic).await?,
     };
-    check_partitions(cluster, &partitions).await?;
-    let known = observe(cluster, scenario, &partitions).await?;
+    let current = committed.into_iter().map(|(partition, it)| (partition, it.offset)).collect();
+    new_offsets(cluster, scenario, &partitions, &current, file).await
+}
+
+/// Returns the new offsets of `partitions`, for a group that is at `current`.
+pub(in crate::cli) async fn new_offsets(
+    cluster: &Cluster,
+    scenario: &Scenario,
+    partitions: &BTreeSet<TopicPartition>,
+    current: &BTreeMap<TopicPartition, Offset>,
+    file: Option<&BTreeMap<TopicPartition, Offset>>,
+) -> anyhow::Result<BTreeMap<TopicPartition, Offset>> {
+    check_partitions(cluster, partitions).await?;
+    let known = observe(cluster, scenario, partitions).await?;
     let mut offsets = BTreeMap::new();
     for (partition, mut known) in known {
-        known.committed = committed.get(&partition).map(|committed| committed.offset);
+        known.committed = current.get(&partition).copied();
         known.planned = file.and_then(|file| file.get(&partition).copied());
         let reset = new_offset(scenario, &partition, known).map_err(anyhow::Error::msg)?;
         if let Some(warning) = reset.warning {
@@ -205,7 +217,7 @@ fn as_commits(offsets: &BTreeMap<TopicPartition, Offset>) -> Offsets {
     offsets.iter().map(|(partition, offset)| (partition.clone(), commit(offset))).collect()
 }
 
-fn table(plan: &Plan) -> String {
+pub(in crate::cli) fn table(plan: &Plan) -> String {
     let mut table =
         Table::new(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)]);
     for (group, offsets) in plan {

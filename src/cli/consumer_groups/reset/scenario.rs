@@ -7,7 +7,7 @@ use crate::types::{Offset, TimestampMs, TopicPartition};
 
 /// The position to reset a group to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cli::consumer_groups) enum Scenario {
+pub(in crate::cli) enum Scenario {
     /// The first record.
     ToEarliest,
     /// The end of the log.

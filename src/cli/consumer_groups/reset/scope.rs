@@ -6,14 +6,14 @@ use crate::client::Cluster;
 use crate::types::{PartitionId, TopicName, TopicPartition};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cli::consumer_groups) struct TopicArg {
-    pub(in crate::cli::consumer_groups) topic: TopicName,
+pub(in crate::cli) struct TopicArg {
+    pub(in crate::cli) topic: TopicName,
     /// The partitions; `None` for all.
-    pub(in crate::cli::consumer_groups) partitions: Option<Vec<PartitionId>>,
+    pub(in crate::cli) partitions: Option<Vec<PartitionId>>,
 }
 
 /// Parses one value of `--topic`.
-pub(in crate::cli::consumer_groups) fn parse(text: &str) -> Result<TopicArg, String> {
+pub(in crate::cli) fn parse(text: &str) -> Result<TopicArg, String> {
     let Some((topic, partitions)) = text.split_once(':') else {
         return Ok(TopicArg { topic: TopicName::new(text), partitions: None });
     };
@@ -31,7 +31,7 @@ pub(in crate::cli::consumer_groups) fn parse(text: &str) -> Result<TopicArg, Str
 }
 
 /// The partitions that all values of `--topic` select together.
-pub(in crate::cli::consumer_groups) async fn partitions(
+pub(in crate::cli) async fn partitions(
     cluster: &Cluster,
     topics: &[String],
 ) -> anyhow::Result<BTreeSet<TopicPartition>> {

@@ -5,8 +5,8 @@ use crate::types::datetime::{digits, fraction_ms};
 
 /// A duration such as `P1DT2H`, counted back from now. A negative one leads into the future.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::cli::consumer_groups) struct IsoDuration {
-    pub(in crate::cli::consumer_groups) ms: i64,
+pub(in crate::cli) struct IsoDuration {
+    pub(in crate::cli) ms: i64,
 }
 
 impl IsoDuration {
@@ -17,7 +17,7 @@ impl IsoDuration {
 }
 
 /// Parses `PnDTnHnMn.nS`. Each number may have a sign, and so may the whole duration.
-pub(in crate::cli::consumer_groups) fn parse_duration(text: &str) -> Result<IsoDuration, String> {
+pub(in crate::cli) fn parse_duration(text: &str) -> Result<IsoDuration, String> {
     duration(text).ok_or_else(|| "a duration is written PnDTnHnMnS, as P1DT12H or PT30M".to_owned())
 }
 

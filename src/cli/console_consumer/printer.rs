@@ -1,0 +1,111 @@
+//! Prints records to stdout, by the flags that both console consumers have.
+
+use std::io::{self, BufWriter, Stdout, Write};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+
+use crate::cli::console_consumer::formatter::{Formatter, PrintError};
+use crate::cli::schemas::codec::Decoder;
+use crate::client::Cluster;
+use crate::client::consumed::ConsumedRecord;
+use crate::client::options::ConsumerOptions;
+use crate::client::properties::Properties;
+
+/// How records are printed.
+#[derive(Debug, Clone, Args)]
+pub(in crate::cli) struct FormatterArgs {
+    /// What is printed: DefaultMessageFormatter, LoggingMessageFormatter (also logs it), NoOpMessageFormatter
+    /// (only counts); of __consumer_offsets OffsetsMessageFormatter and GroupMetadataMessageFormatter
+    #[arg(long, value_name = "CLASS")]
+    formatter: Option<String>,
+    /// How to print: print.key, print.value, print.timestamp, print.partition, print.offset,
+    /// print.delivery, print.epoch, print.headers (true or false), key.separator, line.separator,
+    /// headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer
+    #[arg(long, value_name = "KEY=VALUE", visible_alias = "property")]
+    formatter_property: Vec<String>,
+    /// A properties file with the same keys
+    #[arg(long, value_name = "FILE")]
+    formatter_config: Option<PathBuf>,
+    /// What keys are: StringDeserializer, LongDeserializer, IntegerDeserializer, ShortDeserializer,
+    /// DoubleDeserializer, FloatDeserializer, BooleanDeserializer, UUIDDeserializer, BytesDeserializer, or
+    /// one of these with Kafka's package (default: bytes, printed as they are; as JSON if they name a
+    /// registered schema)
+    #[arg(long, value_name = "CLASS")]
+    key_deserializer: Option<String>,
+    /// What values are; as --key-deserializer
+    #[arg(long, value_name = "CLASS")]
+    value_deserializer: Option<String>,
+}
+
+impl FormatterArgs {
+    /// The formatter's properties. Pairs override flags, which override the file.
+    fn properties(&self) -> anyhow::Result<Properties> {
+        let file = self.formatter_config.as_deref().map(Properties::from_file).transpose()?;
+        let mut properties = file.unwrap_or_default();
+        for (key, class) in [
+            ("key.deserializer", &self.key_deserializer),
+            ("value.deserializer", &self.value_deserializer),
+        ] {
+            if let Some(class) = class {
+                properties.set(key, class);
+            }
+        }
+        properties.extend(Properties::from_pairs(&self.formatter_property)?);
+        Ok(properties)
+    }
+}
+
+pub(in crate::cli) struct Printer {
+    formatter: Formatter,
+    decoder: Option<Decoder>,
+    out: BufWriter<Stdout>,
+}
+
+impl Printer {
+    pub(in crate::cli) fn new(args: &FormatterArgs) -> anyhow::Result<Self> {
+        let (formatter, unknown) = Formatter::new(args.formatter.as_deref(), &args.properties()?)?;
+        for key in unknown {
+            eprintln!("WARN The formatter has no property '{key}'.");
+        }
+        Ok(Self {
+            formatter,
+            decoder: None,
+            out: BufWriter::with_capacity(64 * 1024, io::stdout()),
+        })
+    }
+
+    /// Prints keys and values that name a schema of this cluster as JSON.
+    pub(in crate::cli) fn with_schemas_of(self, cluster: &Arc<Cluster>) -> anyhow::Result<Self> {
+        let reading = ConsumerOptions::from_properties(&Properties::default())?;
+        let decoder = self.formatter.decodes().then(|| Decoder::new(Arc::clone(cluster), reading));
+        Ok(Self { decoder, ..self })
+    }
+
+    /// The inner error says why this record cannot be printed. After the outer one, none can.
+    pub(in crate::cli) async fn print(
+        &mut self,
+        record: ConsumedRecord,
+        delivery_count: Option<i16>,
+    ) -> anyhow::Result<Result<(), String>> {
+        let record = match &mut self.decoder {
+            Some(decoder) => decoder.decode(record).await?,
+            None => record,
+        };
+        match self.formatter.print(&mut self.out, &record, delivery_count) {
+            Ok(()) => Ok(Ok(())),
+            Err(PrintError::Output(error)) => Err(error.into()),
+            Err(PrintError::Record(why)) => {
+                let ConsumedRecord { topic, partition, offset, .. } = record;
+                Ok(Err(format!(
+                    "cannot print the record at offset {offset} of {topic}-{partition}: {why}"
+                )))
+            }
+        }
+    }
+
+    pub(in crate::cli) fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
+}

@@ -1,0 +1,131 @@
+//! `share-groups`: `kafka-share-groups.sh` by its flags and its output. Its exit codes are those of
+//! `consumer-groups`.
+//!
+//! - [`args`]: the flags and their valid combinations
+//! - [`describe`]: Kafka's tables; [`queue`]: a group as a queue
+//! - [`change`]: resets and deletes
+
+mod args;
+mod change;
+mod describe;
+mod queue;
+
+use std::io::Write;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use crate::cli::connection::{connect, warn_of_unknown};
+use crate::cli::consumer_groups::{complain, exit_code, list};
+use crate::cli::kafka_name;
+use crate::client::shares::admin::ShareGroupDescription;
+use crate::client::{ClientFailure, Cluster, ClusterOptions};
+use crate::types::ErrorCode;
+use crate::types::text::printable;
+pub use args::ShareGroupsArgs;
+use args::{Action, View};
+
+/// The first words of Kafka's tool when it gives up.
+const FAILED: &str = "Executing share group command failed due to";
+
+/// Runs the one action that the flags ask for.
+pub(super) async fn run(args: ShareGroupsArgs) -> anyhow::Result<ExitCode> {
+    args.connection.refuse_zookeeper()?;
+    let action = args.action()?;
+    let properties = args.config_file.properties()?;
+    warn_of_unknown(&properties);
+    let servers = args.connection.servers(&properties)?;
+    let mut options = ClusterOptions::from_properties(&servers, "ottla-share-groups", &properties)?;
+    options.api_timeout = Duration::from_millis(args.timeout);
+    options.request_timeout = options.request_timeout.min(options.api_timeout);
+    let outcome = async { act(&*connect(options).await?, &args, action).await }.await;
+    if let (Err(error), true) = (&outcome, kafka_name::is_used()) {
+        complain(&format!("{FAILED} {}", printable(&kafka_name::words(error))))?;
+    }
+    outcome
+}
+
+async fn act(
+    cluster: &Cluster,
+    args: &ShareGroupsArgs,
+    action: Action,
+) -> anyhow::Result<ExitCode> {
+    match action {
+        Action::List(states) => list_groups(cluster, states.as_deref()).await,
+        Action::Describe(view) => describe_groups(cluster, args, view).await,
+        Action::Delete => change::delete(cluster, &named_groups(cluster, args).await?).await,
+        Action::ResetOffsets(group, scenario) => {
+            change::reset_offsets(cluster, args, group, &scenario).await
+        }
+        Action::DeleteOffsets(group) => change::delete_offsets(cluster, &group, &args.topic).await,
+    }
+}
+
+async fn named_groups(cluster: &Cluster, args: &ShareGroupsArgs) -> anyhow::Result<Vec<String>> {
+    if !args.all_groups {
+        return Ok(args.group.clone());
+    }
+    Ok(cluster.list_share_groups().await?.into_iter().map(|group| group.group_id).collect())
+}
+
+async fn list_groups(cluster: &Cluster, states: Option<&[String]>) -> anyhow::Result<ExitCode> {
+    let mut groups = cluster.list_share_groups().await?;
+    let text = match states {
+        None => list::plain(&groups),
+        Some(states) => {
+            groups.retain(|group| states.is_empty() || states.contains(&group.state));
+            describe::listing(&groups)
+        }
+    };
+    std::io::stdout().write_all(text.as_bytes())?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Describes each group in turn. One that fails does not stop the others.
+async fn describe_groups(
+    cluster: &Cluster,
+    args: &ShareGroupsArgs,
+    view: View,
+) -> anyhow::Result<ExitCode> {
+    let groups = named_groups(cluster, args).await?;
+    let mut is_whole = true;
+    for (id, described) in cluster.describe_share_groups(&groups).await? {
+        let failure = match async { text_of(cluster, &described?, view, args.verbose).await }.await
+        {
+            Ok(text) => {
+                std::io::stdout().write_all(text.as_bytes())?;
+                continue;
+            }
+            Err(failure) => failure,
+        };
+        if kafka_name::is_used() {
+            complain(&format!("{FAILED} {}", printable(&kafka_name::as_java_has_it(&failure))))?;
+        }
+        let line = match failure.code() {
+            Some(ErrorCode::GroupIdNotFound) => format!("Share group '{id}' does not exist."),
+            _ => format!("cannot describe group '{id}': {failure}"),
+        };
+        eprintln!("Error: {}", printable(&line));
+        is_whole = false;
+    }
+    Ok(exit_code(is_whole))
+}
+
+async fn text_of(
+    cluster: &Cluster,
+    group: &ShareGroupDescription,
+    view: View,
+    is_verbose: bool,
+) -> Result<String, ClientFailure> {
+    let id = &group.group_id;
+    if group.state == "Empty" && view != View::Offsets {
+        eprintln!("\nShare group '{}' has no active members.", printable(id));
+    }
+    Ok(match view {
+        View::Offsets => describe::offsets(id, &cluster.share_offsets(id).await?, is_verbose),
+        View::Members => describe::members(group, is_verbose),
+        View::State => describe::state(group, is_verbose),
+        View::Queue => {
+            queue::text(&cluster.queue_overview(id).await?, cluster.clock().wall(), is_verbose)
+        }
+    })
+}

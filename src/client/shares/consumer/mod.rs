@@ -1,0 +1,235 @@
+//! A member of a share group. It acquires records from the leaders of its partitions, and says what
+//! became of each.
+//!
+//! - [`ShareConsumer`]: polls, commits, closes
+//! - `membership`: the heartbeats; `settings`: the options
+//! - `fetcher`: acquires records from all leaders; `acquired`: picks them from a response
+//! - `session`: the requests to one leader; `leaders`: all sessions, and commits
+//! - `held`: the records that may be acknowledged
+
+mod acquired;
+mod fetcher;
+mod held;
+mod leaders;
+mod membership;
+mod session;
+mod settings;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+
+use crate::client::cluster::Cluster;
+use crate::client::error::ClientFailure;
+use crate::types::ids::uuid_to_base64;
+use crate::types::{Monotonic, Offset, Random, TopicPartition};
+pub use acquired::Delivery;
+use fetcher::{Arrival, ShareFetcher};
+pub use held::Acknowledgement;
+use held::{Acknowledgements, Locks};
+use leaders::Leaders;
+pub use leaders::Outcomes;
+use membership::Membership;
+pub use settings::{AcquireMode, ShareOptions};
+
+/// The longest time for releasing records, and again for leaving the group.
+const CLOSING: Duration = Duration::from_secs(5);
+
+/// A member of a share group. If it is dropped, its connections end and the leaders release its records.
+#[derive(Debug)]
+pub struct ShareConsumer {
+    member: Arc<Membership>,
+    heartbeats: Mutex<JoinSet<()>>,
+    leaders: Arc<Mutex<Leaders>>,
+    /// Its lock is the turn to poll.
+    fetcher: tokio::sync::Mutex<ShareFetcher>,
+}
+
+impl ShareConsumer {
+    /// Begins to join the group.
+    pub fn start(cluster: Arc<Cluster>, options: ShareOptions, random: &dyn Random) -> Self {
+        let member = Arc::new(Membership::new(cluster, options, uuid_to_base64(random.uuid())));
+        let mut heartbeats = JoinSet::new();
+        heartbeats.spawn(Arc::clone(&member).run());
+        let leaders = Arc::default();
+        let fetcher = ShareFetcher::new(Arc::clone(&member), Arc::clone(&leaders));
+        Self { member, heartbeats: Mutex::new(heartbeats), leaders, fetcher: fetcher.into() }
+    }
+
+    pub fn member_id(&self) -> &str {
+        &self.member.member_id
+    }
+
+    /// Its partitions. It learns the names of their topics when it polls.
+    pub fn assignment(&self) -> BTreeSet<TopicPartition> {
+        let (metadata, topics) = (self.member.cluster.metadata(), &self.member.options.topics);
+        let ids = self.member.standing.borrow().assignment.clone();
+        ids.into_iter().filter_map(|id| Some(fetcher::locate(&metadata, topics, id)?.0)).collect()
+    }
+
+    /// The time for which a record is its own. None before the first fetch.
+    pub fn lock_duration(&self) -> Option<Duration> {
+        self.leaders.lock().lock_duration
+    }
+
+    /// The number of records that it has returned and that can still be acknowledged.
+    pub fn held(&self) -> usize {
+        let mut leaders = self.leaders.lock();
+        leaders.held.forget_expired(self.now());
+        leaders.held.count()
+    }
+
+    /// An error after which it goes on trying, and which may be why polls return nothing.
+    pub fn trouble(&self) -> Option<ClientFailure> {
+        let of_heartbeats = self.member.standing.borrow().trouble.clone();
+        of_heartbeats.or_else(|| self.leaders.lock().trouble.clone())
+    }
+
+    /// Waits until the coordinator has taken it into the group.
+    pub async fn joined(&self) -> Result<(), ClientFailure> {
+        let after = self.member.cluster.options().api_timeout;
+        let mut standing = self.member.standing.subscribe();
+        let answered = async {
+            let _ = standing.wait_for(|it| it.has_joined || it.end.is_some()).await;
+        };
+        if tokio::time::timeout(after, answered).await.is_err() {
+            let what = format!("the coordinator of share group '{}'", self.member.options.group_id);
+            let reason = self.trouble().map(|failure| failure.to_string());
+            return Err(ClientFailure::TimedOut { what, after, reason });
+        }
+        self.check_membership()
+    }
+
+    /// Returns up to `max_records` records as soon as there are any, or none after `wait`. A broker
+    /// that is late may add a few seconds. May be dropped: what it has acquired goes to the next poll.
+    pub async fn poll(
+        &self,
+        max_records: usize,
+        wait: Duration,
+    ) -> Result<Vec<Delivery>, ClientFailure> {
+        let deadline = self.now().plus(wait);
+        let turn = tokio::time::timeout(wait, self.fetcher.lock()).await;
+        let Ok(mut fetcher) = turn else { return Ok(Vec::new()) };
+        let mut is_first = true;
+        loop {
+            self.check_membership()?;
+            if max_records == 0 {
+                return Ok(Vec::new());
+            }
+            if !fetcher.arrivals.is_empty() {
+                let deliveries = self.deliver(&mut fetcher, max_records).await;
+                if !deliveries.is_empty() {
+                    return Ok(deliveries);
+                }
+            } else if let Some(failure) = fetcher.failure.take() {
+                return Err(failure);
+            } else if is_first || self.now() < deadline {
+                fetcher.round(max_records, deadline, is_first).await;
+                is_first = false;
+            } else {
+                return Ok(Vec::new());
+            }
+        }
+    }
+
+    /// Acknowledges records, also while a poll waits. In each partition all succeed, or none. If a
+    /// connection has failed, nobody knows which.
+    pub fn commit<I: IntoIterator<Item = (TopicPartition, Offset, Acknowledgement)>>(
+        &self,
+        acknowledgements: I,
+    ) -> impl Future<Output = Outcomes> + Send + use<'_, I> {
+        let mut all: BTreeMap<TopicPartition, Acknowledgements> = BTreeMap::new();
+        for (partition, offset, acknowledgement) in acknowledgements {
+            all.entry(partition).or_default().insert(offset, acknowledgement);
+        }
+        leaders::commit(&self.leaders, &**self.member.cluster.clock(), all)
+    }
+
+    /// Releases the records that were acquired but not returned, unless a poll is under way.
+    pub fn release_memory(&self) {
+        let Ok(mut fetcher) = self.fetcher.try_lock() else { return };
+        fetcher.collect_finished();
+        for mut arrival in fetcher.arrivals.drain(..) {
+            arrival.records.release();
+            send_unsent(&mut arrival);
+        }
+    }
+
+    /// Releases the records that it holds, and leaves the group.
+    pub async fn close(&self) {
+        let sessions = {
+            let mut leaders = self.leaders.lock();
+            if leaders.is_closed {
+                return;
+            }
+            std::mem::replace(&mut *leaders, Leaders { is_closed: true, ..Leaders::default() })
+                .sessions
+        };
+        self.member.end(ClientFailure::Group("the share consumer is closed".to_owned()));
+        let finished: Vec<_> = sessions.values().map(|session| session.finish()).collect();
+        let _ = tokio::time::timeout(CLOSING, futures::future::join_all(finished)).await;
+        let mut heartbeats = std::mem::take(&mut *self.heartbeats.lock());
+        heartbeats.shutdown().await;
+        let _ = tokio::time::timeout(CLOSING, self.member.leave()).await;
+    }
+
+    /// Decodes records that have arrived. Once it has the memory for that, it does not wait again.
+    async fn deliver(&self, fetcher: &mut ShareFetcher, max_records: usize) -> Vec<Delivery> {
+        let is_in_batch = fetcher.arrivals.front().is_some_and(|it| it.records.has_open_batch());
+        let memory = self.member.options.consumer.memory.as_ref();
+        let turn = match memory {
+            Some(memory) if !is_in_batch => {
+                let turn = memory.pressure.during(memory.unpacking.reserve(1)).await;
+                Some((turn, memory.unpacked.reserve(1).await))
+            }
+            _ => None,
+        };
+        let may_unpack = memory.is_none() || turn.is_some();
+        let (mut deliveries, mut size_bytes) = (Vec::new(), 0);
+        let max_bytes = self.member.options.max_poll_bytes.max(1);
+        while let Some(mut arrival) = fetcher.arrivals.pop_front() {
+            // Another member may have these records by now.
+            if arrival.session.is_over() || arrival.locked_until <= self.now() {
+                continue;
+            }
+            let mut locks = Locks::new();
+            while deliveries.len() < max_records && size_bytes < max_bytes {
+                let next = arrival.records.next(may_unpack).unwrap_or_else(|failure| {
+                    fetcher.failure = Some(failure);
+                    None
+                });
+                let Some(delivery) = next else { break };
+                let record = &delivery.record;
+                size_bytes += record.size_bytes() + size_of_val(&record.headers[..]);
+                locks.insert(record.offset, arrival.locked_until);
+                deliveries.push(delivery);
+            }
+            self.leaders.lock().held.add(arrival.records.partition(), arrival.origin, locks);
+            send_unsent(&mut arrival);
+            if arrival.records.left() > 0 {
+                fetcher.arrivals.push_front(arrival);
+                break;
+            }
+        }
+        deliveries
+    }
+
+    fn check_membership(&self) -> Result<(), ClientFailure> {
+        self.member.standing.borrow().end.clone().map_or(Ok(()), Err)
+    }
+
+    fn now(&self) -> Monotonic {
+        self.member.cluster.clock().monotonic()
+    }
+}
+
+/// Acknowledges gaps and what is given up. If that fails, their locks expire and they come again.
+fn send_unsent(arrival: &mut Arrival) {
+    let batches = arrival.records.take_unsent();
+    if !batches.is_empty() {
+        drop(arrival.session.acknowledge([(arrival.origin.id, batches)].into(), false));
+    }
+}

@@ -1,0 +1,9 @@
+//! Share groups (KIP-932): many members read one partition, and acknowledge each record by itself.
+//!
+//! - [`admin`]: lists and describes share groups; reads, sets and deletes their start offsets
+//! - [`consumer`]: a member
+//! - [`overview`]: a share group as a queue
+
+pub mod admin;
+pub mod consumer;
+pub mod overview;
