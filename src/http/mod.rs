@@ -8,8 +8,8 @@
 //!   in
 //! - `encrypted`: connections with TLS; `certificate`: what they show
 //! - `api`: one file per resource; `error`, `extract`: its errors and its parameters
-//! - `registry`: the API of the schema registry; `rest`: the API of Confluent's REST Proxy; `programs`:
-//!   tells both from the console's
+//! - `registry`: the API of the schema registry; `rest`: the API of Confluent's REST Proxy; `queues`:
+//!   share groups for any HTTP client; `programs`: tells these three from the console's
 //! - `stream`: server-sent events
 //! - `health`: the node's health; `metrics`: the metrics for Prometheus
 //! - `assets`: the console's files, which are in `console/`
@@ -32,6 +32,7 @@ mod memory;
 mod metrics;
 pub mod node;
 mod programs;
+mod queues;
 mod recent;
 mod registry;
 mod rest;

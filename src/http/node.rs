@@ -22,8 +22,10 @@ use crate::controller::Controller;
 use crate::http::api::consoles::Consoles;
 use crate::http::api::copy_list::Copies;
 use crate::http::api::pace::Pace;
+use crate::http::api::queues::jobs::Redrives;
 use crate::http::api::vitals::Vitals;
 use crate::http::memory::pools::Memory;
+use crate::http::queues::sessions::Sessions;
 use crate::http::recent::Recent;
 use crate::http::rest::consumers::instances::Instances;
 use crate::http::rest::writers::Writers;
@@ -55,6 +57,7 @@ pub struct Node {
     pub(super) consoles: Consoles,
     pub(super) vitals: Vitals,
     pub(super) copies: Copies,
+    pub(super) redrives: Redrives,
     pub(super) pace: Pace,
     /// Held by whoever changes replicas, until this node's metadata shows the change.
     pub(super) moving: Mutex<()>,
@@ -64,6 +67,7 @@ pub struct Node {
     pub(super) authenticator: Option<Arc<HttpAuthenticator>>,
     pub(super) writers: Writers,
     pub(super) instances: Instances,
+    pub(super) queues: Sessions,
     pub(super) streams: Arc<Semaphore>,
     /// True once the node stops serving HTTP.
     pub(super) stopping: Arc<watch::Sender<bool>>,
@@ -103,6 +107,7 @@ impl Node {
             consoles: Consoles::default(),
             vitals: Vitals::default(),
             copies: Copies::default(),
+            redrives: Redrives::default(),
             pace: Pace::default(),
             moving: Mutex::default(),
             schemas: Arc::clone(server.schemas()),
@@ -110,6 +115,7 @@ impl Node {
             authenticator: server.http_authenticator(),
             writers: Writers::default(),
             instances: Instances::default(),
+            queues: Sessions::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             stopping: Arc::new(watch::Sender::new(false)),
             client: OwnClient::new(

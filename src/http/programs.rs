@@ -6,11 +6,15 @@ use axum::response::{IntoResponse, Response};
 
 use crate::http::error::ApiError;
 use crate::http::registry::purpose::{Purpose, purpose};
-use crate::http::{registry, rest};
+use crate::http::{queues, registry, rest};
 
 /// True if a path belongs to an API for programs.
 pub(super) fn is_program_path(method: &Method, path: &str) -> bool {
-    purpose(method, path).is_some() || rest::has(path)
+    purpose(method, path).is_some() || has_rest_errors(path)
+}
+
+fn has_rest_errors(path: &str) -> bool {
+    rest::has(path) || queues::has(path)
 }
 
 /// True if a request changes nothing.
@@ -22,7 +26,7 @@ pub(super) fn is_reading(method: &Method, path: &str) -> bool {
 pub(super) fn refusal(method: &Method, path: &str, error: ApiError) -> Response {
     match purpose(method, path) {
         Some(_) => registry::RegistryRefusal::new(error.status, error.message).into_response(),
-        None if rest::has(path) => rest::RestError::from(error).into_response(),
+        None if has_rest_errors(path) => rest::RestError::from(error).into_response(),
         None => error.into_response(),
     }
 }

@@ -17,7 +17,7 @@ use crate::http::error::ApiError;
 use crate::http::guard::{Names, Rules, guard};
 use crate::http::memory::admission;
 use crate::http::node::Node;
-use crate::http::{api, assets, health, metrics, programs, registry, rest, session, users};
+use crate::http::{api, assets, health, metrics, programs, queues, registry, rest, session, users};
 
 /// The largest body of a request.
 const MAX_BODY_BYTES: usize = 2 << 20;
@@ -27,7 +27,7 @@ const MAX_BODY_BYTES: usize = 2 << 20;
     title = "Ottla",
     description = "What a node of Ottla serves over HTTP, for the whole cluster. Requests that change \
                    something must bear the header X-Ottla-Console, but not those of the REST Proxy's \
-                   API."
+                   API and of /queues."
 ))]
 struct Document;
 
@@ -69,6 +69,7 @@ fn documented() -> OpenApiRouter<Arc<Node>> {
         .merge(api::router())
         .merge(session::router())
         .merge(rest::router())
+        .merge(queues::router())
 }
 
 async fn unknown_path(method: Method, uri: Uri) -> Response {

@@ -247,7 +247,7 @@ impl HttpServer {
     /// stops.
     pub async fn end_consumers(&self) {
         if let Some(node) = self.node.get() {
-            node.instances.end_all().await;
+            tokio::join!(node.instances.end_all(), node.queues.end_all());
         }
     }
 

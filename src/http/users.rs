@@ -106,6 +106,10 @@ fn needs(method: &Method, path: &str) -> Option<Vec<Need>> {
             (Operation::Read, ResourceType::Group, group.to_owned()),
             topic(Operation::Read, Acl::ANY),
         ],
+        ["queues", group, name, ..] => vec![
+            (Operation::Read, ResourceType::Group, group.to_owned()),
+            topic(Operation::Read, name),
+        ],
         // What the console shows of a topic, beside its place in the cluster.
         ["api", "v1", "topics", name, _, ..] if reads => {
             vec![cluster(Operation::Describe), topic(Operation::Read, name)]
@@ -137,6 +141,7 @@ mod tests {
             (Method::POST, "/topics/t/partitions/0", "Write t"),
             (Method::POST, "/v3/clusters/c/topics/t/records", "Write t"),
             (Method::GET, "/consumers/g/instances/i/records", "Read g, Read *"),
+            (Method::POST, "/queues/a%2Fb/t/fetch", "Read a/b, Read t"),
             (Method::GET, "/subjects", "Read _schemas"),
             (Method::POST, "/subjects/s/versions", "Write _schemas"),
             (Method::POST, "/anything", "Alter kafka-cluster"),

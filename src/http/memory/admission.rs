@@ -19,7 +19,7 @@ use crate::http::health::is_about_health;
 use crate::http::memory::delivery::Delivery;
 use crate::http::memory::pools::{Memory, in_time};
 use crate::http::memory::upload::Upload;
-use crate::http::{assets, programs, rest};
+use crate::http::{assets, programs, queues, rest};
 use crate::types::guarded;
 
 /// The memory that is reserved while a response is made. A page reads several partitions at once.
@@ -31,7 +31,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// How the requests of a route get their memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Admission {
-    /// Only a large body waits. Responses are small, or a consumer instance reserves their memory.
+    /// Only a large body waits. Responses are small, or a consumer reserves their memory.
     Free,
     /// The route reserves memory while its response goes on.
     Stream,
@@ -52,10 +52,12 @@ impl Admission {
             | "/api/v1/topics/{name}/search"
             | "/api/v1/topics/{name}/export"
             | "/v3/clusters/{cluster_id}/topics/{topic}/records" => Admission::Stream,
-            _ if route.starts_with("/consumers/") => Admission::Free,
+            _ if route.starts_with("/consumers/") || queues::has(route) => Admission::Free,
             _ if !method.is_safe() && rest::has(route) => Admission::Free,
             _ if !method.is_safe() => Admission::Change,
-            "/api/v1/topics/{name}/messages" => Admission::Turn(PAGE_BYTES),
+            "/api/v1/topics/{name}/messages"
+            | "/api/v1/queues/{id}/letters"
+            | "/api/v1/queues/{id}/letters/{letter}" => Admission::Turn(PAGE_BYTES),
             _ => Admission::Turn(RESPONSE_BYTES),
         }
     }

@@ -12,7 +12,7 @@ use crate::net::HostPort;
 
 /// The beginning of a URL that leads to this node, such as `http://localhost:8080`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct BaseUrl(String);
+pub(in crate::http) struct BaseUrl(String);
 
 impl BaseUrl {
     /// Joins the parts of a path to it.

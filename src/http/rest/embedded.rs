@@ -99,14 +99,14 @@ fn shortened(json: &str) -> String {
 /// A key or value in a response.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-pub(super) enum Shown<'a> {
+pub(in crate::http) enum Shown<'a> {
     Text(String),
     Json(&'a RawValue),
     Converted(Box<RawValue>),
 }
 
 /// Converts the keys and values for a consumer instance.
-pub(super) struct Decoder {
+pub(in crate::http) struct Decoder {
     pub format: Format,
     pub schemas: SchemaReader,
 }

@@ -47,7 +47,7 @@ impl RestError {
         RestError::new(40_402, format!("topic '{topic}' has no partition {partition}"))
     }
 
-    fn status(&self) -> StatusCode {
+    pub fn status(&self) -> StatusCode {
         let status = if self.code < 1_000 { self.code } else { self.code / 100 };
         u16::try_from(status)
             .ok()

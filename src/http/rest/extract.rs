@@ -14,7 +14,7 @@ use crate::http::rest::media::is_json;
 pub(super) const MAX_BODY_BYTES: usize = 4 << 20;
 
 /// The object in a request's body. An empty body is read as null.
-pub(super) struct RestBody<T>(pub T);
+pub(in crate::http) struct RestBody<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for RestBody<T> {
     type Rejection = RestError;
@@ -31,7 +31,10 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for RestBody<T> {
 }
 
 /// Reads a request's body.
-pub(super) async fn whole<S: Send + Sync>(request: Request, state: &S) -> Result<Bytes, RestError> {
+pub(in crate::http) async fn whole<S: Send + Sync>(
+    request: Request,
+    state: &S,
+) -> Result<Bytes, RestError> {
     let body = Bytes::from_request(request, state).await;
     body.map_err(|rejection| match rejection.status() {
         StatusCode::PAYLOAD_TOO_LARGE => too_large(),
@@ -59,7 +62,7 @@ pub(super) fn read<'a, T: serde::Deserialize<'a>>(json: &'a [u8]) -> Result<T, R
 }
 
 /// The parameters in the path, with this API's errors.
-pub(super) struct InPath<T>(pub T);
+pub(in crate::http) struct InPath<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for InPath<T> {
     type Rejection = RestError;
@@ -71,7 +74,7 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for InPath<
 }
 
 /// The parameters of the query string, with this API's errors.
-pub(super) struct InQuery<T>(pub T);
+pub(in crate::http) struct InQuery<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for InQuery<T> {
     type Rejection = RestError;

@@ -13,7 +13,7 @@ const PLAIN: &str = "application/vnd.kafka.v2+json";
 
 /// The format of keys and values within JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Format {
+pub(in crate::http) enum Format {
     /// Any bytes, in base64.
     Binary,
     /// JSON text, which is written as it is.

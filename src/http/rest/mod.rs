@@ -9,17 +9,17 @@
 //! - `embedded`: keys and values as JSON; `schemas`: those that have a schema
 //! - `consumers`: consumer instances, which live on the node that made them
 
-mod base;
+pub(in crate::http) mod base;
 mod clusters;
 pub(in crate::http) mod consumers;
-mod embedded;
-mod error;
-mod extract;
-mod media;
+pub(in crate::http) mod embedded;
+pub(in crate::http) mod error;
+pub(in crate::http) mod extract;
+pub(in crate::http) mod media;
 mod objects;
 mod produce;
 mod record;
-mod schemas;
+pub(in crate::http) mod schemas;
 mod stream;
 #[cfg(test)]
 mod tests;

@@ -149,7 +149,7 @@ impl From<RegistryError> for RestError {
 }
 
 /// Reads keys and values with the schemas that they name.
-pub(super) struct SchemaReader {
+pub(in crate::http) struct SchemaReader {
     schemas: Arc<Schemas>,
     reader: Reader,
 }

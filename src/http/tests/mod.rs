@@ -1,8 +1,10 @@
 //! Tests the routes with a node that is a whole cluster in memory.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
+mod letters;
 mod memory;
 mod moving;
+mod queues;
 mod users;
 mod whole;
 

@@ -16,7 +16,7 @@ use crate::security::sasl::Mechanism;
 use crate::security::sasl::scram::{MIN_ITERATIONS, salted};
 use crate::security::tls::TlsSettings;
 
-const RESTRICTED: &str = "super.users=User:ANONYMOUS\n\
+pub(super) const RESTRICTED: &str = "super.users=User:ANONYMOUS\n\
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
 
 impl Served {
@@ -37,7 +37,7 @@ impl Served {
     }
 
     /// Makes a user with the password `secret`, who may do these things.
-    async fn with_user(&self, name: &str, rights: &[(Operation, ResourceType, &str)]) {
+    pub(super) async fn with_user(&self, name: &str, rights: &[(Operation, ResourceType, &str)]) {
         self.with_password(name, "secret").await;
         let connection = self.broker.connect().await;
         let creations = rights.iter().map(|(operation, resource_type, resource)| AclCreation {
@@ -55,7 +55,7 @@ impl Served {
     }
 }
 
-fn signed_in(user: &str, password: &str) -> String {
+pub(super) fn signed_in(user: &str, password: &str) -> String {
     format!("Authorization: Basic {}\r\n", BASE64.encode(format!("{user}:{password}")))
 }
 

@@ -1,0 +1,277 @@
+//! The requests to queues.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::broker::security::Rights;
+use crate::client::shares::consumer::Acknowledgement;
+use crate::http::memory::delivery::Delivery;
+use crate::http::node::Node;
+use crate::http::queues::receipts::{Receipt, stale};
+use crate::http::queues::rows::Converter;
+use crate::http::rest::base::BaseUrl;
+use crate::http::rest::embedded::Decoder;
+use crate::http::rest::error::RestError;
+use crate::http::rest::extract::{InPath, InQuery, RestBody, whole};
+use crate::http::rest::media::Format;
+use crate::http::rest::schemas::SchemaReader;
+
+/// The most records in a response, and the most receipts in a request.
+const MAX_RECORDS: usize = 500;
+const DEFAULT_WAIT_MS: u64 = 1_000;
+const MAX_WAIT_MS: u64 = 30_000;
+/// The length of the JSON at which a response is full. Data with a schema may be much longer as JSON.
+const MAX_JSON_BYTES: usize = 8 << 20;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct FetchParams {
+    /// The most records: 1 by default, at most 500.
+    max_records: Option<usize>,
+    /// The longest wait for the first record in milliseconds: 1,000 by default, at most 30,000.
+    timeout: Option<u64>,
+    /// The format of values: string (the default), json, binary, avro, jsonschema or protobuf.
+    format: Option<String>,
+    /// The format of keys, if it is another one.
+    key_format: Option<String>,
+}
+
+impl FetchParams {
+    fn limits(&self) -> Result<(usize, Duration), RestError> {
+        let max_records = self.max_records.unwrap_or(1);
+        if !(1..=MAX_RECORDS).contains(&max_records) {
+            return Err(RestError::invalid(format!("max_records must be from 1 to {MAX_RECORDS}")));
+        }
+        let wait_ms = self.timeout.unwrap_or(DEFAULT_WAIT_MS).min(MAX_WAIT_MS);
+        Ok((max_records, Duration::from_millis(wait_ms)))
+    }
+
+    fn converter(&self, node: &Node) -> Result<Converter, RestError> {
+        let decoder = |name: Option<&String>| {
+            let format = name.map_or(Some(Format::Text), |name| Format::named(name));
+            let format = format.ok_or_else(|| {
+                RestError::invalid(
+                    "the formats are string, json, binary, avro, jsonschema and protobuf",
+                )
+            })?;
+            let schemas = SchemaReader::new(Arc::clone(&node.schemas));
+            Ok::<_, RestError>(Decoder { format, schemas })
+        };
+        let format = self.format.as_ref();
+        Ok(Converter {
+            keys: decoder(self.key_format.as_ref().or(format))?,
+            values: decoder(format)?,
+        })
+    }
+}
+
+#[derive(Serialize)]
+struct Fetched {
+    records: Vec<Box<RawValue>>,
+    /// The time in which the records have to be settled or renewed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lock_ms: Option<u128>,
+    /// The URL of the queue on this node, which alone takes the receipts.
+    base_uri: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
+}
+
+/// Takes records of a topic for a share group. Each has a receipt, and is locked for the caller until it
+/// is settled or the lock ends.
+#[utoipa::path(
+    post,
+    path = "/queues/{group}/{topic}/fetch",
+    tag = "queues for programs",
+    params(("group" = String, Path), ("topic" = String, Path), FetchParams),
+    responses((status = 200), (status = "default", description = "An error_code and a message"))
+)]
+pub(super) async fn fetch(
+    State(node): State<Arc<Node>>,
+    InPath((group, topic)): InPath<(String, String)>,
+    InQuery(params): InQuery<FetchParams>,
+    rights: Option<Extension<Rights>>,
+    base: BaseUrl,
+    request: Request,
+) -> Result<Response, RestError> {
+    let body = whole(request, &()).await;
+    if !body.is_ok_and(|body| matches!(body.trim_ascii(), b"" | b"{}")) {
+        let message = "a fetch has no body: give its parameters in the URL, as in ?max_records=10";
+        return Err(RestError::invalid(message));
+    }
+    let (limits, mut converter) = (params.limits()?, params.converter(&node)?);
+    check_queue(&node, &topic)?;
+    let session =
+        node.queues.open((&group, &topic), (node.id(), node.cluster()?, &node.reading))?;
+    let user = user(rights);
+    // The response is counted from the moment at which it is returned.
+    let (delivery, written) = Delivery::new(node.memory.responses.charge(0));
+    let mut fetched = session.fetch(&user, limits, written).await?.into_iter();
+
+    let (mut records, mut size_bytes) = (Vec::new(), 0);
+    let mut reservation = node.memory.responses.charge(0);
+    while size_bytes < MAX_JSON_BYTES
+        && let Some((receipt, record)) = fetched.next()
+    {
+        let row = to_raw_value(&converter.row(&receipt, &record).await).map_err(unwritable)?;
+        size_bytes += row.get().len();
+        reservation.resize(size_bytes);
+        records.push(row);
+    }
+    let rest: Vec<Receipt> = fetched.map(|(receipt, _)| receipt).collect();
+    // If this fails, their locks expire.
+    session.settle(&user, &rest, Acknowledgement::Release).await;
+
+    let fetched = Fetched {
+        lock_ms: (!records.is_empty()).then(|| session.lock_duration().as_millis()),
+        warning: session.trouble().filter(|_| records.is_empty()).map(|it| it.to_string()),
+        base_uri: base.with(&["queues", &group, &topic]),
+        records,
+    };
+    let mut json = serde_json::to_vec(&fetched).map_err(unwritable)?;
+    json.shrink_to_fit();
+    Ok(([(header::CONTENT_TYPE, "application/json")], Extension(delivery), json).into_response())
+}
+
+/// Fails if nothing could ever be fetched, where a member would just wait.
+fn check_queue(node: &Node, topic: &str) -> Result<(), RestError> {
+    let image = node.image();
+    if image.share_version() == 0 {
+        let message = "share groups are off in this cluster: raise the feature share.version";
+        return Err(RestError::new(40_903, message));
+    }
+    image.topic(topic).map(drop).ok_or_else(|| RestError::no_topic(topic))
+}
+
+/// Without access rules all clients are the same user.
+fn user(rights: Option<Extension<Rights>>) -> Arc<str> {
+    rights.map_or_else(Arc::default, |rights| rights.principal().into())
+}
+
+fn unwritable(error: serde_json::Error) -> RestError {
+    RestError::new(500, error.to_string())
+}
+
+/// What becomes of records.
+#[derive(Debug, Clone, Copy, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Settlement {
+    /// They are done.
+    Acknowledge,
+    /// They are to be delivered again.
+    Release,
+    /// They cannot be processed. They go to the group's dead-letter topic, if it has one.
+    Reject,
+    /// The work goes on: the time of their locks begins anew.
+    Renew,
+}
+
+impl Settlement {
+    fn acknowledgement(self) -> Acknowledgement {
+        match self {
+            Settlement::Acknowledge => Acknowledgement::Accept,
+            Settlement::Release => Acknowledgement::Release,
+            Settlement::Reject => Acknowledgement::Reject,
+            Settlement::Renew => Acknowledgement::Renew,
+        }
+    }
+}
+
+/// The records to settle.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ReceiptList {
+    /// At most 500.
+    receipts: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Settled {
+    /// The first failure, where clients look for errors.
+    #[serde(flatten)]
+    error: Option<RestError>,
+    succeeded: usize,
+    failed: Vec<FailedReceipt>,
+}
+
+#[derive(Serialize)]
+struct FailedReceipt {
+    receipt: String,
+    #[serde(flatten)]
+    error: RestError,
+}
+
+/// Settles fetched records by their receipts, each by itself. The status is that of the first failure.
+#[utoipa::path(
+    post,
+    path = "/queues/{group}/{topic}/{settlement}",
+    tag = "queues for programs",
+    params(
+        ("group" = String, Path),
+        ("topic" = String, Path),
+        ("settlement" = inline(Settlement), Path),
+    ),
+    request_body = ReceiptList,
+    responses((status = 200), (status = "default", description = "An error_code and a message"))
+)]
+pub(super) async fn settle(
+    State(node): State<Arc<Node>>,
+    InPath((group, topic, settlement)): InPath<(String, String, Settlement)>,
+    rights: Option<Extension<Rights>>,
+    body: Result<RestBody<Option<ReceiptList>>, RestError>,
+) -> Result<Response, RestError> {
+    let texts = receipts_in(body)?;
+    if matches!(settlement, Settlement::Renew) {
+        check_renewal(&node, &group)?;
+    }
+    let read: Vec<_> = texts.iter().map(|text| Receipt::read(text, node.id())).collect();
+    let receipts: Vec<Receipt> = read.iter().flatten().copied().collect();
+    let user = user(rights);
+    let outcomes = match node.queues.find(&group, &topic) {
+        Some(session) => session.settle(&user, &receipts, settlement.acknowledgement()).await,
+        None => Vec::new(),
+    };
+    let (mut outcomes, mut succeeded, mut failed) = (outcomes.into_iter(), 0, Vec::new());
+    for (receipt, read) in texts.into_iter().zip(read) {
+        match read.and_then(|_| outcomes.next().unwrap_or_else(|| Err(stale()))) {
+            Ok(()) => succeeded += 1,
+            Err(error) => failed.push(FailedReceipt { receipt, error }),
+        }
+    }
+    let error = failed.first().map(|first| first.error.clone());
+    let status = error.as_ref().map_or(StatusCode::OK, RestError::status);
+    Ok((status, Json(Settled { error, succeeded, failed })).into_response())
+}
+
+/// The brokers would refuse it with the same code as a stale receipt.
+fn check_renewal(node: &Node, group: &str) -> Result<(), RestError> {
+    if node.live.started_with().shares.defaults.for_group(&node.image(), group).allows_renewal {
+        return Ok(());
+    }
+    Err(RestError::new(40_903, "this group allows no renewal (share.renew.acknowledge.enable)"))
+}
+
+fn receipts_in(
+    body: Result<RestBody<Option<ReceiptList>>, RestError>,
+) -> Result<Vec<String>, RestError> {
+    let too_many = || RestError::new(413, format!("send at most {MAX_RECORDS} receipts at once"));
+    match body {
+        Ok(RestBody(Some(list))) if list.receipts.len() > MAX_RECORDS => Err(too_many()),
+        Ok(RestBody(Some(list))) => Ok(list.receipts),
+        Ok(RestBody(None)) => Err(RestError::invalid(r#"send the body {"receipts": ["..."]}"#)),
+        Err(error) => Err(match error.code {
+            413 => too_many(),
+            415 => RestError::new(415, "send the receipts as 'Content-Type: application/json'"),
+            _ => error,
+        }),
+    }
+}

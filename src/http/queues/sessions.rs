@@ -1,0 +1,109 @@
+//! The sessions of this node. The first fetch for a group and a topic begins one.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+
+use crate::client::Cluster;
+use crate::client::memory::Pool;
+use crate::client::options::ConsumerOptions;
+use crate::client::shares::consumer::{ShareConsumer, ShareOptions};
+use crate::http::queues::session::{InUse, Session};
+use crate::http::rest::error::RestError;
+use crate::types::random::SystemRandom;
+use crate::types::{NodeId, TopicName, watch};
+
+const MAX_SESSIONS: usize = 100;
+/// The most records that are out, in all sessions together.
+const MAX_RECEIPTS: usize = 100_000;
+/// A response takes no further record once its keys, values and headers have this many bytes.
+const MAX_RESPONSE_BYTES: usize = 4 << 20;
+/// The longest time until all sessions have left their groups when the node stops.
+const ENDING: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub(in crate::http) struct Sessions {
+    running: Mutex<Running>,
+    receipts: Arc<Pool>,
+    is_ending: watch::Sender<bool>,
+}
+
+impl Default for Sessions {
+    fn default() -> Self {
+        Sessions {
+            running: Mutex::default(),
+            receipts: Pool::of_turns(MAX_RECEIPTS),
+            is_ending: watch::Sender::new(false),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Running {
+    /// By group and topic.
+    sessions: BTreeMap<(String, String), Arc<Session>>,
+    /// Also of the sessions that are still leaving their groups.
+    tasks: JoinSet<()>,
+}
+
+impl Sessions {
+    /// Finds the session of a group and a topic.
+    pub(super) fn find(&self, group: &str, topic: &str) -> Option<InUse> {
+        self.running.lock().sessions.get(&(group.to_owned(), topic.to_owned()))?.enter()
+    }
+
+    /// Finds or begins the session for a fetch.
+    pub(super) fn open(
+        &self,
+        (group, topic): (&str, &str),
+        (node, cluster, reading): (NodeId, Arc<Cluster>, &ConsumerOptions),
+    ) -> Result<InUse, RestError> {
+        let busy = |message: String| RestError::new(50_302, message);
+        let mut running = self.running.lock();
+        if *self.is_ending.borrow() {
+            return Err(busy("this node stops; ask another one".to_owned()));
+        }
+        if self.receipts.is_full() {
+            return Err(busy(format!(
+                "this node's clients hold {MAX_RECEIPTS} records: settle some, or ask another node"
+            )));
+        }
+        let key = (group.to_owned(), topic.to_owned());
+        if let Some(session) = running.sessions.get(&key).and_then(Session::enter) {
+            return Ok(session);
+        }
+        running.sessions.retain(|_, session| !session.is_over());
+        while running.tasks.try_join_next().is_some() {}
+        if running.tasks.len() >= MAX_SESSIONS {
+            return Err(busy(format!(
+                "this node serves {MAX_SESSIONS} pairs of a group and a topic: ask another node, or \
+                 try again when one is no longer used"
+            )));
+        }
+        let (topic, clock) = (TopicName::new(topic), Arc::clone(cluster.clock()));
+        let options = ShareOptions {
+            max_poll_bytes: MAX_RESPONSE_BYTES,
+            ..ShareOptions::new(group, [topic.clone()], reading.clone())
+        };
+        let consumer = ShareConsumer::start(cluster, options, &SystemRandom);
+        let session =
+            Arc::new(Session::new((node, topic), consumer, clock, self.receipts.charge(0)));
+        running.tasks.spawn(Arc::clone(&session).run(self.is_ending.subscribe()));
+        running.sessions.insert(key, Arc::clone(&session));
+        session.enter().ok_or_else(|| busy("this node stops; ask another one".to_owned()))
+    }
+
+    /// Ends all sessions. They release their records and leave their groups, so the brokers must still
+    /// be there.
+    pub(in crate::http) async fn end_all(&self) {
+        self.is_ending.send_replace(true);
+        let mut tasks = std::mem::take(&mut self.running.lock().tasks);
+        let ended = async { while tasks.join_next().await.is_some() {} };
+        if tokio::time::timeout(ENDING, ended).await.is_err() {
+            tracing::warn!("some queues over HTTP could not leave their share groups");
+        }
+    }
+}
