@@ -13,8 +13,6 @@ macro_rules! every_api {
                 AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse, 0..=1;
             alter_replica_log_dirs:
                 AlterReplicaLogDirsRequest => AlterReplicaLogDirsResponse, 1..=2;
-            alter_share_group_offsets:
-                AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse, 0..=0;
             alter_user_scram_credentials:
                 AlterUserScramCredentialsRequest => AlterUserScramCredentialsResponse, 0..=0;
             api_versions: ApiVersionsRequest => ApiVersionsResponse, 0..=5;
@@ -30,10 +28,6 @@ macro_rules! every_api {
             delete_acls: DeleteAclsRequest => DeleteAclsResponse, 1..=3;
             delete_groups: DeleteGroupsRequest => DeleteGroupsResponse, 0..=3;
             delete_records: DeleteRecordsRequest => DeleteRecordsResponse, 0..=2;
-            delete_share_group_offsets:
-                DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse, 0..=0;
-            delete_share_group_state:
-                DeleteShareGroupStateRequest => DeleteShareGroupStateResponse, 0..=0;
             delete_topics: DeleteTopicsRequest => DeleteTopicsResponse, 1..=6;
             describe_acls: DescribeAclsRequest => DescribeAclsResponse, 1..=3;
             describe_client_quotas:
@@ -46,8 +40,6 @@ macro_rules! every_api {
             describe_log_dirs: DescribeLogDirsRequest => DescribeLogDirsResponse, 1..=5;
             describe_producers: DescribeProducersRequest => DescribeProducersResponse, 0..=0;
             describe_quorum: DescribeQuorumRequest => DescribeQuorumResponse, 0..=2;
-            describe_share_group_offsets:
-                DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse, 0..=1;
             describe_topic_partitions:
                 DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse, 0..=0;
             describe_transactions:
@@ -64,8 +56,6 @@ macro_rules! every_api {
             incremental_alter_configs:
                 IncrementalAlterConfigsRequest => IncrementalAlterConfigsResponse, 0..=1;
             init_producer_id: InitProducerIdRequest => InitProducerIdResponse, 0..=5;
-            initialize_share_group_state:
-                InitializeShareGroupStateRequest => InitializeShareGroupStateResponse, 0..=0;
             join_group: JoinGroupRequest => JoinGroupResponse, 0..=9;
             leave_group: LeaveGroupRequest => LeaveGroupResponse, 0..=5;
             list_config_resources:
@@ -82,26 +72,37 @@ macro_rules! every_api {
             offset_for_leader_epoch:
                 OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse, 2..=4;
             produce: ProduceRequest => ProduceResponse, 3..=13;
-            read_share_group_state:
-                ReadShareGroupStateRequest => ReadShareGroupStateResponse, 0..=0;
-            read_share_group_state_summary:
-                ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse, 0..=1;
             remove_raft_voter: RemoveRaftVoterRequest => RemoveRaftVoterResponse, 0..=0;
             renew_delegation_token:
                 RenewDelegationTokenRequest => RenewDelegationTokenResponse, 1..=2;
             sasl_authenticate: SaslAuthenticateRequest => SaslAuthenticateResponse, 0..=2;
             sasl_handshake: SaslHandshakeRequest => SaslHandshakeResponse, 0..=1;
-            share_acknowledge: ShareAcknowledgeRequest => ShareAcknowledgeResponse, 1..=2;
-            share_fetch: ShareFetchRequest => ShareFetchResponse, 1..=2;
-            share_group_describe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, 1..=1;
-            share_group_heartbeat: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse, 1..=1;
             sync_group: SyncGroupRequest => SyncGroupResponse, 0..=5;
             txn_offset_commit: TxnOffsetCommitRequest => TxnOffsetCommitResponse, 0..=6;
             unregister_broker: UnregisterBrokerRequest => UnregisterBrokerResponse, 0..=0;
             update_features: UpdateFeaturesRequest => UpdateFeaturesResponse, 0..=2;
+            write_txn_markers: WriteTxnMarkersRequest => WriteTxnMarkersResponse, 1..=2;
+            // The fuzzer's corpus names an API by its place here, so later ones go to the end.
+            alter_share_group_offsets:
+                AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse, 0..=0;
+            delete_share_group_offsets:
+                DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse, 0..=0;
+            delete_share_group_state:
+                DeleteShareGroupStateRequest => DeleteShareGroupStateResponse, 0..=0;
+            describe_share_group_offsets:
+                DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse, 0..=1;
+            initialize_share_group_state:
+                InitializeShareGroupStateRequest => InitializeShareGroupStateResponse, 0..=0;
+            read_share_group_state:
+                ReadShareGroupStateRequest => ReadShareGroupStateResponse, 0..=0;
+            read_share_group_state_summary:
+                ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse, 0..=1;
+            share_acknowledge: ShareAcknowledgeRequest => ShareAcknowledgeResponse, 1..=2;
+            share_fetch: ShareFetchRequest => ShareFetchResponse, 1..=2;
+            share_group_describe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, 1..=1;
+            share_group_heartbeat: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse, 1..=1;
             write_share_group_state:
                 WriteShareGroupStateRequest => WriteShareGroupStateResponse, 0..=1;
-            write_txn_markers: WriteTxnMarkersRequest => WriteTxnMarkersResponse, 1..=2;
         }
     };
 }

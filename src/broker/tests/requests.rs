@@ -407,4 +407,5 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
     table.row(None, |_| api_versions::ApiVersionsRequest::default());
     table.row(None, |_| sasl_handshake::SaslHandshakeRequest::default());
     table.row(None, |_| sasl_authenticate::SaslAuthenticateRequest::default());
+    super::share_requests::fill(table, topic_id);
 }

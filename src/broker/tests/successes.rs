@@ -15,14 +15,14 @@ use crate::types::{ErrorCode, Offset, TimestampMs};
 
 /// The highest version of all these APIs: that of Produce.
 const LAST_ROUND: i16 = 13;
-const TIMEOUT_MS: i32 = 30_000;
+pub(super) const TIMEOUT_MS: i32 = 30_000;
 
 /// One pass through all dialogues. Each request has the version that is nearest to the round's number.
-struct Round<'a> {
+pub(super) struct Round<'a> {
     connection: &'a Connection,
-    number: i16,
+    pub number: i16,
     /// The name of the round's topic, groups, transactional id and user.
-    name: Str,
+    pub name: Str,
     succeeded: &'a mut BTreeSet<(i16, i16)>,
 }
 
@@ -37,6 +37,10 @@ pub async fn in_each_version(connection: &Connection) -> BTreeSet<(i16, i16)> {
             round.groups().await;
             round.transaction(topic_id).await;
             round.access().await;
+        }
+        if number <= 2 {
+            round.share_group(topic_id).await;
+            round.share_state(topic_id).await;
         }
         let name = round.name.clone();
         let state =
@@ -56,7 +60,7 @@ pub async fn in_each_version(connection: &Connection) -> BTreeSet<(i16, i16)> {
 
 impl Round<'_> {
     /// Sends a request until it has no error that passes. It must have none then.
-    async fn call<R: Request>(&mut self, request: R) -> R::Response {
+    pub async fn call<R: Request>(&mut self, request: R) -> R::Response {
         let version = self.number.clamp(*R::VERSIONS.start(), *R::VERSIONS.end());
         let passes = |code: &i16| {
             ErrorCode::from_code(*code).is_some_and(|code| {

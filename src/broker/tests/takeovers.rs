@@ -20,7 +20,7 @@ use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
 use crate::storage::Offload;
 use crate::types::{ErrorCode, watch};
 
-const OF_COORDINATORS: [ApiKey; 19] = [
+const OF_COORDINATORS: [ApiKey; 24] = [
     ApiKey::JoinGroup,
     ApiKey::SyncGroup,
     ApiKey::Heartbeat,
@@ -33,6 +33,11 @@ const OF_COORDINATORS: [ApiKey; 19] = [
     ApiKey::DeleteGroups,
     ApiKey::ConsumerGroupHeartbeat,
     ApiKey::ConsumerGroupDescribe,
+    ApiKey::ShareGroupHeartbeat,
+    ApiKey::ShareGroupDescribe,
+    ApiKey::DescribeShareGroupOffsets,
+    ApiKey::AlterShareGroupOffsets,
+    ApiKey::DeleteShareGroupOffsets,
     ApiKey::InitProducerId,
     ApiKey::AddPartitionsToTxn,
     ApiKey::AddOffsetsToTxn,
