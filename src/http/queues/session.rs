@@ -268,6 +268,10 @@ impl Session {
     fn tidy(&self) -> Vec<Unconfirmed> {
         let (now, mut lost) = (self.now(), Vec::new());
         let mut state = self.state.lock();
+        if !state.unconfirmed.is_empty() {
+            // A client cannot fetch again before it has the response.
+            state.last_fetched = now;
+        }
         for mut response in std::mem::take(&mut state.unconfirmed) {
             match response.written.try_recv() {
                 Ok(()) => {}
