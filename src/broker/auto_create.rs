@@ -1,6 +1,6 @@
 //! Creates topics on first use: ordinary ones if `auto.create.topics.enable` allows it,
 //! `__consumer_offsets` with the first group, `__transaction_state` with the first transaction,
-//! `_schemas` with the first schema.
+//! `__share_group_state` with the first share group, `_schemas` with the first schema.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::broker::config::internal_replicas::{Brokers, InternalReplicas};
-use crate::broker::config::{BrokerConfig, GroupsConfig, TransactionsConfig};
+use crate::broker::config::{BrokerConfig, GroupsConfig, SharesConfig, TransactionsConfig};
 use crate::broker::reported_deletions::ReportedDeletions;
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{Command, NewTopic, Reply};
@@ -32,6 +32,7 @@ pub(crate) struct AutoCreate {
     link: Arc<ControllerLink>,
     enabled: bool,
     groups: Arc<GroupsConfig>,
+    shares: Arc<SharesConfig>,
     transactions: Arc<TransactionsConfig>,
     /// Partitions and replicas of a new topic. These are this broker's defaults, not the
     /// controller's.
@@ -53,6 +54,7 @@ impl AutoCreate {
             link,
             enabled: config.auto_create_topics,
             groups: Arc::new(config.groups.clone()),
+            shares: Arc::new(config.shares.clone()),
             transactions: Arc::new(config.transactions.clone()),
             defaults: (config.num_partitions, config.default_replication_factor),
             internal: Arc::new(InternalReplicas::of(config)),
@@ -165,11 +167,24 @@ impl AutoCreate {
         let (num_partitions, replication_factor) = match topic.as_str() {
             topic_name::TRANSACTION_STATE => {
                 configs.push(("compression.type", "uncompressed".to_owned()));
-                let min_isr = self.internal.min_isr(factor);
+                let min_isr = self.internal.min_isr(topic, factor);
                 configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
                 configs.push(("segment.bytes", transactions.topic_segment_bytes.to_string()));
                 configs.push(("unclean.leader.election.enable", "false".to_owned()));
                 (transactions.topic_partitions, replicas)
+            }
+            topic_name::SHARE_GROUP_STATE => {
+                // An update needs the records before it. So only the coordinator removes any.
+                configs = vec![
+                    ("cleanup.policy", "delete".to_owned()),
+                    ("compression.type", "producer".to_owned()),
+                    ("retention.ms", "-1".to_owned()),
+                    ("retention.bytes", "-1".to_owned()),
+                    ("segment.bytes", self.shares.topic_segment_bytes.to_string()),
+                ];
+                let min_isr = self.internal.min_isr(topic, factor);
+                configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
+                (self.shares.topic_partitions, replicas)
             }
             name @ (topic_name::CONSUMER_OFFSETS | topic_name::GROUP_HISTORY) => {
                 configs.push(("compression.type", "producer".to_owned()));

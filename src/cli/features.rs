@@ -11,9 +11,10 @@ use clap::{Args, Subcommand};
 use crate::cli::connection::NodesArgs;
 use crate::cli::kafka_name;
 use crate::client::features::{Direction, Features};
+use crate::kraft;
 use crate::metadata::features::{
-    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, NEWEST_METADATA_LEVEL, level_name,
-    metadata_level, metadata_level_names,
+    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, NEWEST_METADATA_LEVEL, SHARE_VERSION,
+    level_name, metadata_level, metadata_level_names,
 };
 use crate::types::NodeId;
 
@@ -76,7 +77,7 @@ enum Action {
 /// Which features go to which level.
 #[derive(Debug, Clone, Args)]
 struct Levels {
-    /// All features to the levels of that release of Kafka, such as 4.4
+    /// All features but share.version to the levels of that release of Kafka, such as 4.4
     #[arg(long, value_name = "RELEASE", conflicts_with_all = ["metadata", "feature"])]
     release_version: Option<String>,
     /// The level of metadata.version by Kafka's name, such as 4.4-IV0 or 4.4
@@ -211,7 +212,8 @@ impl Levels {
     }
 }
 
-fn read(text: &str) -> anyhow::Result<(String, i16)> {
+/// Reads `FEATURE=LEVEL`.
+pub(super) fn read(text: &str) -> anyhow::Result<(String, i16)> {
     let Some((name, level)) = text.split_once('=') else {
         bail!("Can't parse feature=level string {text}: equals sign not found.");
     };
@@ -227,7 +229,8 @@ fn unknown(release: &str) -> anyhow::Error {
     anyhow!("Unknown metadata.version '{release}'. Supported metadata.version are: {known}")
 }
 
-/// The levels that belong to a release of Kafka.
+/// The levels that belong to a release of Kafka. Share groups need no step, and a stored level would
+/// keep out release 0.2.0: so theirs is not among them.
 fn of_release(release: &str) -> anyhow::Result<BTreeMap<String, i16>> {
     let metadata = metadata_level(release).ok_or_else(|| unknown(release))?;
     let others = features::of_kafka().into_iter().map(|feature| (feature.name, feature.max));
@@ -240,6 +243,7 @@ pub(super) fn mapping(release: Option<&str>) -> anyhow::Result<String> {
     let newest = level_name(METADATA_VERSION, NEWEST_METADATA_LEVEL);
     let mut levels = of_release(release.unwrap_or(&newest))?;
     let metadata = levels.remove(METADATA_VERSION).unwrap_or_default();
+    levels.insert(SHARE_VERSION.to_owned(), kraft::share_level(metadata));
     let mut text =
         format!("{METADATA_VERSION}={metadata} ({})\n", level_name(METADATA_VERSION, metadata));
     text.extend(levels.iter().map(|(name, level)| format!("{name}={level}\n")));
@@ -309,7 +313,7 @@ mod tests {
     #[test]
     fn release_versions_and_feature_levels_are_parsed_or_refused() {
         let newest = "metadata.version=33 (4.4-IV2)\neligible.leader.replicas.version=1\n\
-            group.version=1\ntransaction.version=2\n";
+            group.version=1\nshare.version=2\ntransaction.version=2\n";
         assert_eq!(mapping(None).unwrap(), newest);
         assert_eq!(
             mapping(Some("4.3")).unwrap().lines().next(),

@@ -15,9 +15,10 @@ use crate::kraft::messages::{
 use crate::kraft::record::KafkaRecord;
 use crate::kraft::state::UNASSIGNED;
 use crate::metadata::features::{
-    ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, METADATA_VERSION, TRANSACTION_VERSION,
+    ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, TRANSACTION_VERSION,
 };
 use crate::metadata::timeline::Timeline;
+use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{
     Access, BrokerRegistration, ConfigMap, ConfigResource, Image, Partition, Topic,
 };
@@ -98,6 +99,7 @@ impl Export {
             let is_on = level > 0 && self.has(needed, "such feature", name);
             self.features.insert(name.to_owned(), if is_on { level } else { 0 });
         }
+        self.add_share_version(image);
         self.features
             .retain(|name, level| *level > 0 && name != METADATA_VERSION && name != KRAFT_VERSION);
         // Kafka reads everything else by this level, so it comes first.
@@ -105,6 +107,23 @@ impl Export {
         for (name, feature_level) in [first].into_iter().chain(self.features.clone()) {
             let record = FeatureLevelRecord { name: name.into(), feature_level };
             self.add(KafkaRecord::FeatureLevel(record));
+        }
+    }
+
+    /// A Kafka that does not know the level would not start. Only those who have used share groups miss it.
+    fn add_share_version(&mut self, image: &Image) {
+        let level = image.share_version().min(levels::share_level(self.level));
+        self.features.insert(SHARE_VERSION.to_owned(), level);
+        if level < image.share_version() && image.topic(SHARE_GROUP_STATE).is_some() {
+            let (needed, what) = match level {
+                0 => (levels::SHARE_GROUPS, "share groups"),
+                _ => (levels::DEAD_LETTERS, "dead-letter topics"),
+            };
+            self.left_behind.say(format!(
+                "Below {} Kafka gets no {what}: choose a later --release-version, or raise \
+                 {SHARE_VERSION} there",
+                level_name(needed)
+            ));
         }
     }
 

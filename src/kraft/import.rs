@@ -12,8 +12,8 @@ use crate::kraft::state::{KafkaTopic, QuotaEntity, State};
 use crate::metadata::features::{self, METADATA_VERSION, NEWEST_METADATA_LEVEL};
 use crate::metadata::timeline::Timeline;
 use crate::metadata::{
-    Access, Cause, ConfigResource, Image, Limit, MetadataRecord, client_metrics_config,
-    group_config, topic_name,
+    Access, Cause, ConfigResource, FeatureRange, Image, Limit, MetadataRecord,
+    client_metrics_config, group_config, topic_name,
 };
 use crate::security::quota::{Entity, Named, Quantity};
 use crate::topic_config;
@@ -37,12 +37,16 @@ const KEEPING_RECORDS: [&str; 7] = [
 /// The least `segment.bytes` since Kafka 4.
 const LEAST_SEGMENT_BYTES: i64 = 1 << 20;
 
+fn features_of_both() -> Vec<FeatureRange> {
+    [vec![features::of_share_groups()], features::of_kafka()].concat()
+}
+
 /// Refuses a level that no Kafka up to 4.4 has. Features that Ottla lacks altogether are only named.
 pub(super) fn check_level(feature: &str, level: i16) -> Result<(), KraftError> {
     let known = match feature {
         METADATA_VERSION => levels::NEWEST,
         KRAFT_VERSION => 1,
-        other => features::range(&features::of_kafka(), other).1,
+        other => features::range(&features_of_both(), other).1,
     };
     if known > 0 && level > known {
         return Err(KraftError::TooNew { feature: feature.to_owned(), level, known });
@@ -102,7 +106,7 @@ fn refuse_tiered_topics(state: &State) -> Result<(), KraftError> {
 /// Our `metadata.version` says which of our own records may be written, so Kafka's means nothing for
 /// it. The other levels are Kafka's.
 fn feature_records(state: &State, left_behind: &mut LeftBehind) -> Vec<MetadataRecord> {
-    let supported = features::of_kafka();
+    let supported = features_of_both();
     for name in state.features.keys() {
         if name != KRAFT_VERSION && !supported.iter().any(|feature| feature.name == *name) {
             left_behind.say_of("Ottla lacks features that were on in Kafka".to_owned(), name);

@@ -10,7 +10,9 @@ pub(super) const CONSUMER_GROUPS: i16 = 22;
 pub(super) const ELIGIBLE_LEADERS: i16 = 23;
 pub(super) const TRANSACTION_VERSIONS: i16 = 24;
 pub(super) const TWO_PHASE_COMMIT: i16 = 27;
+pub(super) const SHARE_GROUPS: i16 = 28;
 pub(super) const CORDONS: i16 = 30;
+pub(super) const DEAD_LETTERS: i16 = 31;
 pub(super) const ADDRESS_RANGES: i16 = 32;
 /// The newest level whose records are known here: 4.4-IV2.
 pub(super) const NEWEST: i16 = 33;
@@ -28,6 +30,11 @@ const NAMES: [&str; 27] = [
     "4.0-IV1", "4.0-IV2", "4.0-IV3", "4.1-IV0", "4.1-IV1", "4.2-IV0", "4.2-IV1", "4.3-IV0",
     "4.4-IV0", "4.4-IV1", "4.4-IV2",
 ];
+
+/// The level of `share.version` with which Kafka begins a cluster at this level.
+pub fn share_level(level: i16) -> i16 {
+    i16::from(level >= SHARE_GROUPS) + i16::from(level >= DEAD_LETTERS)
+}
 
 /// Kafka's name for a level, as `3.9-IV0`; its number if it has none.
 pub fn level_name(level: i16) -> String {

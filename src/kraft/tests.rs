@@ -151,8 +151,9 @@ fn kafkas_folders_are_read_to_their_ends() {
     assert_eq!(found.voters.unwrap()[2].directory.to_string(), "AC8pJ-7SQgi9wrbPAl2Jng");
     assert_eq!(found.image.next_producer_id, ProducerId(3000));
     assert_eq!(found.image.feature_level("transaction.version"), 2);
+    assert_eq!(found.image.features.get("share.version"), Some(&2));
     assert!(found.image.access.tokens.contains_key("rwQmImJ7SOOWhKlkuw5UJw"));
-    let lacking = "Ottla lacks features that were on in Kafka (share.version, streams.version).";
+    let lacking = "Ottla lacks features that were on in Kafka (streams.version).";
     assert_eq!(found.left_behind, [lacking]);
 }
 
@@ -314,6 +315,7 @@ fn what_cannot_be_taken_over_is_refused_with_its_mend() {
     for (record, expected) in [
         (feature("metadata.version", 34), "metadata.version is at level 34"),
         (feature("transaction.version", 3), "Use a newer Ottla"),
+        (feature("share.version", 3), "Use a newer Ottla"),
         (tiered("true"), "tiered storage, which is on for t."),
         (migration(1), "migration from ZooKeeper is under way"),
         (migration(2), "migration from ZooKeeper is under way"),
@@ -413,6 +415,14 @@ fn every_level_gets_a_snapshot_and_names_what_it_lacks() {
         assert_eq!((says("SCRAM"), again.access.credentials.is_empty()), (level < 11, level < 11));
         assert_eq!((says("tokens"), again.access.tokens.is_empty()), (level < 14, level < 14));
         assert_eq!(says("transaction.version"), level < 24);
+        let shares =
+            (again.share_version(), says("no share groups"), says("no dead-letter topics"));
+        let expected = match level {
+            ..28 => (0, true, false),
+            28..31 => (1, false, true),
+            31.. => (2, false, false),
+        };
+        assert_eq!(shares, expected, "level {level}");
     }
 }
 

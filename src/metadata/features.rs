@@ -43,6 +43,17 @@ pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 /// The protocol of transactions. From level 2 on clients have a new epoch for each (KIP-890).
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
+/// Share groups (KIP-932), from level 1 on. Until it is stored, its level is the highest that all
+/// brokers support, and the first share group stores it: so queues need no step by anybody, and a cluster
+/// without them takes nodes of release 0.2.0.
+pub const SHARE_VERSION: &str = "share.version";
+
+/// The first level of [`SHARE_VERSION`] with dead-letter topics (KIP-1191).
+pub const DEAD_LETTERS_ARE_ON: i16 = 2;
+
+/// The newest level of [`SHARE_VERSION`].
+pub const NEWEST_SHARE_LEVEL: i16 = 2;
+
 /// Mirrors of other clusters. It is Ottla's own, and off until the first mirror is started: so a cluster
 /// without mirrors takes nodes of release 0.2.0.
 pub const MIRROR_VERSION: &str = "ottla.mirror.version";
@@ -56,11 +67,16 @@ const METADATA_LEVELS: [(i16, &str); 4] =
 
 /// Every feature, with the levels that this build supports.
 pub fn supported() -> Vec<FeatureRange> {
-    [of_kafka(), vec![feature(MIRROR_VERSION, 0, 1)]].concat()
+    [of_kafka(), vec![of_share_groups(), feature(MIRROR_VERSION, 0, 1)]].concat()
 }
 
-/// The supported features that Kafka has too. A cluster begins with them in this order: once
-/// `metadata.version` is set, any other change is an event.
+/// The levels of [`SHARE_VERSION`].
+pub fn of_share_groups() -> FeatureRange {
+    feature(SHARE_VERSION, 0, NEWEST_SHARE_LEVEL)
+}
+
+/// The supported features that Kafka has too, but for [`SHARE_VERSION`]. A cluster begins with them in
+/// this order: once `metadata.version` is set, any other change is an event.
 pub fn of_kafka() -> Vec<FeatureRange> {
     vec![
         feature(ELIGIBLE_LEADER_REPLICAS, 0, 1),

@@ -37,29 +37,29 @@ keys! {
     "consumer.session.timeout.ms" Int(1, MAX_INT), "45000",
         "How long a silent member of a consumer group is taken to be alive.";
     "errors.deadletterqueue.copy.record.enable" Boolean, "false",
-        "Whether the dead-letter queue gets whole records. Kept; there are no share groups yet.";
+        "Whether a dead letter has the key, the value and the headers of its record, not only where that is.";
     "errors.deadletterqueue.topic.name" List(&[]), "",
-        "The topic for records that a share group cannot deliver. Kept; there are no share groups yet.";
+        "The topic for records that a share group rejects, or has delivered too often; empty: they are only passed over.";
     "share.assignment.interval.ms" Int(0, MAX_INT), "1000",
-        "How long assignments of a share group lie apart at least. Kept; there are no share groups yet.";
+        "How long assignments of a share group lie apart at least.";
     "share.assignor.offload.enable" Boolean, "true",
-        "Whether assignments are made by a thread of their own. Kept; there are no share groups yet.";
+        "Whether assignments are made by a thread of their own. Without effect here.";
     "share.auto.offset.reset" Beginning, "latest",
-        "Where a share group begins to read. Kept; there are no share groups yet.";
+        "Where a share group begins to read.";
     "share.delivery.count.limit" Int(2, MAX_INT), "5",
-        "How often a record is delivered to a share group. Kept; there are no share groups yet.";
+        "How often a record is delivered to a share group before it is given up.";
     "share.heartbeat.interval.ms" Int(1, MAX_INT), "5000",
-        "How often members of a share group are to send heartbeats. Kept; there are no share groups yet.";
+        "How often members of a share group are to send heartbeats.";
     "share.isolation.level" Text(&["read_committed", "read_uncommitted"]), "read_uncommitted",
-        "Whether a share group reads what is not committed. Kept; there are no share groups yet.";
+        "Whether a share group reads what is not committed.";
     "share.partition.max.record.locks" Int(100, MAX_INT), "2000",
-        "How many records of a partition a share group holds. Kept; there are no share groups yet.";
+        "How many records of a partition a share group may have in flight.";
     "share.record.lock.duration.ms" Int(1000, MAX_INT), "30000",
-        "How long a member of a share group holds a record. Kept; there are no share groups yet.";
+        "How long a member of a share group holds a record before it is delivered again.";
     "share.renew.acknowledge.enable" Boolean, "true",
-        "Whether members of a share group may hold records longer. Kept; there are no share groups yet.";
+        "Whether members of a share group may hold records longer.";
     "share.session.timeout.ms" Int(1, MAX_INT), "45000",
-        "How long a silent member of a share group is taken to be alive. Kept; there are no share groups yet.";
+        "How long a silent member of a share group is taken to be alive.";
     "streams.acceptable.recovery.lag" Long(0, i64::MAX), "10000",
         "How far behind a member may be that takes over a task. Kept; there are no streams groups yet.";
     "streams.assignment.interval.ms" Int(0, MAX_INT), "1000",
@@ -166,7 +166,10 @@ pub fn validate(
                 return Err(format!("{name} must be in the range {min} to {max} inclusive."));
             }
         }
-        if number("session.timeout.ms") <= number("heartbeat.interval.ms") {
+        let (session, heartbeat) = ("session.timeout.ms", "heartbeat.interval.ms");
+        // The broker's own values are no fault of the group's.
+        let is_set = |key: &str| configs.contains_key(&format!("{protocol}.{key}"));
+        if (is_set(session) || is_set(heartbeat)) && number(session) <= number(heartbeat) {
             return Err(format!(
                 "{protocol}.session.timeout.ms must be greater than {protocol}.heartbeat.interval.ms"
             ));

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use crate::metadata::done_commands::DoneCommands;
 use crate::metadata::features::{
     self, ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, ELIGIBLE_LEADER_REPLICAS,
-    METADATA_VERSION, MIRROR_VERSION, unset_level,
+    METADATA_VERSION, MIRROR_VERSION, NEWEST_SHARE_LEVEL, SHARE_VERSION, unset_level,
 };
 use crate::metadata::timeline::{Observed, Occasion, Timeline};
 use crate::metadata::{
@@ -140,7 +140,19 @@ impl Image {
     }
 
     pub fn feature_level(&self, name: &str) -> i16 {
-        self.features.get(name).copied().unwrap_or_else(|| unset_level(name))
+        match self.features.get(name) {
+            Some(level) => *level,
+            None if name == SHARE_VERSION => {
+                let known = self.brokers.values().map(|it| features::range(&it.features, name).1);
+                known.fold(NEWEST_SHARE_LEVEL, i16::min)
+            }
+            None => unset_level(name),
+        }
+    }
+
+    /// The level of [`SHARE_VERSION`]: 0 without share groups, 1 with them, 2 with dead letters too.
+    pub fn share_version(&self) -> i16 {
+        self.feature_level(SHARE_VERSION)
     }
 
     /// The levels of all features that are on.
@@ -382,7 +394,8 @@ impl Image {
 
     fn put_feature(&mut self, name: &str, level: i16) {
         match level {
-            0 if unset_level(name) == 0 => self.features.remove(name),
+            // Share groups are on unless the 0 is kept.
+            0 if unset_level(name) == 0 && name != SHARE_VERSION => self.features.remove(name),
             level => self.features.insert(name.to_owned(), level),
         };
         if name == MIRROR_VERSION && level == 0 {

@@ -18,7 +18,7 @@
 //! - [`layout`]: where all replicas lie; [`plan`]: moves them for an operator, and says what that costs
 //! - [`topic_name`]: the rules for a topic's name
 //! - [`group_config`], [`client_metrics_config`]: the settings of groups, and of subscriptions to
-//!   client metrics
+//!   client metrics; [`share_settings`]: those in effect for a share group
 //!
 //! Decisions are made in `controller::machine`, not here.
 
@@ -44,6 +44,7 @@ mod partition;
 pub mod placement;
 pub mod plan;
 mod record;
+pub mod share_settings;
 mod snapshot;
 pub mod spread;
 mod stored;

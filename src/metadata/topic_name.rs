@@ -42,6 +42,9 @@ pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// The topic that stores transactions.
 pub const TRANSACTION_STATE: &str = "__transaction_state";
 
+/// The topic that stores how far share groups are with each partition.
+pub const SHARE_GROUP_STATE: &str = "__share_group_state";
+
 pub use crate::protocol::own::{GROUP_HISTORY, SCHEMAS};
 
 /// True for a topic that the list of all topics leaves out, because Kafka has no such topic and its
@@ -52,7 +55,7 @@ pub fn is_unlisted(name: &str) -> bool {
 
 /// True if only the brokers use the topic. Clients see it marked as internal.
 pub fn is_internal(name: &str) -> bool {
-    matches!(name, CONSUMER_OFFSETS | GROUP_HISTORY | TRANSACTION_STATE | "__share_group_state")
+    matches!(name, CONSUMER_OFFSETS | GROUP_HISTORY | TRANSACTION_STATE | SHARE_GROUP_STATE)
 }
 
 #[cfg(test)]

@@ -87,7 +87,7 @@ keys! {
     "delete.retention.ms" Long(0, MAX), "86400000", [same("log.cleaner.delete.retention.ms")],
         "How long a compacted topic keeps the markers of deleted keys.";
     "errors.deadletterqueue.group.enable" Boolean, "false", [],
-        "Whether share groups may write records here that they cannot deliver. Kept; there are no share groups yet.";
+        "Whether share groups may write records here that they cannot deliver.";
     "file.delete.delay.ms" Long(0, MAX), "60000", [same("log.segment.delete.delay.ms")],
         "How long a segment's file outlives its removal from the log.";
     "flush.messages" Long(1, MAX), "9223372036854775807", [same("log.flush.interval.messages")],

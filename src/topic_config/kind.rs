@@ -1,5 +1,7 @@
 //! The types and ranges of configuration keys. The keys of brokers and groups use them too.
 
+use std::time::Duration;
+
 /// A key's type and range.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Kind {
@@ -85,9 +87,8 @@ impl Kind {
                 is_known.then_some(()).ok_or_else(fault)
             }
             Self::Beginning => {
-                let is_duration =
-                    |text: &str| text.strip_prefix("by_duration:").is_some_and(is_duration);
-                let fits = ["earliest", "latest"].contains(&trimmed) || is_duration(trimmed);
+                let fits =
+                    ["earliest", "latest"].contains(&trimmed) || time_back(trimmed).is_some();
                 let fault = || {
                     invalid(
                         "The value must be either 'earliest', 'latest' or of the format \
@@ -140,28 +141,34 @@ fn one_of(allowed: &[&str], text: &str) -> Result<(), String> {
     }
 }
 
-/// True for a duration as ISO 8601 and Java write it, e.g. `P1DT2H30M0.5S`.
-fn is_duration(text: &str) -> bool {
-    let text = text.to_ascii_uppercase();
-    let Some(parts) = text.strip_prefix('P') else { return false };
-    let (days, time) = parts.split_once('T').map_or((parts, None), |(d, t)| (d, Some(t)));
-    let has_units = |mut rest: &str, units: &[char]| {
-        for unit in units {
-            let Some((number, next)) = rest.split_once(*unit) else { continue };
-            let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
-            let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-            let may_have_fraction = *unit == 'S' || !number.contains('.');
-            if whole.is_empty() || !are_digits(whole) || !are_digits(fraction) || !may_have_fraction
-            {
-                return false;
-            }
-            rest = next;
+/// The time of a value like `by_duration:P1DT2H30M0.5S`, which is written as in ISO 8601 and Java.
+/// It is at most `i64::MAX` milliseconds.
+pub fn time_back(value: &str) -> Option<Duration> {
+    let text = value.strip_prefix("by_duration:")?.to_ascii_uppercase();
+    let parts = text.strip_prefix('P').filter(|it| !it.is_empty() && !it.ends_with('T'))?;
+    let (days, time) = parts.split_once('T').unwrap_or((parts, ""));
+    let days = milliseconds(days, &[('D', 86_400_000)])?;
+    let time = milliseconds(time, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)])?;
+    Some(Duration::from_millis(days.saturating_add(time).unsigned_abs()))
+}
+
+/// Adds up numbers that are each followed by one of `units`, in that order. Only seconds have fractions.
+fn milliseconds(mut rest: &str, units: &[(char, i64)]) -> Option<i64> {
+    let mut sum: i64 = 0;
+    for (unit, unit_ms) in units {
+        let Some((number, next)) = rest.split_once(*unit) else { continue };
+        let (whole, fraction) =
+            number.split_once('.').filter(|_| *unit == 'S').unwrap_or((number, ""));
+        if whole.is_empty() || !whole.bytes().chain(fraction.bytes()).all(|it| it.is_ascii_digit())
+        {
+            return None;
         }
-        rest.is_empty()
-    };
-    has_units(days, &['D'])
-        && time
-            .map_or(!days.is_empty(), |time| !time.is_empty() && has_units(time, &['H', 'M', 'S']))
+        let whole_ms = whole.parse().unwrap_or(i64::MAX).saturating_mul(*unit_ms);
+        let fraction_ms: i64 = format!("{fraction:0<3.3}").parse().ok()?;
+        sum = sum.saturating_add(whole_ms).saturating_add(fraction_ms);
+        rest = next;
+    }
+    rest.is_empty().then_some(sum)
 }
 
 /// The items of a comma-separated list.

@@ -15,7 +15,7 @@ mod typed;
 mod validation;
 
 pub use keys::{KEYS, Synonym, TopicConfigKey, key};
-pub use kind::Kind;
+pub use kind::{Kind, time_back};
 pub use precedence::{Resolved, Source, resolve};
 pub use typed::TopicConfig;
 pub use validation::validate;

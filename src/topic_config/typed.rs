@@ -202,11 +202,11 @@ mod tests {
         // They are read from the topic's metadata where they are used.
         "confluent.key.subject.name.strategy",
         "confluent.value.subject.name.strategy",
+        "errors.deadletterqueue.group.enable",
         "follower.replication.throttled.replicas",
         "leader.replication.throttled.replicas",
         "unclean.leader.election.enable",
         // They are accepted, and have no effect.
-        "errors.deadletterqueue.group.enable",
         "index.interval.bytes",
         "local.retention.bytes",
         "local.retention.ms",

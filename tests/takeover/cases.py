@@ -50,14 +50,15 @@ def takeover(cluster: Cluster, *options) -> str:
     return "".join(ottla("takeover", *options, "--config", node.config).stdout for node in cluster.nodes)
 
 
-def to_kafka(cluster: Cluster, by_reports: bool = False) -> None:
+def to_kafka(cluster: Cluster, by_reports: bool = False, release: str = "4.0") -> None:
+    command = ["storage", "to-kafka", "--release-version", release]
     if not by_reports:
-        ottla("storage", "to-kafka", *(word for node in cluster.nodes for word in ("--config", node.config)))
+        ottla(*command, *(word for node in cluster.nodes for word in ("--config", node.config)))
         return
     for node in cluster.nodes:
-        ottla("storage", "to-kafka", "--config", node.config, "--write-report", node.folder / "report")
+        ottla(*command, "--config", node.config, "--write-report", node.folder / "report")
     for node in cluster.nodes:
-        ottla("storage", "to-kafka", "--config", node.config, *(word for other in cluster.nodes for word in ("--report", other.folder / "report")))
+        ottla(*command, "--config", node.config, *(word for other in cluster.nodes for word in ("--report", other.folder / "report")))
 
 
 def round_trip(shape: Shape, kills: bool, folder: Path) -> None:
@@ -73,23 +74,29 @@ def round_trip(shape: Shape, kills: bool, folder: Path) -> None:
     cluster.start_ottla()
     expect(application, "taken-over", view, unchecked)
     application.do("more first")
-    reused, kept = ("streamers", "group sharers Share") if kills else ("sharers", "group streamers Streams")
-    if shape.version == "4.4":
-        application.do(f"reuse {reused}")
+    has_new_groups = shape.version == "4.4"
+    if has_new_groups:
+        application.do("share")
+    if has_new_groups and kills:
+        application.do("reuse streamers")
     view = application.view("before-kafka")
     end()
     expect_files(cluster, kafkas, "Ottla")
 
-    to_kafka(cluster, by_reports=kills)
+    to_kafka(cluster, by_reports=kills, release="4.4" if has_new_groups else "4.0")
     cluster.start_kafka("4.4")
     view = expect(application, "given-back", view)
-    assert shape.version != "4.4" or kept in view, f"Kafka no longer has the {kept}"
+    if has_new_groups:
+        assert kills or "group streamers Streams" in view, "Kafka no longer has the streams group"
+        application.do("share")
     application.do("more second")
     view = application.view("before-ottla")
     end()
 
     cluster.start_ottla()
     expect(application, "taken-again", view, unchecked)
+    if has_new_groups:
+        application.do("share")
     application.do("more third")
     view = application.view("before-finish")
     takeover(cluster, "--finish")

@@ -1,7 +1,8 @@
-//! Finds the log ends of partitions of which a group's coordinator has no replica: without them it
-//! could not tell the group's lag there. It asks their leaders every few seconds.
+//! Finds the log ends of partitions of which a group's coordinator, or a share coordinator, has no
+//! replica: without them it could not tell the group's lag there. It asks their leaders every few
+//! seconds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,19 +10,66 @@ use crate::client::Cluster;
 use crate::client::log_offsets::LogPoint;
 use crate::client::options::{ClusterOptions, Endpoints};
 use crate::coordinator::group_coordinator::GroupCoordinator;
+use crate::coordinator::share_coordinator::ShareCoordinator;
+use crate::metadata::{Image, MetadataSource};
 use crate::net::secure::ClientSecurity;
 use crate::net::transport::{HostPort, Network};
 use crate::storage::{Offload, offload};
-use crate::types::{Clock, NodeId};
+use crate::types::{Clock, NodeId, Offset, TopicPartition};
 
 /// The pause between two requests to a leader. Metrics are read less often.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// A leader's time to answer.
 const PATIENCE: Duration = Duration::from_secs(3);
 
+/// How far a share group is with a partition, by its durable state.
+pub(in crate::broker) struct ShareProgress {
+    pub group: Arc<str>,
+    pub partition: TopicPartition,
+    start_offset: Offset,
+    /// The number of complete offsets from the start offset on; negative if it is not known.
+    complete: i32,
+}
+
+impl ShareProgress {
+    /// The offsets before `end` that are not complete (KIP-1226). The end may be some seconds old.
+    pub fn lag(&self, end: Offset) -> i64 {
+        let from_start = end.0.saturating_sub(self.start_offset.0);
+        from_start.saturating_sub(self.complete.max(0).into()).max(0)
+    }
+}
+
+/// Returns the share partitions whose state this broker keeps, but for those of deleted topics.
+pub(in crate::broker) fn share_progress(
+    shares: &ShareCoordinator,
+    image: &Image,
+) -> Vec<ShareProgress> {
+    let begun = shares.start_offsets().into_iter().filter(|(_, start, _)| start.0 >= 0);
+    let named = begun.filter_map(|(key, start_offset, complete)| {
+        let topic = image.topic_name(key.topic_id)?.clone();
+        let partition = TopicPartition { topic, partition: key.partition };
+        Some(ShareProgress { group: key.group, partition, start_offset, complete })
+    });
+    named.collect()
+}
+
+/// Returns the partitions that groups of any kind read, and whose ends this broker does not know itself.
+fn remote_partitions(
+    groups: &GroupCoordinator,
+    shares: &ShareCoordinator,
+    image: &Image,
+) -> BTreeSet<TopicPartition> {
+    let shared = share_progress(shares, image).into_iter().map(|progress| progress.partition);
+    let mut partitions = groups.remote_partitions();
+    partitions.extend(shared.filter(|partition| groups.local_end(partition).is_none()));
+    partitions
+}
+
 /// Asks the leaders for log ends.
 pub(crate) struct FarEnds {
     groups: Arc<GroupCoordinator>,
+    shares: Arc<ShareCoordinator>,
+    metadata: Arc<dyn MetadataSource>,
     cluster: Cluster,
     offload: Arc<dyn Offload>,
 }
@@ -29,7 +77,8 @@ pub(crate) struct FarEnds {
 impl FarEnds {
     /// For the broker `node`, which other brokers reach at `itself`.
     pub fn new(
-        groups: Arc<GroupCoordinator>,
+        (groups, shares): (Arc<GroupCoordinator>, Arc<ShareCoordinator>),
+        metadata: Arc<dyn MetadataSource>,
         (node, itself): (NodeId, HostPort),
         network: Arc<dyn Network>,
         clock: Arc<dyn Clock>,
@@ -46,15 +95,23 @@ impl FarEnds {
             retry_backoff: Duration::from_millis(100),
             metadata_max_age: INTERVAL,
         };
-        FarEnds { groups, cluster: Cluster::new(options, network, clock), offload }
+        FarEnds {
+            groups,
+            shares,
+            metadata,
+            cluster: Cluster::new(options, network, clock),
+            offload,
+        }
     }
 
     /// Runs until the node stops.
     pub async fn run(self) {
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let groups = Arc::clone(&self.groups);
-            let read = offload(&*self.offload, move || groups.remote_partitions()).await;
+            let (groups, shares) = (Arc::clone(&self.groups), Arc::clone(&self.shares));
+            let image = self.metadata.image();
+            let job = move || remote_partitions(&groups, &shares, &image);
+            let read = offload(&*self.offload, job).await;
             let places = match read {
                 Ok(places) => places,
                 Err(error) => {
@@ -67,6 +124,23 @@ impl FarEnds {
                 false => self.cluster.log_offsets_now(&places, LogPoint::End, PATIENCE).await,
             };
             self.groups.note_remote_ends(&places, ends);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn share_lag_leaves_out_complete_records_and_is_never_negative() {
+        for (start, complete, end, expected) in
+            [(10, 0, 25, 15), (10, 4, 25, 11), (10, -1, 25, 15), (25, 0, 25, 0), (30, 2, 25, 0)]
+        {
+            let (group, partition) = (Arc::from("g"), TopicPartition::new("t", 0));
+            let progress =
+                ShareProgress { group, partition, start_offset: Offset(start), complete };
+            assert_eq!(progress.lag(Offset(end)), expected, "{start}, {complete}, {end}");
         }
     }
 }

@@ -20,6 +20,7 @@ use super::replica::{self, ReplicaConfig};
 use super::review::Review;
 use super::scrub::{self, ScrubConfig};
 use super::security::{self, SecurityConfig};
+use super::shares::{self, SharesConfig};
 use super::transactions::{self, TransactionsConfig};
 use super::values::Values;
 use super::{connections, log_dirs, roles, topic_defaults};
@@ -118,6 +119,8 @@ pub struct BrokerConfig {
     pub moving_rate: u64,
     /// The `group.*` and `offsets.*` keys.
     pub groups: GroupsConfig,
+    /// The `group.share.*`, `share.*` and `errors.deadletterqueue.*` keys.
+    pub shares: SharesConfig,
     pub transactions: TransactionsConfig,
     /// The broker-wide defaults of topic configurations that were set, by their broker-level names.
     pub topic_defaults: Arc<BTreeMap<String, String>>,
@@ -182,6 +185,7 @@ impl BrokerConfig {
         let election = review.millis("controller.quorum.election.timeout.ms");
         let fetch_timeout = review.millis("controller.quorum.fetch.timeout.ms");
         let security = security::read(&mut review, &listeners);
+        let shares = shares::read(&mut review, node_id);
         let config = BrokerConfig {
             node_id,
             is_broker: roles.is_broker,
@@ -231,7 +235,8 @@ impl BrokerConfig {
             leader_replication_rate: review.number("leader.replication.throttled.rate"),
             follower_replication_rate: review.number("follower.replication.throttled.rate"),
             moving_rate: review.number("replica.alter.log.dirs.io.max.bytes.per.second"),
-            groups: groups::read(&mut review),
+            groups: groups::read(&mut review, shares.defaults.clone()),
+            shares,
             transactions: transactions::read(&mut review),
             topic_defaults: Arc::new(topic_defaults::read(&values)),
             balance: balance::read(&mut review, roles),

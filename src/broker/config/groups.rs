@@ -6,6 +6,7 @@ use crate::broker::config::key_table::{RANGE_ASSIGNOR, UNIFORM_ASSIGNOR};
 use crate::broker::config::review::Review;
 use crate::coordinator::group::{GroupConfig, MigrationPolicy};
 use crate::coordinator::shard::ShardOptions;
+use crate::metadata::share_settings::ShareDefaults;
 use crate::record::Compression;
 use crate::types::NodeId;
 
@@ -26,7 +27,7 @@ pub struct GroupsConfig {
     pub topic_segment_bytes: i32,
 }
 
-pub(super) fn read(review: &mut Review<'_>) -> GroupsConfig {
+pub(super) fn read(review: &mut Review<'_>, share: ShareDefaults) -> GroupsConfig {
     check_order(
         review,
         &[
@@ -61,11 +62,11 @@ pub(super) fn read(review: &mut Review<'_>) -> GroupsConfig {
             .values
             .list("group.coordinator.rebalance.protocols")
             .contains(&"consumer"),
-        group: group(review),
+        group: group(review, share),
         shard: ShardOptions {
             commit_timeout: review.millis("offsets.commit.timeout.ms"),
             load_buffer_bytes: review.number("offsets.load.buffer.size"),
-            compression: compression(review),
+            compression: compression(review, "offsets.topic.compression.codec"),
         },
         topic_partitions: review.number("offsets.topic.num.partitions"),
         topic_replication_factor: review.number("offsets.topic.replication.factor"),
@@ -73,7 +74,7 @@ pub(super) fn read(review: &mut Review<'_>) -> GroupsConfig {
     }
 }
 
-fn group(review: &mut Review<'_>) -> GroupConfig {
+fn group(review: &mut Review<'_>, share: ShareDefaults) -> GroupConfig {
     let minutes: u64 = review.number("offsets.retention.minutes");
     let assignors = review.values.list("group.consumer.assignors");
     if assignors.is_empty() {
@@ -103,6 +104,7 @@ fn group(review: &mut Review<'_>) -> GroupConfig {
         offset_metadata_max_bytes: review.number("offset.metadata.max.bytes"),
         offsets_retention: Duration::from_secs(minutes * 60),
         offsets_retention_check_interval: review.millis("offsets.retention.check.interval.ms"),
+        share,
     }
 }
 
@@ -136,8 +138,8 @@ fn migration_policy(review: &Review<'_>) -> MigrationPolicy {
 }
 
 /// Reads one of the numbers that the key's kind allows.
-fn compression(review: &mut Review<'_>) -> Compression {
-    match review.number("offsets.topic.compression.codec") {
+pub(super) fn compression(review: &mut Review<'_>, key: &str) -> Compression {
+    match review.number(key) {
         1 => Compression::Gzip,
         2 => Compression::Snappy,
         3 => Compression::Lz4,
@@ -155,7 +157,7 @@ mod tests {
 
     fn with(set: &[(&str, &str)]) -> Result<GroupsConfig, ConfigError> {
         let lines: String = set.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
-        Review::of(&lines, read)
+        Review::of(&lines, |review| read(review, ShareDefaults::default()))
     }
 
     #[test]

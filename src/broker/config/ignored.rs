@@ -23,10 +23,12 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
     ("Ottla sizes its threads, buffers and retries itself", &[
         "background.threads", "connection.failed.authentication.delay.ms",
         "delete.records.purgatory.purge.interval.requests", "fetch.purgatory.purge.interval.requests",
-        "initial.broker.registration.timeout.ms", "log.dir.failure.timeout.ms", "max.request.partition.size.limit",
+        "group.share.initialize.retry.interval.ms", "initial.broker.registration.timeout.ms",
+        "log.dir.failure.timeout.ms", "max.request.partition.size.limit",
         "num.io.threads", "num.network.threads", "num.replica.alter.log.dirs.threads", "num.replica.fetchers",
         "producer.purgatory.purge.interval.requests", "queued.max.requests", "replica.fetch.backoff.ms",
         "replica.socket.receive.buffer.bytes", "request.timeout.ms", "server.max.startup.time.ms",
+        "share.fetch.purgatory.purge.interval.requests",
         "socket.connection.setup.timeout.max.ms", "socket.connection.setup.timeout.ms", "socket.listen.backlog.size",
         "socket.receive.buffer.bytes", "socket.send.buffer.bytes",
     ]),
@@ -48,21 +50,14 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
         "sasl.kerberos.service.name", "sasl.kerberos.ticket.renew.jitter", "sasl.kerberos.ticket.renew.window.factor",
     ]),
     ("expired delegation tokens are removed within seconds", &["delegation.token.expiry.check.interval.ms"]),
-    ("for share groups, streams groups or threads that are not there", &[
-        "errors.deadletterqueue.auto.create.topics.enable", "errors.deadletterqueue.topic.name.prefix",
+    ("coordinators have no threads or buffers of their own, and gather writes without waiting", &[
         "group.consumer.assignor.offload.enable", "group.coordinator.append.linger.ms",
         "group.coordinator.background.threads", "group.coordinator.cached.buffer.max.bytes",
-        "group.coordinator.threads", "group.share.assignment.interval.ms", "group.share.assignor.offload.enable",
-        "group.share.assignors", "group.share.delivery.count.limit", "group.share.dlq.manager.class.name",
-        "group.share.enable", "group.share.heartbeat.interval.ms", "group.share.initialize.retry.interval.ms",
-        "group.share.max.assignment.interval.ms", "group.share.max.delivery.count.limit", "group.share.max.groups",
-        "group.share.max.heartbeat.interval.ms", "group.share.max.partition.max.record.locks",
-        "group.share.max.record.lock.duration.ms", "group.share.max.session.timeout.ms",
-        "group.share.max.share.sessions", "group.share.max.size", "group.share.min.assignment.interval.ms",
-        "group.share.min.delivery.count.limit", "group.share.min.heartbeat.interval.ms",
-        "group.share.min.partition.max.record.locks", "group.share.min.record.lock.duration.ms",
-        "group.share.min.session.timeout.ms", "group.share.partition.max.record.locks",
-        "group.share.persister.class.name", "group.share.record.lock.duration.ms", "group.share.session.timeout.ms",
+        "group.coordinator.threads", "group.share.assignor.offload.enable", "share.coordinator.append.linger.ms",
+        "share.coordinator.cached.buffer.max.bytes", "share.coordinator.threads",
+    ]),
+    ("the feature share.version says whether there are share groups", &["group.share.enable"]),
+    ("there are no streams groups", &[
         "group.streams.acceptable.recovery.lag", "group.streams.assignment.interval.ms",
         "group.streams.assignor.offload.enable", "group.streams.assignors", "group.streams.heartbeat.interval.ms",
         "group.streams.initial.rebalance.delay.ms", "group.streams.max.assignment.interval.ms",
@@ -73,14 +68,6 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
         "group.streams.num.standby.replicas", "group.streams.num.warmup.replicas",
         "group.streams.rack.aware.assignment.tags", "group.streams.session.timeout.ms",
         "group.streams.task.offset.interval.ms", "group.streams.topology.description.plugin.class",
-        "offsets.commit.required.acks", "share.coordinator.append.linger.ms",
-        "share.coordinator.cached.buffer.max.bytes", "share.coordinator.cold.partition.snapshot.interval.ms",
-        "share.coordinator.load.buffer.size", "share.coordinator.snapshot.update.records.per.snapshot",
-        "share.coordinator.state.topic.compression.codec", "share.coordinator.state.topic.min.isr",
-        "share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.prune.interval.ms",
-        "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.segment.bytes",
-        "share.coordinator.threads", "share.coordinator.write.timeout.ms",
-        "share.fetch.purgatory.purge.interval.requests",
     ]),
     ("transactions need no such setting: they are always verified, and never prepared from outside", &[
         "add.partitions.to.txn.retry.backoff.max.ms", "add.partitions.to.txn.retry.backoff.ms",
@@ -115,7 +102,10 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
         "metric.reporters", "metrics.jmx.exclude", "metrics.jmx.include", "metrics.num.samples",
         "metrics.recording.level", "metrics.sample.window.ms", "telemetry.max.bytes",
     ]),
-    ("JVM plug-ins cannot be loaded", &["alter.config.policy.class.name", "create.topic.policy.class.name"]),
+    ("JVM plug-ins cannot be loaded", &[
+        "alter.config.policy.class.name", "create.topic.policy.class.name", "group.share.dlq.manager.class.name",
+        "group.share.persister.class.name",
+    ]),
     ("Ottla does this at an interval of its own", &[
         "log.flush.offset.checkpoint.interval.ms", "log.flush.scheduler.interval.ms",
         "log.flush.start.offset.checkpoint.interval.ms", "producer.id.expiration.check.interval.ms",
@@ -139,8 +129,9 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
     ("Kafka removed it", &[
         "alter.config.policy.kraft.compatibility.enable", "broker.id.generation.enable",
         "control.plane.listener.name", "eligible.leader.replicas.enable", "group.coordinator.new.enable",
-        "inter.broker.protocol.version", "log.message.downconversion.enable", "log.message.format.version",
-        "log.message.timestamp.difference.max.ms", "replica.lag.max.messages", "reserved.broker.max.id",
+        "group.share.max.groups", "inter.broker.protocol.version", "log.message.downconversion.enable",
+        "log.message.format.version", "log.message.timestamp.difference.max.ms", "offsets.commit.required.acks",
+        "replica.lag.max.messages", "reserved.broker.max.id",
     ]),
     // The images of Confluent and Bitnami write these from their environment.
     (JVM, &["gc.log.opts", "heap.opts", "jvm.performance.opts", "log4j.opts"]),
@@ -191,12 +182,9 @@ const FRACTION: Kind = Kind::Double(f64::MIN, f64::MAX);
 /// they can be set too, without effect.
 const DYNAMIC: &[(&str, Kind)] = &[
     ("background.threads", COUNT),
-    ("errors.deadletterqueue.auto.create.topics.enable", Kind::Boolean),
-    ("errors.deadletterqueue.topic.name.prefix", ANY),
     ("follower.fetch.last.tiered.offset.enable", Kind::Boolean),
     ("group.consumer.assignor.offload.enable", Kind::Boolean),
     ("group.coordinator.cached.buffer.max.bytes", Kind::Int(524_288, MAX_INT)),
-    ("group.share.assignment.interval.ms", Kind::Int(0, 15_000)),
     ("group.share.assignor.offload.enable", Kind::Boolean),
     ("group.streams.assignment.interval.ms", Kind::Int(0, 15_000)),
     ("group.streams.assignor.offload.enable", Kind::Boolean),
@@ -282,6 +270,11 @@ pub fn why_ignored(name: &str) -> Option<&'static str> {
     let listed = IGNORED.iter().find(|(_, names)| names.contains(&name)).map(|(why, _)| *why);
     listed
         .or_else(|| FAMILIES.iter().find(|(start, _)| name.starts_with(start)).map(|(_, why)| *why))
+}
+
+/// True for the keys that release 0.2.0 ignored, whatever their values: those of share groups.
+pub(super) fn was_ignored(name: &str) -> bool {
+    ["group.share.", "share.", "errors.deadletterqueue."].iter().any(|it| name.starts_with(it))
 }
 
 /// The most keys that a line names.

@@ -1,12 +1,14 @@
 //! The replicas with which internal topics are created: what is set, or else what fits the cluster.
 //! `controller::machine::balancing::growth` adds more later.
 
+use std::collections::BTreeMap;
+
 use crate::broker::config::broker_config::BrokerConfig;
 use crate::controller::machine::balancing::growth::{
-    FULL_FACTOR, FULL_MIN_ISR, KEYS, OFFSETS_FACTOR, SetKeys, TRANSACTIONS_FACTOR,
-    TRANSACTIONS_MIN_ISR, factor_key,
+    FULL_FACTOR, FULL_MIN_ISR, KEYS, OFFSETS_FACTOR, SHARES_FACTOR, SHARES_MIN_ISR, SetKeys,
+    TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR, factor_key, min_isr_key,
 };
-use crate::metadata::topic_name::{SCHEMAS, TRANSACTION_STATE};
+use crate::metadata::topic_name::SCHEMAS;
 
 /// The cluster, as a broker finds it.
 #[derive(Debug, Clone, Copy)]
@@ -22,9 +24,8 @@ pub struct Brokers {
 pub struct InternalReplicas {
     /// The keys that are set.
     pub set: SetKeys,
-    offsets_factor: usize,
-    transactions_factor: usize,
-    transactions_min_isr: usize,
+    /// Their values.
+    values: BTreeMap<&'static str, usize>,
     /// The number of voters if this node is one, as they are probably brokers too; else none.
     combined_nodes: Option<usize>,
     default_factor: usize,
@@ -33,11 +34,19 @@ pub struct InternalReplicas {
 impl InternalReplicas {
     pub fn of(config: &BrokerConfig) -> Self {
         let count = |number: i32| usize::try_from(number).unwrap_or(1);
+        let set: SetKeys =
+            KEYS.into_iter().filter(|key| config.values.explicit(key).is_some()).collect();
+        let mut values = BTreeMap::from([
+            (OFFSETS_FACTOR, count(config.groups.topic_replication_factor.into())),
+            (TRANSACTIONS_FACTOR, count(config.transactions.topic_replication_factor.into())),
+            (TRANSACTIONS_MIN_ISR, count(config.transactions.topic_min_isr)),
+            (SHARES_FACTOR, count(config.shares.topic_replication_factor.into())),
+            (SHARES_MIN_ISR, count(config.shares.topic_min_isr)),
+        ]);
+        values.retain(|key, _| set.contains(key));
         Self {
-            set: KEYS.into_iter().filter(|key| config.values.explicit(key).is_some()).collect(),
-            offsets_factor: count(config.groups.topic_replication_factor.into()),
-            transactions_factor: count(config.transactions.topic_replication_factor.into()),
-            transactions_min_isr: count(config.transactions.topic_min_isr),
+            set,
+            values,
             combined_nodes: config.is_controller.then_some(config.voters.len()),
             default_factor: count(config.default_replication_factor.into()),
         }
@@ -45,28 +54,25 @@ impl InternalReplicas {
 
     /// True if no topic can grow, whatever other nodes have set.
     pub fn are_all_set(&self) -> bool {
-        self.set.contains(OFFSETS_FACTOR) && self.set.contains(TRANSACTIONS_FACTOR)
+        [OFFSETS_FACTOR, TRANSACTIONS_FACTOR, SHARES_FACTOR].iter().all(|it| self.set.contains(it))
+    }
+
+    fn value(&self, key: Option<&str>) -> Option<usize> {
+        self.values.get(key?).copied()
     }
 
     /// The replicas of a new internal topic. If there are fewer brokers, it has to wait for them.
     pub fn factor(&self, topic: &str, brokers: Brokers) -> usize {
         let combined = self.combined_nodes.unwrap_or(0);
-        match topic {
-            TRANSACTION_STATE if self.set.contains(TRANSACTIONS_FACTOR) => self.transactions_factor,
-            // With fewer replicas the minimum would not hold.
-            TRANSACTION_STATE if self.set.contains(TRANSACTIONS_MIN_ISR) => {
-                self.fitting(brokers).max(self.transactions_min_isr)
-            }
-            TRANSACTION_STATE => self.fitting(brokers),
+        match (topic, self.value(factor_key(topic))) {
             // As with other registries, the key is only an upper limit.
-            SCHEMAS if self.set.contains(OFFSETS_FACTOR) => {
-                self.offsets_factor.min(brokers.registered.max(combined)).max(1)
-            }
+            (SCHEMAS, Some(factor)) => factor.min(brokers.registered.max(combined)).max(1),
             // Not all clients of a registry try again, so it does not wait on a mere guess.
-            SCHEMAS => self
+            (SCHEMAS, None) => self
                 .fitting(Brokers { is_starting: brokers.is_starting && combined > 0, ..brokers }),
-            _ if self.set.contains(OFFSETS_FACTOR) => self.offsets_factor,
-            _ => self.fitting(brokers),
+            (_, Some(factor)) => factor,
+            // With fewer replicas the minimum would not hold.
+            (_, None) => self.fitting(brokers).max(self.value(min_isr_key(topic)).unwrap_or(1)),
         }
     }
 
@@ -80,14 +86,12 @@ impl InternalReplicas {
         brokers.registered.max(least).clamp(1, FULL_FACTOR)
     }
 
-    /// The `min.insync.replicas` of a new `__transaction_state`. None if it is to follow when the topic
-    /// has grown: a value that a topic has is never changed, as somebody may have chosen it.
-    pub fn min_isr(&self, factor: usize) -> Option<usize> {
-        if self.set.contains(TRANSACTIONS_MIN_ISR) {
-            return Some(self.transactions_min_isr);
-        }
-        let is_final = self.set.contains(TRANSACTIONS_FACTOR) || factor >= FULL_FACTOR;
-        is_final.then_some(FULL_MIN_ISR.min(factor))
+    /// The `min.insync.replicas` of a new `__transaction_state` or `__share_group_state`. None if it is
+    /// to follow when the topic has grown: a value that a topic has is never changed, as somebody may
+    /// have chosen it.
+    pub fn min_isr(&self, topic: &str, factor: usize) -> Option<usize> {
+        let is_final = self.value(factor_key(topic)).is_some() || factor >= FULL_FACTOR;
+        self.value(min_isr_key(topic)).or(is_final.then_some(FULL_MIN_ISR.min(factor)))
     }
 
     /// Says what to do if `topic` is an internal one for which there are too few brokers.
@@ -97,18 +101,11 @@ impl InternalReplicas {
         if factor <= there {
             return None;
         }
-        let is_for_minimum = topic == TRANSACTION_STATE
-            && self.set.contains(TRANSACTIONS_MIN_ISR)
-            && factor == self.transactions_min_isr;
+        let minimum = min_isr_key(topic).filter(|key| self.values.get(key) == Some(&factor));
         let fewer = there.max(1);
-        let mend = if self.set.contains(key) {
+        let mend = if let Some(key) = self.set.get(key).copied().or(minimum) {
             format!(
                 "{key} asks for them. Start more brokers, remove that key, or set it to {fewer}"
-            )
-        } else if is_for_minimum {
-            format!(
-                "{TRANSACTIONS_MIN_ISR} asks for them. Start more brokers, remove that key, or set it \
-                 to {fewer}"
             )
         } else if self.factor(topic, Brokers { is_starting: false, ..brokers }) <= there {
             format!(
@@ -128,7 +125,9 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::metadata::topic_name::{CONSUMER_OFFSETS, GROUP_HISTORY};
+    use crate::metadata::topic_name::{
+        CONSUMER_OFFSETS, GROUP_HISTORY, SHARE_GROUP_STATE, TRANSACTION_STATE,
+    };
 
     const ALONE: &str = "process.roles=broker,controller\ncontroller.quorum.voters=1@a:9093\n\
         listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\n";
@@ -137,6 +136,8 @@ mod tests {
         listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\n";
     const BROKER: &str =
         "process.roles=broker\ncontroller.quorum.voters=9@z:9093\nlisteners=PLAINTEXT://a:9092\n";
+
+    const SHARES: &str = "share.coordinator.state.topic";
 
     fn of(node: &str, more: &str) -> InternalReplicas {
         let text = format!("node.id=1\ncontroller.listener.names=CONTROLLER\n{node}{more}\n");
@@ -166,6 +167,8 @@ mod tests {
             let topics = [CONSUMER_OFFSETS, GROUP_HISTORY, TRANSACTION_STATE, SCHEMAS];
             let found = topics.map(|topic| replicas.factor(topic, brokers));
             assert_eq!(found, expected, "{node}{more}\n{brokers:?}");
+            let alike = of(node, &more.replace("transaction.state.log", SHARES));
+            assert_eq!(alike.factor(SHARE_GROUP_STATE, brokers), expected[2], "{node}{more}");
         }
     }
 
@@ -179,7 +182,10 @@ mod tests {
             ("transaction.state.log.replication.factor=1", 1, Some(1)),
             ("transaction.state.log.replication.factor=2", 2, Some(2)),
         ] {
-            assert_eq!(of(ALONE, more).min_isr(factor), expected, "{more}, {factor} replicas");
+            let found = of(ALONE, more).min_isr(TRANSACTION_STATE, factor);
+            assert_eq!(found, expected, "{more}, {factor} replicas");
+            let alike = of(ALONE, &more.replace("transaction.state.log", SHARES));
+            assert_eq!(alike.min_isr(SHARE_GROUP_STATE, factor), expected, "{more}");
         }
     }
 

@@ -11,6 +11,7 @@ use crate::topic_config::Kind::{Boolean, Double, Int, List, Long, Name, Secret, 
 pub(super) const UNIFORM_ASSIGNOR: &str =
     "org.apache.kafka.coordinator.group.assignor.UniformAssignor";
 pub(super) const RANGE_ASSIGNOR: &str = "org.apache.kafka.coordinator.group.assignor.RangeAssignor";
+const SIMPLE_ASSIGNOR: &str = "org.apache.kafka.coordinator.group.assignor.SimpleAssignor";
 
 /// Every key that is used, sorted by name.
 pub static KEYS: &[Key] = key_table! {
@@ -52,6 +53,10 @@ pub static KEYS: &[Key] = key_table! {
         "How many replicas a topic has where nobody says.";
     "delete.topic.enable" Boolean, Some("true"), ReadOnly,
         "Whether topics can be deleted.";
+    "errors.deadletterqueue.auto.create.topics.enable" Boolean, Some("false"), ClusterWide,
+        "Whether a share group's dead-letter topic is created with the first letter, if it does not exist.";
+    "errors.deadletterqueue.topic.name.prefix" ANY, Some("dlq."), ClusterWide,
+        "How the names of dead-letter topics must begin; empty: anyhow.";
     "fetch.max.bytes" Int(1024, MAX_INT), Some("57671680"), ReadOnly,
         "No answer to a fetch is larger, but for a first batch that is.";
     "follower.replication.throttled.rate" Long(0, MAX_LONG), Some("9223372036854775807"), ClusterWide,
@@ -87,7 +92,7 @@ pub static KEYS: &[Key] = key_table! {
         "How long a silent member of a consumer group is taken to be alive.";
     "group.coordinator.rebalance.protocols" List(&["classic", "consumer", "share", "streams"]),
         Some("classic,consumer"), ReadOnly,
-        "The protocols by which members may join groups; without `consumer` only the classic one.";
+        "The protocols by which members may join groups; without `consumer` consumers have only the classic one. The feature share.version says whether there are share groups.";
     "group.initial.rebalance.delay.ms" Int(0, MAX_INT), Some("3000"), ReadOnly,
         "How long the first rebalance of a classic group waits for more members.";
     "group.max.session.timeout.ms" Int(0, MAX_INT), Some("1800000"), ReadOnly,
@@ -96,6 +101,48 @@ pub static KEYS: &[Key] = key_table! {
         "How many members a classic group may have.";
     "group.min.session.timeout.ms" Int(0, MAX_INT), Some("6000"), ReadOnly,
         "The shortest session timeout that members of classic groups may ask for.";
+    "group.share.assignment.interval.ms" Int(0, MAX_INT), Some("1000"), ClusterWide,
+        "For so long after an assignment a share group gathers changes for the next one.";
+    "group.share.assignors" Text(&["simple", SIMPLE_ASSIGNOR]), Some("simple"), ReadOnly,
+        "The assignor of share groups. There is only one.";
+    "group.share.delivery.count.limit" Int(2, 10), Some("5"), ReadOnly,
+        "How often a record is delivered to a share group before it is given up.";
+    "group.share.heartbeat.interval.ms" Int(1, MAX_INT), Some("5000"), ReadOnly,
+        "How often members of share groups are to send heartbeats.";
+    "group.share.max.assignment.interval.ms" Int(0, MAX_INT), Some("15000"), ReadOnly,
+        "The highest share.assignment.interval.ms that a group may have.";
+    "group.share.max.delivery.count.limit" Int(5, 25), Some("10"), ReadOnly,
+        "The highest share.delivery.count.limit that a group may have.";
+    "group.share.max.heartbeat.interval.ms" Int(1, MAX_INT), Some("15000"), ReadOnly,
+        "The highest share.heartbeat.interval.ms that a group may have.";
+    "group.share.max.partition.max.record.locks" Int(2000, 10_000), Some("4000"), ReadOnly,
+        "The highest share.partition.max.record.locks that a group may have.";
+    "group.share.max.record.lock.duration.ms" Int(30_000, 3_600_000), Some("60000"), ReadOnly,
+        "The highest share.record.lock.duration.ms that a group may have.";
+    "group.share.max.session.timeout.ms" Int(1, MAX_INT), Some("60000"), ReadOnly,
+        "The highest share.session.timeout.ms that a group may have.";
+    "group.share.max.share.sessions" Int(1, MAX_INT), Some("2000"), ReadOnly,
+        "How many members of share groups may fetch from this broker at a time.";
+    "group.share.max.size" Int(1, 1000), Some("200"), ReadOnly,
+        "How many members a share group may have.";
+    "group.share.min.assignment.interval.ms" Int(0, MAX_INT), Some("0"), ReadOnly,
+        "The lowest share.assignment.interval.ms that a group may have.";
+    "group.share.min.delivery.count.limit" Int(2, 5), Some("2"), ReadOnly,
+        "The lowest share.delivery.count.limit that a group may have.";
+    "group.share.min.heartbeat.interval.ms" Int(1, MAX_INT), Some("5000"), ReadOnly,
+        "The lowest share.heartbeat.interval.ms that a group may have.";
+    "group.share.min.partition.max.record.locks" Int(100, 2000), Some("100"), ReadOnly,
+        "The lowest share.partition.max.record.locks that a group may have.";
+    "group.share.min.record.lock.duration.ms" Int(1000, 30_000), Some("15000"), ReadOnly,
+        "The lowest share.record.lock.duration.ms that a group may have.";
+    "group.share.min.session.timeout.ms" Int(1, MAX_INT), Some("45000"), ReadOnly,
+        "The lowest share.session.timeout.ms that a group may have.";
+    "group.share.partition.max.record.locks" Int(100, 10_000), Some("2000"), ReadOnly,
+        "How many records of a partition a share group may have in flight.";
+    "group.share.record.lock.duration.ms" Int(1000, 3_600_000), Some("30000"), ReadOnly,
+        "How long a member of a share group holds a record before it is delivered again.";
+    "group.share.session.timeout.ms" Int(1, MAX_INT), Some("45000"), ReadOnly,
+        "How long a silent member of a share group is taken to be alive.";
     "inter.broker.listener.name" ANY, None, ReadOnly,
         "The listener by which brokers reach each other; the default is the first of listeners that is not a controller's.";
     "leader.imbalance.check.interval.seconds" Long(1, MAX_LONG), Some("30"), ReadOnly,
@@ -227,6 +274,26 @@ pub static KEYS: &[Key] = key_table! {
     "security.inter.broker.protocol" Text(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
         Some("PLAINTEXT"), ReadOnly,
         "The protocol between brokers; inter.broker.listener.name says more.";
+    "share.coordinator.cold.partition.snapshot.interval.ms" Int(1, MAX_INT), Some("300000"), ReadOnly,
+        "How often the state of an idle share partition is written anew, so that older records can be removed.";
+    "share.coordinator.load.buffer.size" Int(1, MAX_INT), Some("5242880"), ReadOnly,
+        "How many bytes of __share_group_state are read at once when it is loaded.";
+    "share.coordinator.snapshot.update.records.per.snapshot" Int(0, 500), Some("500"), ReadOnly,
+        "After how many updates the state of a share partition is written whole.";
+    "share.coordinator.state.topic.compression.codec" Int(0, 4), Some("0"), ReadOnly,
+        "How the records of __share_group_state are packed: 0 not, 1 gzip, 2 snappy, 3 lz4, 4 zstd.";
+    "share.coordinator.state.topic.min.isr" Int(1, MAX_SHORT), Some("2"), ReadOnly,
+        "The min.insync.replicas that __share_group_state is made with. If neither this nor the factor is set: 2 once the topic has 3 replicas.";
+    "share.coordinator.state.topic.num.partitions" Int(1, MAX_INT), Some("50"), ReadOnly,
+        "How many partitions __share_group_state is made with.";
+    "share.coordinator.state.topic.prune.interval.ms" Int(1, MAX_INT), Some("300000"), ReadOnly,
+        "How often the records of __share_group_state that nothing needs any more are removed.";
+    "share.coordinator.state.topic.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
+        "How many replicas __share_group_state is made with; fewer brokers than that refuse share groups. If not set: one for each broker, up to 3, also for those that join later.";
+    "share.coordinator.state.topic.segment.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
+        "How long a segment of __share_group_state may be.";
+    "share.coordinator.write.timeout.ms" Int(1, MAX_INT), Some("5000"), ReadOnly,
+        "How long an answer of a share coordinator waits for the replicas of its records.";
     "socket.request.max.bytes" Int(1, MAX_INT), Some("104857600"), ReadOnly,
         "No request may be larger.";
     "transaction.max.timeout.ms" Int(1, MAX_INT), Some("900000"), ReadOnly,

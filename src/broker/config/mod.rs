@@ -8,7 +8,7 @@
 //! 2. The values. [`values`]: those that were set, each checked by itself; [`origin`]: where one was
 //!    set; `review`: checks them together; [`fault`]: what is wrong.
 //! 3. The typed parts, a file for each family of keys. `roles`, [`listeners`], `quorum`,
-//!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`transactions`],
+//!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`shares`], [`transactions`],
 //!    `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`],
 //!    [`bootstrap`].
 //! 4. The whole. `broker_config`: [`BrokerConfig`]; `misread_directories`: finds data that earlier
@@ -51,6 +51,7 @@ mod review;
 mod roles;
 pub mod scrub;
 pub mod security;
+pub mod shares;
 mod topic_defaults;
 pub mod transactions;
 pub mod values;
@@ -68,6 +69,7 @@ pub use quorum::Voter;
 pub use replica::ReplicaConfig;
 pub use scrub::ScrubConfig;
 pub use security::SecurityConfig;
+pub use shares::SharesConfig;
 pub use transactions::TransactionsConfig;
 pub use values::{Values, misspelt};
 

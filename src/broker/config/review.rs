@@ -25,7 +25,7 @@ impl<'a> Review<'a> {
     pub(super) fn new(values: &'a Values, faults: Vec<Fault>) -> Self {
         let unknown = faults.iter().map(|fault| fault.key.clone());
         let unknown = unknown.filter(|key| values.origin(key).is_none()).collect();
-        Self { values, faults, remarks: Vec::new(), unknown }
+        Self { values, faults, remarks: values.passed_over.clone(), unknown }
     }
 
     /// True if the values of all `keys` are known, or known to be missing.

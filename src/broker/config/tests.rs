@@ -288,7 +288,7 @@ fn ignored_keys_have_a_reason() {
         ("zookeeper.connect", "no ZooKeeper"),
         ("ssl.provider", "needs no such setting"),
         ("listener.name.internal.max.connections", "all listeners"),
-        ("group.share.max.size", "share groups"),
+        ("group.streams.max.size", "streams groups"),
     ] {
         assert!(ignored::why_ignored(name).unwrap().contains(part), "{name}");
     }

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::fmt;
 
 use crate::broker::config::fault::Fault;
-use crate::broker::config::ignored::{names_no_plug_in, why_refused};
+use crate::broker::config::ignored::{names_no_plug_in, was_ignored, why_refused};
 use crate::broker::config::keys::{Known, find, names, nearest};
 use crate::broker::config::origin::{Origin, environment_name};
 use crate::broker::config::security::jaas_file::JaasSource;
@@ -19,6 +19,8 @@ pub struct Values {
     set: BTreeMap<String, (String, Origin)>,
     /// Keys that were set and have no effect here.
     pub ignored: Vec<String>,
+    /// A line for each wrong value in place of which the default is used.
+    pub(super) passed_over: Vec<String>,
     /// The login modules that hold where `sasl.jaas.config` is not set.
     pub(super) jaas: JaasSource,
 }
@@ -214,9 +216,16 @@ impl Values {
         let hint = foreign_syntax(value).map_or(String::new(), |hint| format!("; {hint}"));
         let wrong = |why: &str| at(format!("{name}={value}: {}{hint}", reason(why)));
         match find(name) {
-            Some(Known::Broker(key)) => {
-                key.kind.judge(key.name, value).map_err(|why| wrong(&why))?;
-            }
+            Some(Known::Broker(key)) => match key.kind.judge(key.name, value) {
+                Err(why) if origin < Origin::Cluster && was_ignored(name) => {
+                    let (why, default) = (reason(&why), key.default.unwrap_or_default());
+                    let line =
+                        format!("{name}={value}: {why}{hint}; the default is used: {default}");
+                    self.passed_over.push(line);
+                    return Ok(());
+                }
+                judged => judged.map_err(|why| wrong(&why))?,
+            },
             Some(Known::TopicDefault(key)) => {
                 key.validate(value)
                     .map_err(|why| wrong(&format!("{why} (as the default of {})", key.name)))?;

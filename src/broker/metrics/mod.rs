@@ -1,8 +1,8 @@
 //! A node's metrics, in Prometheus' text format.
 //!
 //! - `families`: every metric there is; `page`: writes them; `sources`: the parts of the node that they come from
-//! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `transactions`, `mirrors`, `process`: the
-//!   values, by their source
+//! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `shares`, `transactions`, `mirrors`,
+//!   `process`: the values, by their source
 //! - `jmx`: the same under the names that the JMX exporter gives to Kafka's metrics
 //! - `rebalances`: counts the rebalances of groups by cause
 //!
@@ -20,6 +20,7 @@ mod process;
 mod rebalances;
 mod replicas;
 mod requests;
+mod shares;
 mod sources;
 #[cfg(test)]
 mod tests;

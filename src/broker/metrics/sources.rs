@@ -9,10 +9,11 @@ use super::families::{
 };
 use super::page::{Page, Value};
 use super::rebalances::Rebalances;
-use super::{cluster, groups, logs, mirrors, process, replicas, requests, transactions};
+use super::{cluster, groups, logs, mirrors, process, replicas, requests, shares, transactions};
 use crate::broker::health::{HealthProbe, HealthState};
 use crate::broker::mirror::MirrorFetcher;
 use crate::broker::security::{Entrances, Limits};
+use crate::broker::shares::ShareServices;
 use crate::broker::start::directories::Directories;
 use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
@@ -35,6 +36,7 @@ pub(in crate::broker) struct Sources {
 pub(in crate::broker) struct BrokerSources {
     pub replicas: Arc<Replicas>,
     pub groups: Arc<GroupCoordinator>,
+    pub shares: ShareServices,
     pub transactions: Arc<TransactionCoordinator>,
     pub rebalances: Arc<Rebalances>,
     pub mirror_fetcher: Arc<MirrorFetcher>,
@@ -73,6 +75,7 @@ impl Sources {
         requests::write_metrics(page, self.net.requests())?;
         requests::write_throttling(page, self.limits.as_deref())?;
         groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
+        shares::write_metrics(page, broker.map(|it| (&it.shares, &*it.groups)), &image)?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
         mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))
     }

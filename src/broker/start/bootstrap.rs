@@ -1,4 +1,4 @@
-//! Gives a new cluster its id, users and topics, and tells when the node is ready.
+//! Gives a new cluster its id, users, `share.version` and topics, and tells when the node is ready.
 //!
 //! Users are added only to a cluster that has none. So a node that comes later, or with an empty
 //! disk, brings back neither a deleted user nor an old password.
@@ -14,8 +14,12 @@ use crate::broker::start::bootstrap_file::{BOOTSTRAP_FILE, BootstrapFile, Salted
 use crate::broker::start::directories::Directories;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::start_error::StartError;
-use crate::controller::machine::{AlterAccess, Command, ControllerRefusal, NewTopic, Reply};
+use crate::controller::machine::{
+    AlterAccess, Command, ControllerRefusal, FeatureUpdate, FeatureUpdateKind, NewTopic, Reply,
+};
 use crate::controller::{BrokerState, Controller, Submitter};
+use crate::metadata::features::SHARE_VERSION;
+use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{AccessRecord, Image};
 use crate::replication::Replicas;
 use crate::storage::offload;
@@ -87,6 +91,7 @@ impl Bootstrapping {
         }
         if let Some(file) = &self.file
             && self.add_users(file.records()).await
+            && self.set_share_version(file.share_version).await
         {
             self.remove_file().await;
         }
@@ -139,6 +144,35 @@ impl Bootstrapping {
             }
             Ok(_) => {
                 tracing::info!("added the cluster's first SCRAM users: {missing:?}");
+                self.catch_up().await;
+                true
+            }
+        }
+    }
+
+    /// Returns false if the level has to be kept for another start. A node that comes later changes no
+    /// level that somebody has chosen, or that share groups rely on.
+    async fn set_share_version(&self, level: Option<i16>) -> bool {
+        let (Some(level), image) = (level, self.controller.metadata().image()) else { return true };
+        if image.features.contains_key(SHARE_VERSION) || image.topic(SHARE_GROUP_STATE).is_some() {
+            let actual = image.share_version();
+            if actual != level {
+                tracing::warn!(
+                    "this node was formatted with {SHARE_VERSION}={level}, but the cluster stays at \
+                     {actual}; `ottla features` changes that"
+                );
+            }
+            return true;
+        }
+        let (name, kind) = (SHARE_VERSION.to_owned(), FeatureUpdateKind::SafeDowngrade);
+        let updates = vec![FeatureUpdate { name, level, kind }];
+        match self.submit(Command::UpdateFeatures { updates, validate_only: false }).await {
+            Ok(Reply::Refused(refusal)) | Err(refusal) => {
+                let why = refusal.message;
+                tracing::warn!("{SHARE_VERSION}={level} is kept for the next start: {why}");
+                false
+            }
+            Ok(_) => {
                 self.catch_up().await;
                 true
             }

@@ -1,5 +1,5 @@
-//! The file in the metadata directory that keeps a new cluster's id and users until the cluster has
-//! them.
+//! The file in the metadata directory that keeps a new cluster's id, users and `share.version` until
+//! the cluster has them.
 //!
 //! The id is only a wish, so it is not in `meta.properties`: that would bind the directory, and
 //! nodes that were formatted with different ids would refuse each other.
@@ -30,6 +30,9 @@ pub struct BootstrapFile {
     pub formatted_users: Vec<SaltedUser>,
     /// `ottla.bootstrap.scram.users` at the last start before the node belonged to a cluster.
     pub configured_users: Vec<SaltedUser>,
+    /// `--feature share.version=N` of `storage format`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub share_version: Option<i16>,
 }
 
 /// A user with the stored form of the password. Bytes are in base64.

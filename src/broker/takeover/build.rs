@@ -71,7 +71,7 @@ fn build_root(
             let file = BootstrapFile {
                 cluster_id: Some(plan.cluster_id.clone()),
                 formatted_users: users.clone(),
-                configured_users: Vec::new(),
+                ..BootstrapFile::default()
             };
             file.write(disk, &root).map_err(TakeoverError::Other)?;
         }

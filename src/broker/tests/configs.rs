@@ -53,7 +53,7 @@ async fn alter(connection: &Connection, changes: &[Change<'_>]) -> Vec<(i16, Str
 }
 
 /// Sets a key of one resource, which must succeed.
-async fn set(connection: &Connection, resource_type: i8, name: &str, key: &str, value: &str) {
+pub(super) async fn set(connection: &Connection, resource_type: i8, name: &str, key: &str, value: &str) {
     let done = alter(connection, &[(resource_type, name, &[(key, 0, Some(value))])]).await;
     assert_eq!(done, [(0, String::new())], "{key}={value}");
 }
@@ -448,6 +448,8 @@ async fn newer_keys_of_kafka_are_set_while_a_node_runs() {
         (GROUP, "g", "streams.num.standby.replicas", "1"),
         (GROUP, "g", "share.auto.offset.reset", "by_duration:PT1H"),
         (BROKER, "", "group.consumer.assignment.interval.ms", "500"),
+        (BROKER, "", "group.share.assignment.interval.ms", "400"),
+        (BROKER, "", "errors.deadletterqueue.topic.name.prefix", "dead."),
     ] {
         set(&connection, kind, name, key, value).await;
         assert_eq!(described(&connection, kind, name, key).await.0.as_deref(), Some(value));

@@ -318,6 +318,8 @@ impl Plan {
         set("offsets.topic.replication.factor", &replicas);
         set("transaction.state.log.replication.factor", &replicas);
         set("transaction.state.log.min.isr", &in_sync);
+        set("share.coordinator.state.topic.replication.factor", &replicas);
+        set("share.coordinator.state.topic.min.isr", &in_sync);
         // As in Kafka's sample properties: the first consumer of a group starts at once.
         set("group.initial.rebalance.delay.ms", &0);
         let registry =
@@ -401,6 +403,8 @@ mod tests {
                 "offsets.topic.replication.factor=3",
                 "transaction.state.log.replication.factor=3",
                 "transaction.state.log.min.isr=2",
+                "share.coordinator.state.topic.replication.factor=3",
+                "share.coordinator.state.topic.min.isr=2",
                 "group.initial.rebalance.delay.ms=0",
                 "ottla.http.listeners=http://127.0.0.1:8081",
             ]

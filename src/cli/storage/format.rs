@@ -13,10 +13,12 @@ use crate::broker::BrokerConfig;
 use crate::broker::config::bootstrap::check_cluster_id;
 use crate::broker::start::bootstrap_file::{BootstrapFile, SaltedUser};
 use crate::broker::takeover::{Identity, TakeoverError, own_root};
+use crate::cli::features;
 use crate::cli::storage::node::{NodeArgs, directories};
 use crate::log::MetaProperties;
 use crate::metadata::features::{
-    METADATA_VERSION, NEWEST_METADATA_LEVEL, level_name, metadata_level,
+    METADATA_VERSION, NEWEST_METADATA_LEVEL, NEWEST_SHARE_LEVEL, SHARE_VERSION, level_name,
+    metadata_level,
 };
 use crate::security::sasl::scram_user::{Backslash, ScramUser};
 use crate::storage::Disk;
@@ -40,7 +42,7 @@ pub(super) struct FormatArgs {
     /// Without effect: a cluster begins with the newest levels that all its controllers know
     #[arg(long, short = 'r', value_name = "RELEASE")]
     release_version: Option<String>,
-    /// Without effect, like --release-version
+    /// The level of share.version that a new cluster begins with; other features are without effect
     #[arg(long, short = 'f', value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
     /// Without effect: the configuration names the first voters
@@ -84,6 +86,10 @@ fn formatted_for(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<For
     let is_formatted = bound_to.is_some() || earlier.is_some() || root != directory;
     let cluster_id = bound_to.or(earlier.and_then(|earlier| earlier.cluster_id));
     Ok(is_formatted.then_some(FormattedFor { cluster_id }))
+}
+
+fn is_share_version(feature: &str) -> bool {
+    feature.split('=').next().is_some_and(|name| name.trim() == SHARE_VERSION)
 }
 
 impl FormatArgs {
@@ -133,7 +139,19 @@ impl FormatArgs {
             formatted_users.extend(users.iter().map(|user| SaltedUser::of(user, &SystemRandom)));
         }
         let cluster_id = cluster_id.map(str::to_owned);
-        Ok(BootstrapFile { cluster_id, formatted_users, configured_users: Vec::new() })
+        let share_version = self.share_version()?;
+        Ok(BootstrapFile { cluster_id, formatted_users, share_version, ..BootstrapFile::default() })
+    }
+
+    fn share_version(&self) -> anyhow::Result<Option<i16>> {
+        let Some(text) = self.feature.iter().rfind(|it| is_share_version(it)) else {
+            return Ok(None);
+        };
+        let (_, level) = features::read(text)?;
+        if !(0..=NEWEST_SHARE_LEVEL).contains(&level) {
+            bail!("--feature {text}: {SHARE_VERSION} has the levels 0 to {NEWEST_SHARE_LEVEL}");
+        }
+        Ok(Some(level))
     }
 
     /// Kafka's word for the metadata directory.
@@ -172,7 +190,7 @@ impl FormatArgs {
             ("--initial-controllers", self.initial_controllers.is_some(), voters),
             ("--no-initial-controllers", self.no_initial_controllers, voters),
             ("--release-version", self.release_version.as_deref().is_some_and(is_other), levels),
-            ("--feature", !self.feature.is_empty(), levels),
+            ("--feature", !self.feature.iter().all(|it| is_share_version(it)), levels),
         ];
         let given = flags.into_iter().filter(|(_, is_given, _)| *is_given);
         given.map(|(flag, _, why)| format!("{flag} has no effect: {why}")).collect()

@@ -74,6 +74,17 @@ fn format_takes_kafkas_flags_in_all_spellings() {
 }
 
 #[test]
+fn format_keeps_a_level_of_share_groups_that_there_is() {
+    let scene = Scene::new();
+    for wrong in ["share.version=3", "share.version=on", "share.version"] {
+        let error = scene.format("storage", &format!("-c FILE -f {wrong}")).unwrap_err();
+        assert!(error.to_string().contains(wrong), "{error}");
+    }
+    let formatted = scene.format("storage", "-c FILE --feature share.version=0").unwrap();
+    assert_eq!((scene.file().unwrap().share_version, formatted.notes.len()), (Some(0), 0));
+}
+
+#[test]
 fn format_stores_no_password_and_a_second_one_changes_nothing() {
     let scene = Scene::new();
     let first = scene.format("storage", &format!("-t one -c FILE --add-scram {ADA}")).unwrap();

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use crate::controller::machine::directories::{DirectoryLoads, usable};
 use crate::controller::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
+use crate::controller::machine::features::share_level_in_use;
 use crate::controller::machine::{
     ControllerRefusal, Decision, Note, PreviousRun, RegisterBroker, Reply, Situation, replicas,
 };
-use crate::metadata::features::{Unknown, first_unknown};
+use crate::metadata::features::{SHARE_VERSION, Unknown, first_unknown};
 use crate::metadata::{
     BrokerRegistration, CORDONED_LOG_DIRS, Cause, ConfigResource, Image, MetadataRecord, Partition,
 };
@@ -189,8 +190,9 @@ fn validate(situation: &Situation<'_>, request: &RegisterBroker) -> Result<(), C
 }
 
 fn check_features(image: &Image, request: &RegisterBroker) -> Result<(), ControllerRefusal> {
-    let Some(Unknown { name, level, min, max }) = first_unknown(&request.features, &image.features)
-    else {
+    let mut levels = image.features.clone();
+    levels.extend(share_level_in_use(image).map(|level| (SHARE_VERSION.to_owned(), level)));
+    let Some(Unknown { name, level, min, max }) = first_unknown(&request.features, &levels) else {
         return Ok(());
     };
     let message = format!(

@@ -7,7 +7,7 @@ use crate::controller::machine::draft::Draft;
 use crate::controller::machine::replicas::{self, uuid};
 use crate::controller::machine::{
     ControllerRefusal, CreatedTopic, Decision, MAX_PARTITION_CHANGES, NewTopic, Reply, Situation,
-    TopicSummary,
+    TopicSummary, features,
 };
 use crate::metadata::{Cause, ConfigResource, Image, MetadataRecord, Partition, topic_name};
 use crate::topic_config;
@@ -43,6 +43,9 @@ pub(super) fn create(
         };
         let result = result.map(|plan| {
             accepted.push(&topic.name);
+            if topic.name == topic_name::SHARE_GROUP_STATE && !validate_only {
+                features::store_share_level(situation, &mut draft);
+            }
             plan.commit(&mut draft, topic, validate_only)
         });
         results.push(CreatedTopic { name: topic.name.clone(), result });

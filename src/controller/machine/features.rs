@@ -6,8 +6,9 @@ use crate::controller::machine::{
     ControllerRefusal, Decision, FeatureUpdate, FeatureUpdateKind, Reply, Situation,
 };
 use crate::metadata::features::{
-    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, level_name, range,
+    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, SHARE_VERSION, level_name, range,
 };
+use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{FeatureRange, Image, MetadataRecord};
 use crate::types::{BrokerEpoch, ErrorCode, NodeId};
 
@@ -29,7 +30,7 @@ pub(super) fn update(
             let refusal = ControllerRefusal::new(ErrorCode::InvalidUpdateVersion, message);
             return Draft::default().reply(Reply::Refused(refusal));
         }
-        if update.level != level && !validate_only {
+        if !is_in_force(image, update) && !validate_only {
             if update.name == MIRROR_VERSION && !image.mirrors.topics.is_empty() {
                 let (node_id, broker_epoch) = (NodeId::NONE, BrokerEpoch::NONE);
                 let next_producer_id = image.next_producer_id_without_mirrors();
@@ -39,6 +40,34 @@ pub(super) fn update(
         }
     }
     draft.reply(Reply::Done)
+}
+
+/// True if the update changes nothing. A level of [`SHARE_VERSION`] that is not stored may still change
+/// by itself.
+fn is_in_force(image: &Image, update: &FeatureUpdate) -> bool {
+    update.level == image.feature_level(&update.name)
+        && (update.name != SHARE_VERSION || image.features.contains_key(SHARE_VERSION))
+}
+
+/// Returns the level of [`SHARE_VERSION`], if share groups are on and nothing says so yet.
+fn unstored_share_level(image: &Image) -> Option<i16> {
+    let is_stored = image.features.contains_key(SHARE_VERSION);
+    Some(image.share_version()).filter(|level| !is_stored && *level > 0)
+}
+
+/// Returns the level that share groups rely on, if it has yet to be stored.
+pub(super) fn share_level_in_use(image: &Image) -> Option<i16> {
+    image.topic(SHARE_GROUP_STATE).and_then(|_| unstored_share_level(image))
+}
+
+/// Stores the level of share groups, which keeps out nodes without them. Share groups need nothing of
+/// a controller: so they do not wait for one that is old or away, and the level follows with a tick.
+pub(super) fn store_share_level(situation: &Situation<'_>, draft: &mut Draft) {
+    if let Some(level) = unstored_share_level(situation.image)
+        && lacking_node(situation, SHARE_VERSION, level).is_none()
+    {
+        draft.push(MetadataRecord::Feature { name: SHARE_VERSION.to_owned(), level });
+    }
 }
 
 /// Returns the feature levels of a new cluster.
@@ -59,13 +88,13 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
         let stop = if why.ends_with("feature") { "." } else { "" };
         return invalid(format!("Local controller {node} {why}{stop}"));
     }
-    if *level == now {
+    if is_in_force(situation.image, update) {
         return Ok(());
     }
     if let Some(why) = lacking_node(situation, name, *level) {
         return invalid(why);
     }
-    if *level > now {
+    if *level >= now {
         return Ok(());
     }
     let lost = match name.as_str() {

@@ -6,14 +6,15 @@ use crate::controller::machine::draft::{Draft, elect_leaderless};
 use crate::controller::machine::fencing::current;
 use crate::controller::machine::{
     Decision, LogEnd, LogEnds, MAX_PARTITION_CHANGES, Note, Reply, ReportedLogEnd, Situation,
-    alter_configs, elect_leaders, first_leaders, reassign, replicas, tokens,
+    alter_configs, elect_leaders, features, first_leaders, reassign, replicas, tokens,
 };
 use crate::metadata::{Cause, MetadataRecord, Partition, Topic, election};
 use crate::types::{BrokerEpoch, ErrorCode, NodeId, PartitionId};
 
 /// Notes which brokers are unfenced, makes up for elections that were left undone, removes eligible
 /// leaders that the minimum no longer asks for, gives leadership back to preferred leaders, recovers
-/// lost partitions, ends reassignments, and removes delegation tokens that have expired.
+/// lost partitions, ends reassignments, removes delegation tokens that have expired, and stores the level
+/// of share groups that are in use.
 pub(super) fn tick(situation: &Situation<'_>) -> Decision {
     let mut draft = Draft::default();
     if let Some((former, cluster_id)) = &situation.options.copied
@@ -34,6 +35,9 @@ pub(super) fn tick(situation: &Situation<'_>) -> Decision {
     memory::remember(situation, &mut draft, false);
     settle_reported(situation, &mut draft);
     tokens::remove_expired(situation, &mut draft);
+    if features::share_level_in_use(situation.image).is_some() {
+        features::store_share_level(situation, &mut draft);
+    }
     draft.reply(Reply::Done)
 }
 

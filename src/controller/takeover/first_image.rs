@@ -23,6 +23,7 @@ pub fn first_image(kafka: &Image, cluster_id: &str, offset: Offset) -> Result<Im
         MetadataRecord::ClusterFormed { cluster_id: cluster_id.to_owned() },
         MetadataRecord::TakenOver,
     ];
+    // Share groups are on without a level. The first tick stores it if Kafka has used them.
     records.extend(features::of_kafka().into_iter().map(|feature| {
         // Producers that run have chosen their protocol by this level. The others only add something.
         let level = match feature.name.as_str() {

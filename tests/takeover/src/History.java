@@ -24,6 +24,8 @@ class History {
     final Map<String, KafkaConsumer<String, String>> members = new TreeMap<>();
     /** The values in `orders` that the members have not read yet. */
     final List<String> unread = new ArrayList<>();
+    /** The values in `reborn` that the share group has not accepted yet. */
+    final List<String> queued = new ArrayList<>();
     /** The values in `payments`, by the outcome of their transaction. */
     final List<String> committed = new ArrayList<>(), aborted = new ArrayList<>(), open = new ArrayList<>();
     KafkaProducer<String, String> payer, slowPayer;
@@ -48,7 +50,7 @@ class History {
             admin.deleteTopics(List.of(name)).all().get();
         }
         create("reborn", 2);
-        write(producer("none"), "reborn", 1, 3);
+        queued.addAll(write(producer("none"), "reborn", 1, 3));
         write(producer("lz4"), "stamped.at_append", 0, 20);
         for (int batch = 0; batch < 12; batch++) for (int partition : List.of(0, 1)) write(producer("none"), "trimmed", partition, 5);
         // One log begins inside a batch, and one has lost all its records.
@@ -232,14 +234,23 @@ class History {
         return cluster.read(PAYMENTS, "read_committed").stream().map(ConsumerRecord::value).toList();
     }
 
+    /** The share group gets what was left for it, and nothing that it has accepted before. Then it is left some more. */
+    void share() throws Exception {
+        try (var sharer = new KafkaShareConsumer<>(cluster.settings("group.id", "sharers"), new StringDeserializer(), new StringDeserializer())) {
+            sharer.subscribe(List.of("reborn"));
+            Cluster.await("the records for the share group", () -> {
+                for (var record : sharer.poll(Cluster.POLL)) Cluster.check(queued.remove(record.value()), "delivered again: " + record);
+                return queued.isEmpty();
+            });
+            sharer.commitSync().forEach((partition, error) -> Cluster.check(error.isEmpty(), partition + ": " + error));
+        }
+        queued.addAll(write(producer("none"), "reborn", 1, 3));
+    }
+
     /** Their records lie in __consumer_offsets among those of the other groups. */
     void useShareAndStreamsGroups() throws Exception {
         set(ConfigResource.Type.GROUP, "sharers", "share.auto.offset.reset", "earliest");
-        try (var sharer = new KafkaShareConsumer<>(cluster.settings("group.id", "sharers"), new StringDeserializer(), new StringDeserializer())) {
-            sharer.subscribe(List.of("reborn"));
-            Cluster.await("a record for the share group", () -> !sharer.poll(Cluster.POLL).isEmpty());
-            sharer.commitSync();
-        }
+        share();
         var seen = new CountDownLatch(3);
         var builder = new StreamsBuilder();
         builder.stream("reborn").foreach((key, value) -> seen.countDown());

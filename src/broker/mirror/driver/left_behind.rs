@@ -39,7 +39,7 @@ pub(super) async fn of_cluster(source: &SourceView, here: &BrokerConfig) -> Vec<
             "transactional id",
             "producers get theirs anew when they start here",
         ),
-        sentence("share groups, which Ottla does not have", share_groups.map(|it| it.group_id), ""),
+        sentence("share groups, which begin anew here", share_groups.map(|it| it.group_id), ""),
         sentence(
             "settings of the source's brokers that clients may rely on",
             differences(&settings.unwrap_or_default(), here),

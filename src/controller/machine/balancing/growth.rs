@@ -12,13 +12,15 @@ use crate::controller::machine::{
 };
 use crate::metadata::placement::Candidate;
 use crate::metadata::spread::Spread;
-use crate::metadata::topic_name::{CONSUMER_OFFSETS, GROUP_HISTORY, SCHEMAS, TRANSACTION_STATE};
+use crate::metadata::topic_name::{
+    CONSUMER_OFFSETS, GROUP_HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
+};
 use crate::metadata::{ConfigResource, Image, Partition, Topic};
 use crate::types::{NodeId, TopicId, TopicName, TopicPartition};
 
 /// The replicas of an internal topic in a cluster with enough brokers: Kafka's default.
 pub const FULL_FACTOR: usize = 3;
-/// The `min.insync.replicas` of `__transaction_state` with that many replicas: Kafka's default.
+/// The `min.insync.replicas` of a topic with a [`min_isr_key`] and that many replicas: Kafka's default.
 pub const FULL_MIN_ISR: usize = 2;
 
 /// The key for the replicas of `__consumer_offsets`, the history of groups and `_schemas`.
@@ -27,19 +29,37 @@ pub const OFFSETS_FACTOR: &str = "offsets.topic.replication.factor";
 pub const TRANSACTIONS_FACTOR: &str = "transaction.state.log.replication.factor";
 /// The key for the `min.insync.replicas` of `__transaction_state`.
 pub const TRANSACTIONS_MIN_ISR: &str = "transaction.state.log.min.isr";
+/// The key for the replicas of `__share_group_state`.
+pub const SHARES_FACTOR: &str = "share.coordinator.state.topic.replication.factor";
+/// The key for the `min.insync.replicas` of `__share_group_state`.
+pub const SHARES_MIN_ISR: &str = "share.coordinator.state.topic.min.isr";
 /// The keys whose values, once set, are left as they are.
-pub const KEYS: [&str; 3] = [OFFSETS_FACTOR, TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR];
+pub const KEYS: [&str; 5] =
+    [OFFSETS_FACTOR, TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR, SHARES_FACTOR, SHARES_MIN_ISR];
 
 const MIN_ISR: &str = "min.insync.replicas";
-const TOPICS: [&str; 4] = [CONSUMER_OFFSETS, TRANSACTION_STATE, SCHEMAS, GROUP_HISTORY];
+const TOPICS: [&str; 5] =
+    [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE, SCHEMAS, GROUP_HISTORY];
 
 /// Those of [`KEYS`] that are set.
 pub type SetKeys = BTreeSet<&'static str>;
 
 /// The key for the replicas of an internal topic; none for other topics.
 pub fn factor_key(topic: &str) -> Option<&'static str> {
-    let key = if topic == TRANSACTION_STATE { TRANSACTIONS_FACTOR } else { OFFSETS_FACTOR };
-    TOPICS.contains(&topic).then_some(key)
+    match topic {
+        TRANSACTION_STATE => Some(TRANSACTIONS_FACTOR),
+        SHARE_GROUP_STATE => Some(SHARES_FACTOR),
+        _ => TOPICS.contains(&topic).then_some(OFFSETS_FACTOR),
+    }
+}
+
+/// The key for the `min.insync.replicas` of an internal topic, if it has one of its own.
+pub fn min_isr_key(topic: &str) -> Option<&'static str> {
+    match topic {
+        TRANSACTION_STATE => Some(TRANSACTIONS_MIN_ISR),
+        SHARE_GROUP_STATE => Some(SHARES_MIN_ISR),
+        _ => None,
+    }
 }
 
 /// A step towards the internal topics of a cluster that had all its brokers from the start.
@@ -47,8 +67,8 @@ pub fn factor_key(topic: &str) -> Option<&'static str> {
 pub enum Growth {
     /// Partitions keep their replicas and their preferred leader, and get more replicas.
     Replicas { topic: TopicName, factor: usize, partitions: Vec<NewReplicas> },
-    /// `__transaction_state` gets [`FULL_MIN_ISR`].
-    MinIsr,
+    /// The topic gets [`FULL_MIN_ISR`].
+    MinIsr(TopicName),
 }
 
 impl Growth {
@@ -58,8 +78,8 @@ impl Growth {
             Self::Replicas { partitions, .. } => {
                 Command::ReassignPartitions { partitions, may_change_factor: true }
             }
-            Self::MinIsr => {
-                let topic = ConfigResource::Topic(TopicName::new(TRANSACTION_STATE));
+            Self::MinIsr(topic) => {
+                let topic = ConfigResource::Topic(topic);
                 let set = (MIN_ISR.to_owned(), ConfigOperation::Set(FULL_MIN_ISR.to_string()));
                 let resources = vec![(topic, ConfigChange::Incremental(vec![set]))];
                 Command::AlterConfigs(AlterConfigs { resources, validate_only: false })
@@ -76,10 +96,11 @@ impl fmt::Display for Growth {
                 "{topic} gets {factor} replicas, because there are brokers for them and {} is not set",
                 factor_key(topic).unwrap_or_default()
             ),
-            Self::MinIsr => write!(
+            Self::MinIsr(topic) => write!(
                 f,
-                "{TRANSACTION_STATE} gets {MIN_ISR}={FULL_MIN_ISR}, because {FULL_FACTOR} replicas are \
-                 in sync and {TRANSACTIONS_MIN_ISR} is not set"
+                "{topic} gets {MIN_ISR}={FULL_MIN_ISR}, because {FULL_FACTOR} replicas are in sync and {} \
+                 is not set",
+                min_isr_key(topic).unwrap_or_default()
             ),
         }
     }
@@ -125,13 +146,17 @@ pub fn growth(image: &Image, set: &SetKeys, reductions: &Reductions) -> Option<G
     let topics = TOPICS.iter().filter(is_free).filter_map(|name| image.topic(name));
     let mut topics = topics.filter(|topic| !reductions.among.contains_key(&topic.id));
     topics.find_map(|topic| more_replicas(image, topic, &candidates)).or_else(|| {
-        let is_set = set.contains(TRANSACTIONS_FACTOR) || set.contains(TRANSACTIONS_MIN_ISR);
-        let topic = image.topic(TRANSACTION_STATE).filter(|_| !is_set)?;
-        // With all replicas in sync, the higher minimum refuses no write, even if one fails next.
-        let is_safe = |it: &Arc<Partition>| !it.is_reassigned() && it.isr.len() >= FULL_FACTOR;
-        let is_due = !topic.configs.contains_key(MIN_ISR) && topic.partitions.values().all(is_safe);
-        is_due.then_some(Growth::MinIsr)
+        let is_open = |name: &&&str| min_isr_key(name).is_some_and(|key| !set.contains(key));
+        let open = TOPICS.iter().filter(is_free).filter(is_open);
+        open.filter_map(|name| image.topic(name)).find_map(|topic| higher_minimum(topic))
     })
+}
+
+fn higher_minimum(topic: &Topic) -> Option<Growth> {
+    // With all replicas in sync, the higher minimum refuses no write, even if one fails next.
+    let is_safe = |it: &Arc<Partition>| !it.is_reassigned() && it.isr.len() >= FULL_FACTOR;
+    let is_due = !topic.configs.contains_key(MIN_ISR) && topic.partitions.values().all(is_safe);
+    is_due.then(|| Growth::MinIsr(topic.name.clone()))
 }
 
 fn more_replicas(image: &Image, topic: &Topic, candidates: &[Candidate]) -> Option<Growth> {
@@ -230,7 +255,7 @@ mod tests {
     fn step(image: &Image, set: &[&'static str], reductions: &Reductions) -> String {
         match growth(image, &set.iter().copied().collect(), reductions) {
             None => String::new(),
-            Some(Growth::MinIsr) => "min".to_owned(),
+            Some(Growth::MinIsr(_)) => "min".to_owned(),
             Some(Growth::Replicas { partitions, .. }) => {
                 partitions[0].replicas.iter().flatten().map(NodeId::to_string).collect()
             }
@@ -275,6 +300,10 @@ mod tests {
             (TRANSACTIONS_FACTOR, TRANSACTION_STATE, "iii", ""),
             (TRANSACTIONS_MIN_ISR, TRANSACTION_STATE, "i", "123"),
             (TRANSACTIONS_MIN_ISR, TRANSACTION_STATE, "iii", ""),
+            (OFFSETS_FACTOR, SHARE_GROUP_STATE, "i", "123"),
+            (TRANSACTIONS_MIN_ISR, SHARE_GROUP_STATE, "iii", "min"),
+            (SHARES_FACTOR, SHARE_GROUP_STATE, "i", ""),
+            (SHARES_MIN_ISR, SHARE_GROUP_STATE, "iii", ""),
         ] {
             let image = image("aaa", &[(topic, replicas)]);
             assert_eq!(step(&image, &[key], &Reductions::default()), expected, "{key}, {topic}");

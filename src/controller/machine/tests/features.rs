@@ -4,12 +4,23 @@ use std::sync::Arc;
 
 use super::*;
 use crate::metadata::features::{
-    METADATA_VERSION, NEWEST_METADATA_LEVEL, of_first_release, supported,
+    METADATA_VERSION, NEWEST_METADATA_LEVEL, SHARE_VERSION, first_unknown, of_first_release,
+    of_kafka, supported,
 };
+use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{BrokerRegistration, Cause};
 
 fn update(world: &mut World, level: i16, kind: FeatureUpdateKind) -> Result<(), String> {
-    let updates = vec![FeatureUpdate { name: METADATA_VERSION.to_owned(), level, kind }];
+    set_level(world, METADATA_VERSION, level, kind)
+}
+
+fn set_level(
+    world: &mut World,
+    name: &str,
+    level: i16,
+    kind: FeatureUpdateKind,
+) -> Result<(), String> {
+    let updates = vec![FeatureUpdate { name: name.to_owned(), level, kind }];
     match world.run(Command::UpdateFeatures { updates, validate_only: false }) {
         Reply::Done => Ok(()),
         Reply::Refused(refusal) if refusal.code == ErrorCode::InvalidUpdateVersion => {
@@ -151,4 +162,89 @@ fn directories_are_cordoned_only_at_levels_that_know_it() {
     assert!(refused.message.ends_with("requires metadata.version >= 4.4-IV2"), "{refused}");
     assert_eq!(update(&mut world, 33, Upgrade), Ok(()));
     assert_eq!(set(&mut world, all()), Ok(()));
+}
+
+/// Registers broker 9, of release 0.2.0. Returns false if it is refused.
+fn register_old(world: &mut World) -> bool {
+    let reply = world.run(Command::RegisterBroker(RegisterBroker {
+        node_id: NodeId(9),
+        cluster_id: Some("test".into()),
+        incarnation: IncarnationId(Uuid::from_u128(9)),
+        endpoints: world.image.broker(NodeId(1)).unwrap().endpoints.clone(),
+        rack: None,
+        directories: vec![RegisteredDirectory {
+            id: directory(9),
+            previous_run: PreviousRun::Fresh,
+        }],
+        has_offline_directories: false,
+        features: of_kafka(),
+    }));
+    match reply {
+        Reply::Registered { .. } => true,
+        Reply::Refused(refusal) if refusal.message.contains("2 of share.version") => false,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn use_share_groups(world: &mut World) {
+    let topic = NewTopic {
+        name: SHARE_GROUP_STATE.into(),
+        num_partitions: 1,
+        replication_factor: 1,
+        assignments: Vec::new(),
+        configs: Vec::new(),
+    };
+    world.run(Command::CreateTopics { topics: vec![topic], validate_only: false });
+    assert!(world.image.topic(SHARE_GROUP_STATE).is_some());
+}
+
+/// The level in effect, and the stored one.
+fn share_levels(world: &World) -> (i16, Option<i16>) {
+    (world.image.share_version(), world.image.features.get(SHARE_VERSION).copied())
+}
+
+#[test]
+fn share_version_follows_the_brokers_until_the_first_use_stores_it() {
+    let mut world = World::of(1);
+    world.pass(Duration::from_secs(1));
+    assert!(register_old(&mut world));
+    assert_eq!(share_levels(&world), (0, None));
+    world.run(Command::UnregisterBroker { node_id: NodeId(9) });
+    assert_eq!(share_levels(&world), (2, None));
+    use_share_groups(&mut world);
+    assert_eq!(share_levels(&world), (2, Some(2)));
+    assert!(!register_old(&mut world));
+}
+
+#[test]
+fn share_groups_do_not_wait_for_a_controller_that_is_old_or_away() {
+    let mut world = World::of(1);
+    world.liveness.members = [(NodeId(7), Some(of_kafka())), (NodeId(8), None)].into();
+    use_share_groups(&mut world);
+    for controller in [7, 8] {
+        world.pass(Duration::from_secs(1));
+        assert_eq!(share_levels(&world), (2, None));
+        assert!(!register_old(&mut world));
+        world.liveness.members.insert(NodeId(controller), Some(supported()));
+    }
+    world.pass(Duration::from_secs(1));
+    assert_eq!(share_levels(&world), (2, Some(2)));
+}
+
+#[test]
+fn share_version_that_somebody_chose_is_kept() {
+    use FeatureUpdateKind::{SafeDowngrade, Upgrade};
+    for (level, kind) in [(0, SafeDowngrade), (1, SafeDowngrade), (2, Upgrade)] {
+        let mut world = World::of(1);
+        assert!(register_old(&mut world));
+        let refused = set_level(&mut world, SHARE_VERSION, level, kind).unwrap_err();
+        assert!(refused.contains("Broker 9 does not support this feature"), "{refused}");
+        world.run(Command::UnregisterBroker { node_id: NodeId(9) });
+        assert_eq!(set_level(&mut world, SHARE_VERSION, level, kind), Ok(()));
+        use_share_groups(&mut world);
+        world.pass(Duration::from_secs(1));
+        world.image = Image::from_records(&world.image.to_records()).unwrap();
+        assert_eq!(share_levels(&world), (level, Some(level)));
+        assert_eq!(first_unknown(&of_kafka(), &world.image.features).is_none(), level == 0);
+    }
 }

@@ -1,0 +1,59 @@
+//! Share groups: the lag where this broker keeps the state, and the records in flight where it leads.
+
+use std::fmt;
+
+use super::families::{
+    SHARE_DEAD_LETTERS, SHARE_DELIVERIES, SHARE_IN_FLIGHT, SHARE_LAG, SHARE_OUTCOMES,
+    SHARE_RETRYING, SHARE_SESSIONS,
+};
+use super::page::{Page, Value};
+use crate::broker::background::group_lag::share_progress;
+use crate::broker::shares::ShareServices;
+use crate::coordinator::group_coordinator::GroupCoordinator;
+use crate::metadata::Image;
+use crate::types::TopicPartition;
+
+pub(super) fn write_metrics(
+    page: &mut Page<'_>,
+    broker: Option<(&ShareServices, &GroupCoordinator)>,
+    image: &Image,
+) -> fmt::Result {
+    let mut lags = page.family(&SHARE_LAG)?;
+    if let Some((shares, groups)) = broker {
+        for progress in share_progress(&shares.coordinator, image) {
+            if let Some(end) = groups.known_end(&progress.partition) {
+                lags.gauge(&labels(&progress.group, &progress.partition), progress.lag(end))?;
+            }
+        }
+    }
+    let overview = broker.map(|(shares, _)| shares.partitions.overview()).unwrap_or_default();
+    let mut in_flight = page.family(&SHARE_IN_FLIGHT)?;
+    for (group, partition, counts) in &overview.partitions {
+        in_flight.gauge(&labels(group, partition), counts.in_flight)?;
+    }
+    let mut retrying = page.family(&SHARE_RETRYING)?;
+    for (group, partition, counts) in &overview.partitions {
+        retrying.gauge(&labels(group, partition), counts.retrying)?;
+    }
+    page.gauge(&SHARE_SESSIONS, overview.sessions)?;
+    page.counter(&SHARE_DELIVERIES, overview.acquired)?;
+    let mut outcomes = page.family(&SHARE_OUTCOMES)?;
+    for (outcome, count) in [
+        ("accepted", overview.accepted),
+        ("released", overview.released),
+        ("rejected", overview.rejected),
+        ("renewed", overview.renewed),
+        ("expired", overview.expired),
+    ] {
+        outcomes.counter(&[Value::Text(outcome)], count)?;
+    }
+    page.counter(&SHARE_DEAD_LETTERS, overview.dead_letters)
+}
+
+fn labels<'a>(group: &'a str, partition: &'a TopicPartition) -> [Value<'a>; 3] {
+    [
+        Value::Text(group),
+        Value::Text(partition.topic.as_str()),
+        Value::Number(partition.partition.0),
+    ]
+}
