@@ -7,6 +7,7 @@
 #   ./scripts/sim.sh --kafka N [--from SEED]    N runs that go to Kafka and back twice, with crashes on the way;
 #                                               with --every-step, copies of a node crash at every call to the disk
 #   ./scripts/sim.sh --mirror N [--from SEED]   N runs that mirror another cluster and promote, with faults on both sides
+#   ./scripts/sim.sh --queues N [--from SEED]   N runs of a share group whose workers stall and die, beside the usual faults
 #   ./scripts/sim.sh --seed SEED                one seed again; its timeline goes to sim-SEED.txt
 #
 # A seed fixes openraft's choices only with `--cfg tokio_unstable`, which .cargo/config.toml sets: RUSTFLAGS in the
@@ -16,7 +17,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,15s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,16s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -32,6 +33,7 @@ while [ $# -gt 0 ]; do
     --slow) number "$@"; export OTTLA_SIM_SEEDS=$2; test=slow_disks_cost; shift 2 ;;
     --kafka) number "$@"; export OTTLA_SIM_SEEDS=$2; test=round_trips_to_kafka; shift 2 ;;
     --mirror) number "$@"; export OTTLA_SIM_SEEDS=$2; test=mirrored_topics_keep; shift 2 ;;
+    --queues) number "$@"; export OTTLA_SIM_SEEDS=$2; test=queues_settle; shift 2 ;;
     --every-step) export OTTLA_SIM_EVERY_STEP=1; shift ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;
     --seed) number "$@"; export OTTLA_SIM_SEED=$2 OTTLA_SIM_TIMELINE="$PWD/sim-$2.txt"; shift 2 ;;

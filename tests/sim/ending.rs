@@ -11,6 +11,7 @@ use ottla::types::{NodeId, Offset, TopicPartition};
 use uuid::Uuid;
 
 use crate::checker::history::{self, FinalRead, Value};
+use crate::queues::plan::DEAD_LETTERS;
 use crate::workload::consumer;
 use crate::workload::recorder::Recorder;
 use crate::world::machine::Machine;
@@ -36,7 +37,10 @@ type Records = Vec<(Offset, Value)>;
 pub fn healed(machines: &[Arc<Machine>]) -> Result<Vec<Copies>, String> {
     let known = Known::look(machines)?;
     known.partitions().try_for_each(|place| known.is_whole(&place))?;
-    let written = known.partitions().filter(|place| !place.topic.starts_with('_'));
+    let is_written = |place: &TopicPartition| {
+        !place.topic.starts_with('_') && place.topic.as_str() != DEAD_LETTERS
+    };
+    let written = known.partitions().filter(is_written);
     written.map(|place| known.read(place)).collect()
 }
 
@@ -139,7 +143,8 @@ fn difference(
     format!("{one} has {}, {other} has {}", shown(a), shown(b))
 }
 
-fn read(log: &Log, start: Offset) -> Result<Vec<(Offset, Value)>, String> {
+/// Returns the committed records from `start` on.
+pub fn read(log: &Log, start: Offset) -> Result<Vec<(Offset, Value)>, String> {
     let (mut all, mut from) = (Vec::new(), start);
     while from < log.log_end_offset() {
         let slice = log.read(from, log.log_end_offset(), 1 << 20, true);

@@ -7,6 +7,7 @@
 //! - [`faults`]: the faults
 //! - [`round_trip`]: to Kafka and back, with crashes on the way
 //! - [`mirror`]: a move from another cluster, with faults on both sides
+//! - [`queues`]: a share group whose workers stall and die
 //! - [`invariants`]: conditions that must hold at every moment
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
 //!   the logs
@@ -37,6 +38,7 @@ mod invariants;
 mod mirror;
 mod panics;
 mod planted;
+mod queues;
 mod round_trip;
 mod run;
 mod seeds;
@@ -96,4 +98,9 @@ fn round_trips_to_kafka_lose_nothing() {
 #[test]
 fn mirrored_topics_keep_their_offsets() {
     seeds::run_all(Options::mirror, 2);
+}
+
+#[test]
+fn queues_settle_each_record_once() {
+    seeds::run_all(Options::queues, 2);
 }

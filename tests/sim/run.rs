@@ -15,6 +15,8 @@ use crate::invariants::Invariants;
 use crate::mirror::plan::MirrorPlan;
 use crate::mirror::{self, Mirroring};
 use crate::panics;
+use crate::queues::plan::QueuePlan;
+use crate::queues::{self, Queue};
 use crate::round_trip::RoundTrips;
 use crate::trace::{self, Trace};
 use crate::workload::plan::{Plan, Sending};
@@ -85,6 +87,8 @@ pub struct Options {
     pub round_trips: u32,
     /// The move, if the clients' topic is mirrored from another cluster.
     pub mirror: Option<MirrorPlan>,
+    /// The share group, if one works on the clients' topic.
+    pub queue: Option<QueuePlan>,
 }
 
 impl Options {
@@ -189,6 +193,7 @@ impl Options {
             mixed,
             round_trips: 0,
             mirror: None,
+            queue: None,
         }
     }
 
@@ -269,6 +274,38 @@ impl Options {
         }
     }
 
+    /// Returns a run in which a share group works on the clients' topic. Leaders move in all of them.
+    pub fn queues(seed: u64) -> Options {
+        let (drawn, queue) = (Options::drawn(seed), QueuePlan::of(seed));
+        let scripted = drawn.scripted && !queue.deposes;
+        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
+        let plan = Plan {
+            partitions: drawn.plan.partitions.min(3),
+            producers: vec![Sending::Once, Sending::Idempotent],
+            readers: 0,
+            transactional: vec![generation],
+            upkeep: drawn.plan.upkeep,
+            moves: true,
+            reassigns: queue.deposes || (!scripted && drawn.plan.reassigns),
+            reassign_pause_ms: if queue.deposes { 300 } else { 1_000 },
+            leisure: 12,
+            ..Plan::quiet()
+        };
+        Options {
+            nodes: drawn.nodes.min(4),
+            plan,
+            working: Duration::from_secs(6),
+            faults: scripted || !seed.is_multiple_of(16),
+            scripted,
+            fills: false,
+            walled: false,
+            copied: false,
+            mixed: false,
+            queue: Some(queue),
+            ..drawn
+        }
+    }
+
     /// Returns the properties that all nodes have in addition.
     fn properties(&self) -> String {
         // Set on the brokers, so that internal topics have it, too.
@@ -288,7 +325,8 @@ impl Options {
         };
         let rules = if self.plan.rules { rules::PROPERTIES } else { "" };
         let balance = self.balance();
-        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}")
+        let queue = self.queue.as_ref().map(QueuePlan::properties).unwrap_or_default();
+        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}")
     }
 }
 
@@ -336,6 +374,7 @@ struct Run<'a> {
     copies: Option<Copies>,
     round_trips: Option<RoundTrips>,
     mirroring: Option<Mirroring>,
+    queue: Option<Queue>,
 }
 
 impl Run<'_> {
@@ -374,13 +413,15 @@ impl Run<'_> {
             trace.quietly(|| sim.crash(late.as_str()));
         }
         let source = options.mirror.map(|_| mirror::SOURCE);
+        let workers = options.queue.iter().flat_map(|_| queues::MACHINES);
+        let clients = clients::MACHINES.into_iter().chain(source).chain(workers);
         let around = Surroundings {
             seed: options.seed,
             nodes: options.nodes,
             plan: options.plan.clone(),
             flush: options.flush,
             machine: String::new(),
-            clients: clients::MACHINES.into_iter().chain(source).map(str::to_owned).collect(),
+            clients: clients.map(str::to_owned).collect(),
             links,
             trace: Arc::clone(trace),
             recorder: Arc::clone(recorder),
@@ -395,6 +436,7 @@ impl Run<'_> {
                 sim.client(machine, clients::run(around, options.working));
             }
         }
+        let queue = options.queue.map(|plan| Queue::start(plan, &mut sim, &around));
         let invariants = Invariants::new(&around.responses, options);
         let round_trips = (options.round_trips > 0)
             .then(|| RoundTrips::new(options.round_trips, &machines, configurations, &around));
@@ -410,6 +452,7 @@ impl Run<'_> {
             copies,
             round_trips,
             mirroring,
+            queue,
         }
     }
 
@@ -418,7 +461,8 @@ impl Run<'_> {
         let is_away = |run: &Self| run.round_trips.as_ref().is_some_and(|trips| !trips.are_over());
         let mut was_calm = false;
         while !self.step()? || self.around.trace.now() < working || is_away(self) {
-            let is_calm = self.mirroring.as_ref().is_some_and(Mirroring::needs_calm);
+            let is_calm = self.mirroring.as_ref().is_some_and(Mirroring::needs_calm)
+                || self.queue.as_ref().is_some_and(Queue::needs_calm);
             match &mut self.round_trips {
                 Some(trips) => {
                     trips.act(&mut self.sim, &mut self.invariants).map_err(|it| it.to_string())?
@@ -432,11 +476,14 @@ impl Run<'_> {
         self.faults.end(&mut self.sim, &self.machines, &self.around);
         self.upgrade();
         self.around.trace.note("run", "nothing fails any more");
+        self.queue.iter().for_each(Queue::begin_ending);
         let patience = self.around.trace.now() + HEALING;
         let copies = loop {
             let has_moved = self.mirroring.as_ref().map_or(Ok(()), Mirroring::is_complete);
+            let is_worked_off =
+                self.queue.as_mut().map_or(Ok(()), |queue| queue.is_complete(&self.machines));
             // Reading the logs finds rotten records, which are mended then.
-            match has_moved.and_then(|()| ending::healed(&self.machines)) {
+            match has_moved.and(is_worked_off).and_then(|()| ending::healed(&self.machines)) {
                 Ok(copies) => break copies,
                 Err(unhealed) if self.around.trace.now() > patience => {
                     return Err(format!("{HEALING:?} after the last fault: {unhealed}"));
@@ -451,6 +498,9 @@ impl Run<'_> {
         let mut history = self.around.recorder.history(reads);
         if let Some(mirroring) = &self.mirroring {
             mirroring.take_out(&mut history, &self.invariants)?;
+        }
+        if let Some(queue) = &self.queue {
+            queue.judge(&self.machines)?;
         }
         let report = checker::check(&history);
         match report.failures()[..] {
@@ -494,6 +544,9 @@ impl Run<'_> {
         }
         if let Some(mirroring) = &self.mirroring {
             mirroring.look(&self.invariants)?;
+        }
+        if let Some(queue) = &mut self.queue {
+            queue.look(&self.machines, &self.invariants)?;
         }
         if let Some(copies) = &mut self.copies {
             if now >= COPIED && !copies.are_started() {

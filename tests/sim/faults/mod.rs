@@ -15,15 +15,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla::storage::Operation;
-use ottla::types::Random;
 use ottla::types::random::{SeededRandom, mix};
+use ottla::types::{Random, TopicPartition};
 use turmoil::Sim;
 
 use crate::run::{LATENCY, Options};
-use crate::workload::Surroundings;
+use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
 use crate::world::network::Power;
-use kind::Kind;
+use kind::{CONTROLLER, Kind};
 use losses::Losses;
 use scenario::{Act, Stage, World};
 
@@ -57,6 +57,8 @@ pub struct Faults {
     enabled: bool,
     /// True if no process dies.
     steady: bool,
+    /// True if nothing fails except that leaders hear late of their successors.
+    deposes: bool,
     /// The node whose disk will be full while nothing else fails.
     fills: Option<i32>,
     /// True if nobody will be able to connect to the active controller while nothing else fails.
@@ -92,6 +94,7 @@ impl Faults {
         Faults {
             enabled: options.faults,
             steady: options.steady,
+            deposes: options.queue.is_some_and(|queue| queue.deposes),
             fills: options.fills.then_some(1 + (mix(options.seed ^ 0xf111) % 3) as i32),
             walls: options.walled,
             disk: options.disk,
@@ -129,12 +132,9 @@ impl Faults {
             machines.iter().filter(|it| it.id == id).for_each(|it| it.fill_up(OF_OTHERS));
             self.lasting.insert((now + FILLS[1], 0), Kind::FullDisk(id));
         }
-        let is_active = |machine: &&Arc<Machine>| {
-            machine.server().is_some_and(|server| server.controller().is_active())
-        };
         if self.walls
             && now >= WALLED[0]
-            && let Some(active) = machines.iter().find(is_active)
+            && let Some(active) = active_controller(machines)
         {
             self.walls = false;
             let kind = Kind::Walled(active.id, None);
@@ -150,6 +150,10 @@ impl Faults {
         }
         if self.steady {
             self.interrupt(sim, machines, around);
+            return;
+        }
+        if self.deposes {
+            self.withhold_metadata(sim, machines, around);
             return;
         }
         self.next = now + Duration::from_millis(100 + self.random.below(900)) / self.haste;
@@ -169,6 +173,27 @@ impl Faults {
         let kind = Kind::draw_steady(&*self.random, machine, machines);
         let lasts = Duration::from_millis(50 + self.random.below(SHORT_MS.min(kind.longest_ms())));
         self.next = around.trace.now() + lasts + RECOVERY;
+        around.trace.note("fault", format_args!("{kind:?} for {lasts:?}"));
+        self.begin(kind, lasts, sim, machines, around);
+    }
+
+    /// Keeps the controller's news from the leader of one of the clients' partitions. If the partition is moved
+    /// meanwhile, two brokers serve it.
+    fn withhold_metadata(
+        &mut self,
+        sim: &mut Sim<'_>,
+        machines: &[Arc<Machine>],
+        around: &Surroundings,
+    ) {
+        let Some(controller) = active_controller(machines) else { return };
+        let place = TopicPartition::new(TOPIC, around.some_partition(&*self.random));
+        let image = controller.server().map(|server| server.controller().metadata().image());
+        let leader = image.and_then(|image| image.partition(&place)?.leader);
+        let Some(leader) = leader.filter(|leader| leader.0 != controller.id) else { return };
+        let kind =
+            Kind::Cut(vec![(controller.name.clone(), format!("n{leader}"))], Some(CONTROLLER));
+        let lasts = Duration::from_millis(200 + self.random.below(600));
+        self.next = around.trace.now() + lasts + Duration::from_millis(50);
         around.trace.note("fault", format_args!("{kind:?} for {lasts:?}"));
         self.begin(kind, lasts, sim, machines, around);
     }
@@ -422,6 +447,10 @@ impl Faults {
             Kind::Reset(..) | Kind::FailedSync(..) | Kind::Rotten(..) => {}
         }
     }
+}
+
+fn active_controller(machines: &[Arc<Machine>]) -> Option<&Arc<Machine>> {
+    machines.iter().find(|it| it.server().is_some_and(|server| server.controller().is_active()))
 }
 
 /// Ends the machine's process. Without power its unsynced writes are lost, too.

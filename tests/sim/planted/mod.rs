@@ -9,6 +9,7 @@
 //! - [`schemas`]: the schema registry
 //! - [`access`]: access rules; [`reassigning`]: reassignments
 //! - [`takeover`]: Kafka's directories, and the way back; [`mirroring`]: a move from a running cluster
+//! - [`queues`]: share groups
 //! - [`plant`]: a copy of this package in which all of them can be chosen
 //!
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
@@ -20,6 +21,7 @@ mod leading;
 mod logs;
 mod mirroring;
 mod plant;
+mod queues;
 mod reassigning;
 mod schemas;
 mod serving;
@@ -50,6 +52,8 @@ impl Bug {
             "round_trips_to_kafka"
         } else if is_among(mirroring::BUGS) {
             "mirrored_topics_keep"
+        } else if is_among(queues::BUGS) {
+            "queues_settle"
         } else {
             "acknowledged_records_survive"
         }
@@ -69,6 +73,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         reassigning::BUGS,
         takeover::BUGS,
         mirroring::BUGS,
+        queues::BUGS,
     ];
     rooms.into_iter().flatten()
 }

@@ -37,6 +37,8 @@ pub struct Plan {
     pub schemas: u32,
     /// True if a client gives partitions other replicas.
     pub reassigns: bool,
+    /// The longest pause between two such requests.
+    pub reassign_pause_ms: u64,
     /// True if a client makes and removes access rules.
     pub rules: bool,
     /// True if a client changes the quorum's voters.
@@ -81,6 +83,7 @@ impl Plan {
             raises,
             schemas: if mix(seed ^ 0x5c4e).is_multiple_of(3) { 2 } else { 0 },
             reassigns: mix(seed ^ 0x5ea5).is_multiple_of(3),
+            reassign_pause_ms: 1_000,
             rules: mix(seed ^ 0xac1) % 4 == 1,
             votes: mix(seed ^ 0x70fe).is_multiple_of(4),
             visits_kafka: false,
@@ -102,6 +105,7 @@ impl Plan {
             raises: false,
             schemas: 0,
             reassigns: false,
+            reassign_pause_ms: 1_000,
             rules: false,
             votes: false,
             visits_kafka: false,

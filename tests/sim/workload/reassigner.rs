@@ -10,8 +10,6 @@ use ottla::types::{ErrorCode, Random};
 
 use super::{Surroundings, TOPIC};
 
-/// The longest pause between two requests, in milliseconds.
-const PAUSE_MS: u64 = 1_000;
 /// Acknowledged records are always on two machines at least.
 const FEWEST: u64 = 2;
 
@@ -20,7 +18,8 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
     let name = "reassigner";
     let (random, mut client) = (around.random(name), around.client(name));
     while around.trace.now() < until {
-        tokio::time::sleep(Duration::from_millis(random.below(PAUSE_MS))).await;
+        tokio::time::sleep(Duration::from_millis(random.below(around.plan.reassign_pause_ms)))
+            .await;
         let partition_index = around.some_partition(&*random);
         let replicas = (random.below(6) > 0).then(|| some_nodes(around.nodes, &*random));
         let description = format!("{TOPIC}-{partition_index} gets {replicas:?}");

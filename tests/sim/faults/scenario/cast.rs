@@ -1,5 +1,6 @@
 //! The nodes that play the parts of a scenario.
 
+use ottla::metadata::topic_name::SHARE_GROUP_STATE;
 use ottla::metadata::{Image, Partition};
 use ottla::protocol::own::SCHEMAS;
 use ottla::types::{NodeId, Random, TopicPartition};
@@ -28,9 +29,12 @@ impl Cast {
         let image = world.image()?;
         // Where schemas are registered, their topic has to have its share of scenarios.
         let schemas = image.topic(SCHEMAS).filter(|_| random.below(3) == 0);
-        let (name, topic) = match schemas {
-            Some(schemas) => (SCHEMAS, schemas),
-            None => (TOPIC, image.topic(TOPIC)?),
+        // So has the state of share groups.
+        let shares = image.topic(SHARE_GROUP_STATE).filter(|_| random.below(2) == 0);
+        let (name, topic) = match (schemas, shares) {
+            (Some(schemas), _) => (SCHEMAS, schemas),
+            (None, Some(shares)) => (SHARE_GROUP_STATE, shares),
+            (None, None) => (TOPIC, image.topic(TOPIC)?),
         };
         let fit =
             topic.partitions.iter().filter(|(_, partition)| is_well(world, &image, partition));

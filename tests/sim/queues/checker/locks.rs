@@ -1,0 +1,121 @@
+//! Finds records that two members hold, locks that end too soon or too late, and deliveries beyond the limit.
+//! A lock ends by an acknowledgement, by its time, with its session, or with the leader epoch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::sessions::doubtful;
+use super::trail::{Acquired, Era, Trail, Trails};
+use super::{Anomaly, Findings};
+use crate::checker::history::Outcome;
+use crate::queues::history::{Exchange, History, NOT_HELD, RecordId, Verdict};
+
+/// The longest time from the end of a lock to the next delivery, in a calm cluster. The partition may belong
+/// to a member that has stalled or died: the group has to find that out, and the others have to hear of it.
+const REDELIVERY: Duration = Duration::from_secs(3);
+
+struct Locks<'a> {
+    history: &'a History,
+    /// The time until which each session has lived for certain. A member does not see the moment at which
+    /// the broker loses its connection.
+    alive_until: BTreeMap<u32, Duration>,
+}
+
+pub fn check(history: &History, trails: &Trails<'_>, findings: &mut Findings) {
+    let doubtful = doubtful(history);
+    let is_proof = |it: &&Exchange| it.is_in_session() && !doubtful.contains(&it.session);
+    let proofs = history.exchanges.iter().filter(is_proof);
+    let locks = Locks { history, alive_until: proofs.map(|it| (it.session, it.invoked)).collect() };
+    for (&(record, era), trail) in trails {
+        locks.held_twice(record, trail, findings);
+        locks.too_often(record, trail, findings);
+        if era == Era::Last && !history.is_deleted(record) {
+            locks.late(record, trail, findings);
+        }
+    }
+    for exchange in &history.exchanges {
+        locks.lost(exchange, trails, findings);
+    }
+}
+
+impl Locks<'_> {
+    /// Of two locks in one leader epoch, one has ended before the other began.
+    fn held_twice(&self, record: RecordId, trail: &Trail<'_>, findings: &mut Findings) {
+        let held_until = |acquired: &Acquired<'_>| {
+            let alive = self.alive_until.get(&acquired.exchange.session).copied();
+            let end =
+                trail.earliest_end(self.history, acquired, None).min(alive.unwrap_or_default());
+            end.max(acquired.exchange.invoked)
+        };
+        for (at, one) in trail.deliveries.iter().enumerate() {
+            let is_rival = |other: &&Acquired<'_>| {
+                one.reign().is_some_and(|reign| other.reign() == Some(reign))
+                    && held_until(one) > other.exchange.completed
+                    && held_until(other) > one.exchange.completed
+            };
+            if let Some(other) = trail.deliveries[at + 1..].iter().find(is_rival) {
+                let text =
+                    format!("{record} is held by {} and by {}", one.exchange, other.exchange);
+                findings.add(Anomaly::HeldTwice, text);
+            }
+        }
+    }
+
+    /// A partition's acknowledgements are refused together, so one lock that may have ended excuses that.
+    fn lost(&self, exchange: &Exchange, trails: &Trails<'_>, findings: &mut Findings) {
+        let results = exchange.response().into_iter().flat_map(|response| &response.acknowledged);
+        for (&partition, _) in results.filter(|(_, code)| NOT_HELD.contains(code)) {
+            let is_held = |record: &RecordId| {
+                let trail = &trails[&(*record, Era::of(self.history, exchange, partition))];
+                trail
+                    .acknowledgements
+                    .iter()
+                    .any(|it| it.is_by_holder && std::ptr::eq(it.exchange, exchange))
+            };
+            let all = exchange.request.acknowledgements.keys().copied();
+            let records: Vec<_> = all.filter(|record| record.partition == partition).collect();
+            if let Some(first) = records.first().filter(|_| records.iter().all(is_held)) {
+                let text = format!("{exchange} holds {first}, and may not acknowledge it");
+                findings.add(Anomaly::LockLost, text);
+            }
+        }
+    }
+
+    /// A new leader does not know the deliveries that were under way, so it may count them again.
+    fn too_often(&self, record: RecordId, trail: &Trail<'_>, findings: &mut Findings) {
+        let limit = self.history.settings.delivery_limit;
+        if let Some(it) =
+            trail.deliveries.iter().find(|it| !(1..=limit).contains(&it.delivery.count))
+        {
+            let text = format!("{} gets {record} with count {}", it.exchange, it.delivery.count);
+            findings.add(Anomaly::TooOften, text);
+        }
+        let epochs = || trail.deliveries.iter().filter_map(|it| Some(it.reign()?.epoch));
+        for epoch in epochs().collect::<BTreeSet<_>>() {
+            let times = epochs().filter(|other| *other == epoch).count();
+            if times > usize::from(limit.unsigned_abs()) {
+                let text = format!("{record} is delivered {times} times in leader epoch {epoch}");
+                findings.add(Anomaly::TooOften, text);
+            }
+        }
+    }
+
+    /// Each delivery follows the one before in time. That the last one comes is the concern of `records`.
+    fn late(&self, record: RecordId, trail: &Trail<'_>, findings: &mut Findings) {
+        let mut times: Vec<_> = trail.deliveries.iter().map(|it| it.exchange.completed).collect();
+        times.sort_unstable();
+        for pair in times.windows(2) {
+            let renewals = trail
+                .acknowledgements
+                .iter()
+                .filter(|it| it.verdict == Verdict::Renew && it.outcome != Outcome::Failed);
+            let renewed = renewals.map(|it| it.exchange.invoked).filter(|at| *at < pair[1]).max();
+            let since = pair[0].max(renewed.unwrap_or_default()).max(self.history.calm_since);
+            if pair[1] > since + self.history.settings.lock_duration + REDELIVERY {
+                let (before, after) = (pair[0].as_secs_f64(), pair[1].as_secs_f64());
+                let text = format!("{record} came at {before:.3}, and again only at {after:.3}");
+                findings.add(Anomaly::Late, text);
+            }
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Watches who leads the group's partitions, and since when the cluster is calm. Workers are not told the
+//! leader epoch in which they acquire a record, but the checker has to know it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla::metadata::Image;
+use ottla::types::Offset;
+
+use super::history::Reign;
+use crate::workload::TOPIC;
+use crate::world::machine::Machine;
+
+/// The time that brokers get to load their state and find each other, once the cluster is whole.
+const SETTLING: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Default)]
+pub struct Leaders {
+    /// Those that last end at `Duration::MAX`.
+    pub reigns: Vec<Reign>,
+    /// The highest log start that any leader has had, by partition.
+    pub log_starts: BTreeMap<i32, Offset>,
+    /// The sum of all leader epochs in the cluster: it changes with each election.
+    epochs: i64,
+    pub calm_since: Duration,
+}
+
+impl Leaders {
+    /// Notes the reigns that have begun or ended in the last step.
+    pub fn look(&mut self, machines: &[Arc<Machine>], now: Duration) {
+        let mut present = Vec::new();
+        for machine in machines {
+            let Some(server) = machine.server() else { continue };
+            for replica in server.replicas().map(|all| all.online()).unwrap_or_default() {
+                let place = replica.topic_partition();
+                let led = replica.leadership_epoch().filter(|_| place.topic.as_str() == TOPIC);
+                let Some(epoch) = led else { continue };
+                let (node, partition) = (machine.id, place.partition.0);
+                present.push(Reign { node, partition, epoch, from: now, until: Duration::MAX });
+                let start = self.log_starts.entry(partition).or_default();
+                *start = replica.log().log_start_offset().max(*start);
+            }
+        }
+        for reign in self.reigns.iter_mut().filter(|reign| reign.until == Duration::MAX) {
+            match present.iter().position(|it| *it == Reign { from: now, ..*reign }) {
+                Some(at) => _ = present.remove(at),
+                None => reign.until = now,
+            }
+        }
+        self.reigns.extend(present);
+    }
+
+    /// Puts the calm off unless the cluster is whole and no leader has changed. `image` is none while faults
+    /// go on.
+    pub fn look_for_calm(
+        &mut self,
+        machines: &[Arc<Machine>],
+        image: Option<&Image>,
+        now: Duration,
+    ) {
+        let partitions = || image.into_iter().flat_map(|image| image.partitions()).map(|it| it.2);
+        let epochs = partitions().map(|partition| i64::from(partition.leader_epoch.0)).sum();
+        let is_calm = std::mem::replace(&mut self.epochs, epochs) == epochs
+            && image.is_some()
+            && partitions().all(|it| it.leader.is_some() && it.isr.len() == it.replicas.len())
+            && machines.iter().all(|machine| machine.registration().is_some());
+        if !is_calm {
+            self.calm_since = now + SETTLING;
+        }
+    }
+}

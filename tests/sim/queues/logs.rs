@@ -1,0 +1,80 @@
+//! Reads the group's topic and its dead letters from the leaders' logs.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use ottla::log::Log;
+use ottla::record::{Header, Record, batches};
+use ottla::types::Offset;
+
+use super::history::{Contents, DeadLetter, RecordId};
+use super::plan::{DEAD_LETTERS, GROUP};
+use crate::ending;
+use crate::workload::{TOPIC, recorder};
+use crate::world::machine::Machine;
+
+/// Returns the logs of the topic's leaders, by partition.
+pub fn of_leaders(machines: &[Arc<Machine>], topic: &str) -> BTreeMap<i32, Arc<Log>> {
+    let replicas =
+        machines.iter().filter_map(|machine| Some(machine.server()?.replicas()?.online()));
+    let led = replicas.flatten().filter(|replica| replica.leadership_epoch().is_some());
+    let led = led.filter(|replica| replica.topic_partition().topic.as_str() == topic);
+    led.map(|replica| (replica.topic_partition().partition.0, replica.log())).collect()
+}
+
+/// Returns the records from `start` on that a group is to get.
+pub fn contents(log: &Log, start: Offset, read_committed: bool) -> Result<Contents, String> {
+    if read_committed {
+        return Ok(Contents { start, records: ending::read(log, start)?.into_iter().collect() });
+    }
+    let valued = |record: Record| {
+        let value = record.value.as_deref().and_then(recorder::read);
+        Ok((record.offset, value.ok_or("a record that nobody wrote")?))
+    };
+    let records = read(log, start)?.into_iter().map(valued).collect::<Result<_, String>>()?;
+    Ok(Contents { start, records })
+}
+
+pub fn dead_letters(machines: &[Arc<Machine>]) -> Result<Vec<DeadLetter>, String> {
+    let mut letters = Vec::new();
+    for log in of_leaders(machines, DEAD_LETTERS).values() {
+        for record in read(log, Offset::ZERO)? {
+            letters
+                .push(dead_letter(&record).ok_or_else(|| format!("no dead letter: {record:?}"))?);
+        }
+    }
+    Ok(letters)
+}
+
+fn dead_letter(letter: &Record) -> Option<DeadLetter> {
+    let origin: (String, String) = (header(letter, "group")?, header(letter, "topic")?);
+    let (partition, offset) = (header(letter, "partition")?, Offset(header(letter, "offset")?));
+    (origin.0 == GROUP && origin.1 == TOPIC).then_some(DeadLetter {
+        record: RecordId { partition, offset },
+        delivery_count: header(letter, "delivery.count")?,
+        value: letter.value.as_deref().and_then(recorder::read),
+    })
+}
+
+fn header<T: FromStr>(letter: &Record, name: &str) -> Option<T> {
+    let value = Header::last_value(&letter.headers, &format!("__dlq.errors.{name}"))?;
+    std::str::from_utf8(value).ok()?.parse().ok()
+}
+
+/// Returns all records from `start` on, without markers.
+fn read(log: &Log, start: Offset) -> Result<Vec<Record>, String> {
+    let (mut all, mut from) = (Vec::new(), start);
+    while from < log.log_end_offset() {
+        let slice = log.read(from, log.log_end_offset(), 1 << 20, true);
+        let slice = slice.map_err(|error| error.to_string())?;
+        for batch in batches(&slice.records) {
+            let batch = batch.map_err(|error| error.to_string())?;
+            let records = batch.verify_crc().and_then(|()| batch.records());
+            let records = records.map_err(|error| error.to_string())?.into_iter();
+            all.extend(records.filter(|it| it.offset >= start && !batch.header.is_control()));
+        }
+        from = slice.next_offset.max(from.plus(1));
+    }
+    Ok(all)
+}

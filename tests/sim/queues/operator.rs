@@ -1,0 +1,267 @@
+//! The operator: sets the group up, resets its offsets, adds a partition, and in the end watches the offsets.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla::protocol::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
+    AlterShareGroupOffsetsRequestTopic,
+};
+use ottla::protocol::messages::create_partitions::{
+    CreatePartitionsRequest, CreatePartitionsTopic,
+};
+use ottla::protocol::messages::create_topics::{
+    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+};
+use ottla::protocol::messages::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+};
+use ottla::protocol::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use ottla::protocol::messages::read_share_group_state_summary::{
+    ReadShareGroupStateSummaryRequest, ReadStateSummaryPartition, ReadStateSummaryTopic,
+};
+use ottla::types::{ErrorCode, Offset, Random, TopicId};
+
+use super::history::Reset;
+use super::plan::{DEAD_LETTERS, GROUP};
+use super::scene::Scene;
+use super::worker::heartbeats::{find_coordinator, find_coordinator_of};
+use crate::checker::history::{Acks, Outcome};
+use crate::client::Client;
+use crate::workload::consumer::{LATEST, end_of_log};
+use crate::workload::produce::{self, Author, Batch};
+use crate::workload::{Surroundings, TOPIC, admin};
+
+const NAME: &str = "operator";
+
+/// The pause before a request is sent again.
+const AGAIN: Duration = Duration::from_millis(80);
+
+/// Kafka's number for the configuration of a group.
+const A_GROUP: i8 = 32;
+
+/// FindCoordinator's number for share partitions.
+const A_SHARE_PARTITION: i8 = 2;
+
+struct Operator {
+    around: Surroundings,
+    scene: Arc<Scene>,
+    random: Arc<dyn Random>,
+    client: Client,
+    author: Author,
+}
+
+/// Works until the run ends.
+pub async fn run(around: Surroundings, scene: Arc<Scene>) -> turmoil::Result {
+    let (random, client) = (around.random(NAME), around.client(NAME));
+    let author = Author::new(&around, NAME, 300, &random);
+    let mut operator = Operator { around, scene: Arc::clone(&scene), random, client, author };
+    operator.insist("creates the dead-letter topic", async |it| it.create_topic().await).await;
+    let config = scene.plan.group_config();
+    operator.insist("configures the group", async |it| it.configure(&config).await).await;
+    if let Some(at) = scene.plan.reset_at {
+        tokio::time::sleep(at.saturating_sub(operator.around.trace.now())).await;
+        operator.reset().await;
+    }
+    scene.until(|progress| progress.is_ending).await;
+    operator.insist("looks for the state", async |it| it.find_state().await).await;
+    if scene.plan.grows {
+        operator.grow().await;
+    }
+    loop {
+        let offsets =
+            operator.insist("reads the offsets", async |it| it.start_offsets().await).await;
+        scene.progress.lock().start_offsets = offsets;
+        tokio::time::sleep(AGAIN).await;
+    }
+}
+
+/// Fails with the first of the codes that is an error.
+fn all_well(codes: impl IntoIterator<Item = i16>) -> Result<(), String> {
+    let error = codes.into_iter().find(|code| *code != 0);
+    error.map_or(Ok(()), |code| Err(format!("{:?}", ErrorCode::from_code(code))))
+}
+
+impl Operator {
+    /// Tries until it succeeds.
+    async fn insist<T>(
+        &mut self,
+        what: &str,
+        attempt: impl AsyncFn(&mut Operator) -> Result<T, String>,
+    ) -> T {
+        loop {
+            let result = attempt(self).await;
+            let failure = result.as_ref().err().map(|why| format!("{what}: {why}"));
+            failure.iter().for_each(|failure| self.around.trace.note(NAME, failure));
+            self.scene.progress.lock().operator_waits_for = failure.unwrap_or_default();
+            if let Ok(done) = result {
+                return done;
+            }
+            tokio::time::sleep(AGAIN).await;
+        }
+    }
+
+    async fn create_topic(&mut self) -> Result<(), String> {
+        let mut configs = admin::configs(&self.around);
+        let name = "errors.deadletterqueue.group.enable".into();
+        configs.push(CreatableTopicConfig { name, value: Some("true".into()) });
+        let topic = CreatableTopic {
+            name: DEAD_LETTERS.into(),
+            num_partitions: 2,
+            replication_factor: 3,
+            configs,
+            ..Default::default()
+        };
+        let request =
+            CreateTopicsRequest { topics: vec![topic], timeout_ms: 1_000, ..Default::default() };
+        let address = self.client.any();
+        let response = self.client.ask(&address, &request).await.map_err(|it| it.to_string())?;
+        let codes = response.topics.iter().map(|topic| topic.error_code);
+        all_well(codes.filter(|code| *code != ErrorCode::TopicAlreadyExists.code()))
+    }
+
+    async fn configure(&mut self, config: &[(&'static str, String)]) -> Result<(), String> {
+        let set = |(name, value): (&str, String)| AlterableConfig {
+            name: name.into(),
+            config_operation: 0,
+            value: Some(value.into()),
+        };
+        let resource = AlterConfigsResource {
+            resource_type: A_GROUP,
+            resource_name: GROUP.into(),
+            configs: config.iter().cloned().map(set).collect(),
+        };
+        let request =
+            IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
+        let address = self.client.any();
+        let response = self.client.ask(&address, &request).await.map_err(|it| it.to_string())?;
+        all_well(response.responses.iter().map(|resource| resource.error_code))
+    }
+
+    /// Sends the workers away, and sets the offsets of most partitions anywhere in their logs. Nothing fails
+    /// meanwhile: a request that got stuck would reset them again at a time that nobody knows.
+    async fn reset(&mut self) {
+        self.scene.progress.lock().is_resetting = true;
+        self.scene.until(|progress| progress.members == 0).await;
+        let mut offsets = BTreeMap::new();
+        for partition in 0..self.around.plan.partitions {
+            if partition == 0 || self.random.below(4) > 0 {
+                let end = self.insist("looks for an end", async |it| it.end(partition).await).await;
+                let chosen = self.random.below(end.0.unsigned_abs() + 1);
+                offsets.insert(partition, Offset(i64::try_from(chosen).unwrap_or(0)));
+            }
+        }
+        self.insist("resets the offsets", async |it| it.alter(&offsets).await).await;
+        self.around.trace.note(NAME, format_args!("has reset the offsets to {offsets:?}"));
+        self.scene.record(|history, at| history.reset = Some(Reset { at, offsets }));
+        self.scene.progress.lock().is_resetting = false;
+    }
+
+    async fn end(&mut self, partition: i32) -> Result<Offset, String> {
+        self.client.forget(TOPIC);
+        let (_, leader) = self.client.leader(TOPIC, partition).await.ok_or("no leader")?;
+        let end = end_of_log(&mut self.client, &leader, TOPIC, partition, LATEST).await;
+        end.ok_or_else(|| format!("{leader} tells none"))
+    }
+
+    async fn alter(&mut self, offsets: &BTreeMap<i32, Offset>) -> Result<(), String> {
+        let partitions =
+            offsets.iter().map(|(index, offset)| AlterShareGroupOffsetsRequestPartition {
+                partition_index: *index,
+                start_offset: offset.0,
+            });
+        let partitions = partitions.collect();
+        let topic = AlterShareGroupOffsetsRequestTopic { topic_name: TOPIC.into(), partitions };
+        let request = AlterShareGroupOffsetsRequest { group_id: GROUP.into(), topics: vec![topic] };
+        let coordinator = find_coordinator(&mut self.client).await.ok_or("no coordinator")?;
+        let response =
+            self.client.ask(&coordinator, &request).await.map_err(|it| it.to_string())?;
+        let parts = response.responses.iter().flat_map(|topic| &topic.partitions);
+        all_well([response.error_code].into_iter().chain(parts.map(|part| part.error_code)))
+    }
+
+    /// Adds a partition, and writes to it before any worker comes. The group has to get these records, even if
+    /// it is to begin at the end of topics that are new to it.
+    async fn grow(&mut self) {
+        let added = self.around.plan.partitions;
+        self.insist("waits for the start offsets", async |it| it.has_begun(added).await).await;
+        let config = [("share.auto.offset.reset", "latest".to_owned())];
+        self.insist("configures the group", async |it| it.configure(&config).await).await;
+        self.insist("adds a partition", async |it| it.add_partition(added).await).await;
+        self.insist("writes to it", async |it| it.write(added).await).await;
+        self.scene.progress.lock().added_partitions = 1;
+    }
+
+    /// Checks that the group has chosen where to begin in all partitions before `end`.
+    async fn has_begun(&mut self, end: i32) -> Result<(), String> {
+        let offsets = self.start_offsets().await?;
+        let lacking = (0..end).find(|it| offsets.get(it).is_none_or(|start| *start < Offset::ZERO));
+        lacking.map_or(Ok(()), |partition| Err(format!("partition {partition} has none")))
+    }
+
+    async fn add_partition(&mut self, partition: i32) -> Result<(), String> {
+        let topic =
+            CreatePartitionsTopic { name: TOPIC.into(), count: partition + 1, assignments: None };
+        let request = CreatePartitionsRequest {
+            topics: vec![topic],
+            timeout_ms: 1_000,
+            validate_only: false,
+        };
+        let address = self.client.any();
+        let response = self.client.ask(&address, &request).await.map_err(|it| it.to_string())?;
+        // That is the error if an earlier attempt has succeeded.
+        let codes = response.results.iter().map(|topic| topic.error_code);
+        all_well(codes.filter(|code| *code != ErrorCode::InvalidPartitions.code()))
+    }
+
+    async fn write(&mut self, partition: i32) -> Result<(), String> {
+        self.client.forget(TOPIC);
+        let (topic_id, leader) = self.client.leader(TOPIC, partition).await.ok_or("no leader")?;
+        let (values, sends) = self.author.write(&self.around, topic_id, partition, Acks::All, None);
+        let batches = [Batch { partition, values, sequence: None }];
+        let request = produce::request(topic_id, Acks::All, &batches, self.around.timestamp());
+        let request = request.map_err(|it| it.to_string())?;
+        let response = self.client.ask(&leader, &request).await.map_err(|it| it.to_string())?;
+        let first = produce::answer(&response, partition).map_err(|code| format!("{code:?}"))?;
+        for (send, nth) in sends.into_iter().zip(0..) {
+            self.around.recorder.sent(send, Outcome::Acknowledged(Some(first.plus(nth))));
+        }
+        Ok(())
+    }
+
+    /// Finds a share partition's state by its key, as Kafka's brokers do.
+    async fn find_state(&mut self) -> Result<(), String> {
+        let (topic_id, _) = self.client.leader(TOPIC, 0).await.ok_or("no leader")?;
+        let key = format!("{GROUP}:{}:0", TopicId(topic_id));
+        let coordinator = find_coordinator_of(&mut self.client, A_SHARE_PARTITION, &key).await;
+        let coordinator = coordinator.ok_or(format!("no coordinator for {key}"))?;
+        let partitions = vec![ReadStateSummaryPartition { partition: 0, leader_epoch: -1 }];
+        let topics = vec![ReadStateSummaryTopic { topic_id, partitions }];
+        let request = ReadShareGroupStateSummaryRequest { group_id: GROUP.into(), topics };
+        let response =
+            self.client.ask(&coordinator, &request).await.map_err(|it| it.to_string())?;
+        let found = response.results.iter().flat_map(|topic| &topic.partitions).next();
+        let found = found.ok_or("no partition")?;
+        all_well([found.error_code])?;
+        if found.start_offset < 0 {
+            Err(format!("{coordinator} has none for {key}"))
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn start_offsets(&mut self) -> Result<BTreeMap<i32, Offset>, String> {
+        let group = DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None };
+        let request = DescribeShareGroupOffsetsRequest { groups: vec![group] };
+        let coordinator = find_coordinator(&mut self.client).await.ok_or("no coordinator")?;
+        let response =
+            self.client.ask(&coordinator, &request).await.map_err(|it| it.to_string())?;
+        let group = response.groups.first().ok_or("no group")?;
+        let parts = || group.topics.iter().flat_map(|topic| &topic.partitions);
+        all_well([group.error_code].into_iter().chain(parts().map(|part| part.error_code)))?;
+        Ok(parts().map(|part| (part.partition_index, Offset(part.start_offset))).collect())
+    }
+}
