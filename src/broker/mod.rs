@@ -17,6 +17,7 @@
 //! - [`schemas`]: the schema registry's state, and its changes
 //! - `auto_create`, `reported_deletions`: topics that are created on first use; `producer_ids`:
 //!   ids for idempotent producers
+//! - `shares`: the part of brokers in share groups: sessions, records in flight, dead letters
 //! - `transactions`: the part of brokers in transactions beside their coordinator's; `connections`: to
 //!   other brokers; [`own_client`]: a whole client
 //! - [`unsafe_recovery`]: makes a stopped controller the only survivor of its quorum
@@ -38,6 +39,7 @@ mod reported_deletions;
 pub mod schemas;
 pub mod search;
 pub(crate) mod security;
+mod shares;
 pub mod start;
 pub mod takeover;
 #[cfg(test)]

@@ -115,7 +115,8 @@ mod tests {
     fn coordinator_key_keeps_colons_in_the_group_id() {
         let topic_id = TopicId(uuid::Uuid::from_u128(77));
         for group in ["orders", "a:b", ":", "team:1:"] {
-            let key = SharePartitionKey { group: group.into(), topic_id, partition: PartitionId(3) };
+            let key =
+                SharePartitionKey { group: group.into(), topic_id, partition: PartitionId(3) };
             assert_eq!(SharePartitionKey::parse(&key.to_string()), Some(key));
         }
         for wrong in ["", "orders", "orders:3", "orders:no-id:3", ":AAAAAAAAAAAAAAAAAAAATQ:3"] {

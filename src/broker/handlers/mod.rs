@@ -11,6 +11,8 @@
 //! - [`topics`]: create, delete, describe; [`configuration`]: values that are set at run time
 //! - [`cluster`]: nodes, versions and events; `logs`: data directories, and the logs in them
 //! - `access`: ACLs, passwords, quotas, delegation tokens; `schemas`: the schema registry
+//! - `share_groups`: the members and offsets of share groups; `share_records`: their fetches and
+//!   acknowledgements; `share_state`: their durable state, between brokers
 //! - `mirrors`: mirrors of other clusters
 //!
 //! What the folders share:
@@ -40,6 +42,9 @@ mod parts;
 mod records;
 mod refusals;
 mod schemas;
+mod share_groups;
+mod share_records;
+mod share_state;
 mod takeover_wait;
 pub(crate) mod topics;
 mod transactions;
@@ -73,6 +78,9 @@ impl Parts {
         rows.extend(mirrors::rows(work));
         rows.extend(records::rows(self, work, searches));
         rows.extend(schemas::rows(self, work));
+        rows.extend(share_groups::rows(self, work));
+        rows.extend(share_records::rows(self, work));
+        rows.extend(share_state::rows(self, work));
         rows.extend(topics::rows(self, work, auto_create));
         rows.extend(transactions::rows(self, work));
         self.service(rows)

@@ -13,6 +13,7 @@ use crate::broker::logging::loggers::Loggers;
 use crate::broker::mirror::MirrorDriver;
 use crate::broker::schemas::Schemas;
 use crate::broker::security::{Authority, Delegation, Limits};
+use crate::broker::shares::ShareServices;
 use crate::broker::start::controller_link::ControllerLink;
 use crate::broker::transactions::TransactionServices;
 use crate::controller::{BrokerLifecycle, Controller};
@@ -50,6 +51,7 @@ pub(crate) struct BrokerWork<'a> {
     pub replicas: &'a Arc<Replicas>,
     pub groups: &'a Arc<GroupCoordinator>,
     pub transaction_services: &'a TransactionServices,
+    pub shares: &'a ShareServices,
     pub verifications: &'a Arc<Verifications>,
     pub activity: &'a Arc<Activity>,
     pub schemas: &'a Arc<Schemas>,

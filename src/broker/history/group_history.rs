@@ -154,6 +154,7 @@ impl Writer {
             client_software: Arc::default(),
             lost_brokers_reported: Arc::default(),
             is_follower: Arc::default(),
+            on_close: Arc::default(),
             requests: Arc::default(),
         }
     }

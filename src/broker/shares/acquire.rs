@@ -5,18 +5,16 @@
 //! quicker, this one reads on behind it.
 
 use std::ops::Range;
-use std::time::Duration;
 
+use super::context::ShareContext;
 use super::partition::{Attachment, Closed, SharePartition, State, rules};
-use super::partitions::SharePartitions;
-use super::sessions::ShareSession;
+use super::session::ShareSession;
 use crate::log::AbortedTransaction;
 use crate::metadata::share_settings::ShareSettings;
 use crate::protocol::codec::Records;
 use crate::record::BatchHeader;
 use crate::replication::share::{AcquireLimits, Acquired, LogBatch, ShareWindow};
-use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation};
-use crate::types::{ErrorCode, LeaderEpoch, Offset};
+use crate::types::{ErrorCode, Offset};
 
 /// What is left of a fetch's limits.
 #[derive(Debug, Clone, Copy)]
@@ -25,8 +23,9 @@ pub(super) struct Room {
     pub max_bytes: usize,
     /// About the most that is held in memory. The rest is read when it is sent.
     pub held_bytes: usize,
-    /// True if the first batch is taken even if it is too large.
-    pub at_least_one: bool,
+    /// True while the fetch has nothing. It then takes a batch that is too large, and records that have
+    /// failed often.
+    pub is_empty: bool,
 }
 
 /// The result of one attempt.
@@ -66,7 +65,7 @@ impl State {
     }
 }
 
-impl SharePartitions {
+impl ShareContext {
     /// Tries once to acquire records for a session, from the start of `offsets` on.
     pub(super) async fn try_acquire(
         &self,
@@ -77,6 +76,10 @@ impl SharePartitions {
         settings: &ShareSettings,
     ) -> Result<Attempt, ErrorCode> {
         let (from, limits, rules) = (offsets.start, room.limits, rules(settings));
+        let offers_suspect = |window: &ShareWindow| window.offers_suspect(rules);
+        if !room.is_empty && partition.state().window.as_ref().is_some_and(offers_suspect) {
+            return Ok(Attempt::Nothing);
+        }
         let max_records = limits.max_records.min(rules.max_record_locks);
         let headers =
             self.replicas.batch_headers(&partition.replica, offsets, max_records, room.max_bytes);
@@ -84,7 +87,7 @@ impl SharePartitions {
             Ok(headers) => headers,
             Err(error) => return skip_removed(partition, from, error, settings),
         };
-        let fits = |first: &BatchHeader| room.at_least_one || first.size_bytes() <= room.max_bytes;
+        let fits = |first: &BatchHeader| room.is_empty || first.size_bytes() <= room.max_bytes;
         if !headers.first().is_some_and(fits) {
             return Ok(Attempt::Nothing);
         }
@@ -132,49 +135,14 @@ impl SharePartitions {
         (max_records, min_bytes): (i64, usize),
     ) -> usize {
         let end = offsets.end;
-        match self.replicas.batch_headers(&partition.replica, offsets, max_records, min_bytes).await {
+        match self.replicas.batch_headers(&partition.replica, offsets, max_records, min_bytes).await
+        {
             Ok(headers) if headers.last().is_none_or(|last| last.next_offset() >= end) => {
                 headers.iter().map(BatchHeader::size_bytes).sum()
             }
             // Waiting would bring this fetch no more.
             Ok(_) | Err(_) => min_bytes,
         }
-    }
-
-    /// Reads batches as a consumer does, while the leader epoch lasts. The first is read in any case.
-    pub(super) async fn read(
-        &self,
-        partition: &SharePartition,
-        fetch_offset: Offset,
-        max_bytes: usize,
-        held_bytes: Option<usize>,
-        settings: &ShareSettings,
-    ) -> FetchedPartition {
-        let wanted = FetchPartition {
-            topic_partition: partition.replica.topic_partition().clone(),
-            topic_id: partition.key.topic_id,
-            fetch_offset,
-            log_start_offset: Offset::UNKNOWN,
-            last_fetched_epoch: LeaderEpoch::NONE,
-            current_leader_epoch: partition.leader_epoch,
-            max_bytes,
-        };
-        let spec = FetchSpec {
-            replica: None,
-            max_wait: Duration::ZERO,
-            min_bytes: 0,
-            max_bytes,
-            held_bytes,
-            isolation: match settings.read_committed {
-                true => Isolation::ReadCommitted,
-                false => Isolation::ReadUncommitted,
-            },
-            client_rack: None,
-            every_batch: true,
-            partitions: vec![wanted],
-        };
-        let read = self.replicas.fetch(spec).await.pop();
-        read.unwrap_or_else(|| FetchedPartition::failed(ErrorCode::UnknownServerError, None))
     }
 }
 

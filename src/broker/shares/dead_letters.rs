@@ -11,19 +11,23 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::context::ShareContext;
 use super::partition::SharePartition;
-use super::partitions::SharePartitions;
 use crate::broker::connections::{BrokerConnections, Reason};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{Command, NewTopic, Reply};
 use crate::metadata::share_settings::{DeadLetterSettings, ShareDefaults, ShareSettings};
 use crate::metadata::{ConfigResource, Image};
 use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::record::{Batch, BatchBuilder, Header, MAX_DECOMPRESSED_BYTES, Record, RecordError, Records};
+use crate::record::{
+    Batch, BatchBuilder, Header, MAX_DECOMPRESSED_BYTES, Record, RecordError, Records,
+};
 use crate::replication::share::{DeadRecords, DeathCause};
 use crate::storage::{Offload, offload_bulk};
 use crate::types::share::dead_letter;
-use crate::types::{ErrorCode, NodeId, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
+use crate::types::{
+    ErrorCode, NodeId, Offset, PartitionId, TimestampMs, TopicName, TopicPartition,
+};
 
 /// The most letters in one batch, and about its largest size.
 const MAX_LETTERS: usize = 500;
@@ -78,21 +82,26 @@ impl DeadLetters {
     /// A sentence that says why no letter was written, and the mend.
     pub(super) async fn write_some(
         &self,
-        all: &SharePartitions,
+        context: &ShareContext,
         partition: &SharePartition,
     ) -> Result<bool, Reason> {
         let mut letters = due_letters(partition);
         if letters.is_empty() {
             return Ok(false);
         }
-        let settings = all.settings(&partition.key.group);
+        let settings = context.settings(&partition.key.group);
         // Without a dead-letter topic, the group no longer wants them.
         if let Some(DeadLetterSettings { topic, copies_record }) = &settings.dead_letters {
-            let destination = self.destination(all, partition, topic).await?;
-            if *copies_record {
-                self.add_originals(all, partition, &mut letters, &settings).await?;
+            let destination = self.destination(context, partition, topic).await?;
+            // Otherwise the next leader could deliver a record that has a letter, and a redrive double it.
+            let stored = partition.once_stored(&mut partition.state());
+            if !matches!(stored.await, Ok(Ok(()))) {
+                return Ok(false);
             }
-            self.send(partition, &mut letters, &destination, all.clock.wall()).await?;
+            if *copies_record {
+                self.add_originals(context, partition, &mut letters, &settings).await?;
+            }
+            self.send(partition, &mut letters, &destination, context.clock.wall()).await?;
             self.written.fetch_add(letters.len() as u64, Ordering::Relaxed);
         }
         partition.change(&mut partition.state(), &settings, |window| {
@@ -104,15 +113,15 @@ impl DeadLetters {
     /// The partition for the letters, and its leader.
     async fn destination(
         &self,
-        all: &SharePartitions,
+        context: &ShareContext,
         partition: &SharePartition,
         topic: &TopicName,
     ) -> Result<(TopicPartition, NodeId), Reason> {
         let source = partition.replica.topic_partition();
-        if !check_topic(&all.replicas.image(), &all.defaults, topic, &source.topic)? {
+        if !check_topic(&context.replicas.image(), &context.defaults, topic, &source.topic)? {
             self.create(topic).await?;
         }
-        let image = all.replicas.image();
+        let image = context.replicas.image();
         let count = image.topic(topic).map_or(0, |found| found.partitions.len());
         let index = source.partition.0.checked_rem(i32::try_from(count).unwrap_or(i32::MAX));
         let partition = PartitionId(index.unwrap_or(0));
@@ -152,7 +161,7 @@ impl DeadLetters {
     /// Reads the batch of the first letter. Keeps the letters whose originals it has, or which have none.
     async fn add_originals(
         &self,
-        all: &SharePartitions,
+        context: &ShareContext,
         partition: &SharePartition,
         letters: &mut Vec<Letter>,
         settings: &ShareSettings,
@@ -163,7 +172,7 @@ impl DeadLetters {
         };
         let _turn = self.unpacking.lock().await;
         let settings = ShareSettings { read_committed: false, ..settings.clone() };
-        let mut read = all.read(partition, first, 1, None, &settings).await;
+        let mut read = context.read(partition, first, 1, None, &settings).await;
         let log_start = partition.replica.log().log_start_offset();
         if first < log_start {
             letters.retain(|letter| letter.offset < log_start);
@@ -194,7 +203,8 @@ impl DeadLetters {
         let failed = |reason: &str| format!("{destination} takes no dead letters: {reason}");
         loop {
             let (group, source) = (&partition.key.group, partition.replica.topic_partition());
-            let batch = encode(letters, group, source, now).map_err(|it| failed(&it.to_string()))?;
+            let batch =
+                encode(letters, group, source, now).map_err(|it| failed(&it.to_string()))?;
             let (code, message) =
                 self.produce(destination, *leader, batch).await.map_err(|it| failed(&it))?;
             let is_too_large =
@@ -259,9 +269,11 @@ fn check_topic(
     let agrees = config.and_then(|config| config.get(TAKES_LETTERS));
     let agrees = agrees.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
     let fault = match image.topic(topic) {
-        _ if topic == source => "is the topic that the records come from, so its letters would go round for \
+        _ if topic == source => {
+            "is the topic that the records come from, so its letters would go round for \
                                  ever. Set another errors.deadletterqueue.topic.name for the group"
-            .to_owned(),
+                .to_owned()
+        }
         _ if !topic.starts_with(&prefix) => format!(
             "does not begin with '{prefix}'. Set another errors.deadletterqueue.topic.name for the group, \
              or another errors.deadletterqueue.topic.name.prefix for the brokers"

@@ -35,7 +35,7 @@ impl SharePartitions {
         stored_start: Option<Offset>,
         settings: &ShareSettings,
     ) -> Result<DescribedSharePartition, ErrorCode> {
-        let replica = self.replicas.partition(name)?;
+        let replica = self.context.replicas.partition(name)?;
         replica.leading_epoch()?;
         let (high_watermark, stable) =
             (replica.log().high_watermark(), replica.log().last_stable_offset());
@@ -44,7 +44,9 @@ impl SharePartitions {
         let (group, topic_id) = (Arc::clone(group), replica.topic_id());
         let loaded = self.find(&SharePartitionKey { group, topic_id, partition: name.partition });
         let mut described = match loaded {
-            Some(partition) => self.describe_state(&partition.state(), stored_start, ends, settings),
+            Some(partition) => {
+                self.describe_state(&partition.state(), stored_start, ends, settings)
+            }
             None => self.describe_state(&State::default(), stored_start, ends, settings),
         };
         let start = Offset(described.start_offset);
@@ -71,7 +73,7 @@ impl SharePartitions {
             ..Default::default()
         };
         let Some(window) = &state.window else { return described };
-        let (counts, now) = (window.counts(), self.clock.monotonic());
+        let (counts, now) = (window.counts(), self.context.clock.monotonic());
         described.waiting = window.waiting(ends.high_watermark);
         (described.in_flight, described.retrying) = (counts.in_flight, counts.retrying);
         described.dead = i64::try_from(window.totals().dead).unwrap_or(i64::MAX);
@@ -90,13 +92,20 @@ impl SharePartitions {
     }
 
     /// The timestamp of the first batch with records from `start` on, among the next few.
-    async fn timestamp_at(&self, replica: &Arc<Partition>, start: Offset, end: Offset) -> Option<i64> {
+    async fn timestamp_at(
+        &self,
+        replica: &Arc<Partition>,
+        start: Offset,
+        end: Offset,
+    ) -> Option<i64> {
         let offsets = start.max(replica.log().log_start_offset())..end;
         if offsets.is_empty() {
             return None;
         }
-        let headers = self.replicas.batch_headers(replica, offsets, 8, usize::MAX).await.ok()?;
-        let first = headers.iter().find(|header| header.record_count > 0 && !header.is_control())?;
+        let headers =
+            self.context.replicas.batch_headers(replica, offsets, 8, usize::MAX).await.ok()?;
+        let first =
+            headers.iter().find(|header| header.record_count > 0 && !header.is_control())?;
         Some(first.max_timestamp.0)
     }
 }

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::acquire::{Attempt, Room};
-use super::partition::{Attachment, Closed, WaitingFetch};
+use super::partition::{Attachment, Closed, WaitingFetch, rules};
 use super::partitions::{SharePartitions, key_of};
-use super::sessions::ShareSession;
+use super::session::ShareSession;
 use crate::metadata::share_settings::ShareSettings;
 use crate::protocol::codec::Records;
 use crate::replication::share::{AcquireLimits, Acquired, ShareError};
@@ -19,6 +20,9 @@ use crate::types::{ErrorCode, Monotonic, TopicIdPartition, TopicPartition};
 const HELD_BYTES: usize = 64 << 10;
 /// After so many reads in vain in one partition, a fetch looks at its other partitions and at the time.
 const READS_IN_A_ROW: usize = 16;
+/// A session that has not fetched for so long has the durable state read again. Its member may have been
+/// out of the group, and the offsets reset.
+const LONG_PAUSE: Duration = Duration::from_secs(10);
 
 /// What a fetch asks for.
 #[derive(Debug, Clone, Copy)]
@@ -61,21 +65,28 @@ impl ShareFetch {
         session: Arc<ShareSession>,
         settings: ShareSettings,
         limits: ShareFetchLimits,
-        may_read: impl Fn(TopicIdPartition) -> bool,
+        check_access: impl Fn(TopicIdPartition) -> Result<(), ErrorCode>,
     ) -> ShareFetch {
         let wake = Arc::<Notify>::default();
         let mut state = session.state.lock();
         state.wake = Some(Arc::clone(&wake));
+        state.fetches += 1;
+        let paused =
+            state.last_fetch_ended.take().map(|at| all.context.clock.monotonic().since(at));
+        let renewed = |old: &Arc<Attachment>| match paused.is_some_and(|it| it > LONG_PAUSE) {
+            true => Attachment::new(&old.partition).map(Arc::new),
+            false => Some(Arc::clone(old)),
+        };
         let partitions = state.partitions.iter().map(|(id, known)| FetchedPartition {
             id: *id,
-            attachment: known.attachment.clone(),
+            attachment: known.attachment.as_ref().and_then(renewed),
             reported: known.reported,
-            delivery: (!may_read(*id)).then(|| Err(ErrorCode::TopicAuthorizationFailed.into())),
+            delivery: check_access(*id).err().map(|code| Err(code.into())),
         });
         let (mut partitions, request): (Vec<_>, u64) = (partitions.collect(), state.requests);
-        drop(state);
         // Each partition gets to be the first, which may use up all of a fetch's records.
-        let turn = request.checked_rem(partitions.len() as u64).unwrap_or(0);
+        let turn = state.fetches.checked_rem(partitions.len() as u64).unwrap_or(0);
+        drop(state);
         partitions.rotate_left(usize::try_from(turn).unwrap_or(0));
         ShareFetch { all, session, settings, limits, request, partitions, wake, number: None }
     }
@@ -84,7 +95,7 @@ impl ShareFetch {
     pub async fn run(mut self) -> BTreeMap<TopicIdPartition, Delivery> {
         self.await_takeovers().await;
         while !self.session.has_ended() {
-            let left = self.limits.deadline.since(self.all.clock.monotonic());
+            let left = self.limits.deadline.since(self.all.context.clock.monotonic());
             let is_last = left.is_zero() || self.session.state.lock().requests != self.request;
             self.attach();
             let has_more = (is_last || self.has_min_bytes().await) && self.acquire().await;
@@ -99,6 +110,9 @@ impl ShareFetch {
                 tokio::task::yield_now().await;
             } else {
                 timeout(left, self.wake.notified()).await.unwrap_or_default();
+                // The response tells the lock's duration that the request has found.
+                let (lock_duration, group) = (self.settings.lock_duration, &self.session.group);
+                self.settings = ShareSettings { lock_duration, ..self.all.settings(group) };
             }
         }
         self.finish()
@@ -107,15 +121,15 @@ impl ShareFetch {
     /// A client may hear of a new leader before that has taken over.
     async fn await_takeovers(&self) {
         let names = || {
-            let image = self.all.replicas.image();
+            let image = self.all.context.replicas.image();
             let names = self.partitions.iter().filter_map(|it| {
                 let topic = image.topic_name(it.id.topic_id)?.clone();
                 Some(TopicPartition { topic, partition: it.id.partition })
             });
             names.collect()
         };
-        let left = self.limits.deadline.since(self.all.clock.monotonic());
-        self.all.replicas.until_leading(names, left).await;
+        let left = self.limits.deadline.since(self.all.context.clock.monotonic());
+        self.all.context.replicas.until_leading(names, left).await;
     }
 
     /// Finds the share partitions that the session does not have yet, or whose time is over: a session
@@ -126,7 +140,8 @@ impl ShareFetch {
             if partition.delivery.is_some() {
                 continue;
             }
-            let closed = partition.attachment.as_ref().map(|it| it.partition.state().closed.clone());
+            let closed =
+                partition.attachment.as_ref().map(|it| it.partition.state().closed.clone());
             let attached = match closed {
                 Some(None) => continue,
                 Some(Some(Closed::Failed(error))) => Err(error),
@@ -166,7 +181,7 @@ impl ShareFetch {
             };
             ready_bytes += match attachment.readable(&self.settings) {
                 Ok(Some(offsets)) => {
-                    self.all.readable_bytes(&attachment.partition, offsets, enough).await
+                    self.all.context.readable_bytes(&attachment.partition, offsets, enough).await
                 }
                 Ok(None) => 0,
                 Err(_) => min_bytes,
@@ -181,7 +196,7 @@ impl ShareFetch {
     /// Acquires what there is. Returns true if it is worth looking again at once.
     async fn acquire(&mut self) -> bool {
         let ShareFetchLimits { acquire: limits, max_bytes, .. } = self.limits;
-        let mut room = Room { limits, max_bytes, held_bytes: HELD_BYTES, at_least_one: true };
+        let mut room = Room { limits, max_bytes, held_bytes: HELD_BYTES, is_empty: true };
         let mut has_more = false;
         for index in 0..self.partitions.len() {
             let partition = &self.partitions[index];
@@ -199,7 +214,10 @@ impl ShareFetch {
                     room.limits.max_records -= sizes.sum::<i64>();
                     room.max_bytes = room.max_bytes.saturating_sub(records.len());
                     room.held_bytes = room.held_bytes.saturating_sub(records.held.len());
-                    room.at_least_one = false;
+                    room.is_empty = false;
+                    if acquired.iter().any(|it| it.are_suspects(rules(&self.settings))) {
+                        room.limits.max_records = 0;
+                    }
                     self.partitions[index].delivery = Some(Ok((records, acquired)));
                 }
                 Err(error) => self.partitions[index].delivery = Some(Err(error.into())),
@@ -217,7 +235,11 @@ impl ShareFetch {
                 // The next round finds out what takes its place.
                 Err(_) => break,
             };
-            match all.try_acquire(&attachment.partition, session, offsets, room, settings).await? {
+            match all
+                .context
+                .try_acquire(&attachment.partition, session, offsets, room, settings)
+                .await?
+            {
                 Attempt::Passed => {}
                 attempt => return Ok(attempt),
             }
@@ -232,12 +254,14 @@ impl ShareFetch {
             Some(Err(error)) => partition.reported != Some(error.code),
             None => false,
         };
-        self.partitions.iter().any(is_news) || self.partitions.iter().all(|it| it.delivery.is_some())
+        self.partitions.iter().any(is_news)
+            || self.partitions.iter().all(|it| it.delivery.is_some())
     }
 
     fn finish(mut self) -> BTreeMap<TopicIdPartition, Delivery> {
         self.leave();
         let mut state = self.session.state.lock();
+        state.last_fetch_ended = Some(self.all.context.clock.monotonic());
         let mut deliveries = BTreeMap::new();
         for FetchedPartition { id, attachment, reported, delivery } in self.partitions.drain(..) {
             let error = delivery.as_ref().and_then(|it| it.as_ref().err()).map(|it| it.code);

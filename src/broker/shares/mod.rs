@@ -1,27 +1,30 @@
 //! The part of brokers in share groups, beside their coordinators'. The leader of a partition hands out
 //! its records, and has their state stored by the share coordinator. Read `partition` first.
 //!
-//! - `sessions`: the share sessions of members; `fetch`: one fetch, with its long poll
+//! - `session`: the share session of a member; `sessions`: opens and closes them
+//! - `fetch`: one fetch, with its long poll
 //! - `partitions`: [`SharePartitions`], all share partitions that are loaded; `partition`: one of them, with
 //!   its window and the requests that wait for it
 //! - `task`: loads a share partition, stores its changes, and expires its locks
 //! - `acquire`: reads records and acquires them
 //! - `dead_letters`: writes the letters of records that are not delivered again
 //! - `describe`: says what a share partition does, and why it stands still
-//! - `state_client`: reaches the share coordinators
+//! - `context`: what all share partitions use; `state_client`: reaches the share coordinators
 //! - `initializer`: has the state of a group's new partitions made
 //!
 //! Lock order: all sessions, one session, all share partitions, one share partition. No lock is held across
 //! an await.
 
 mod acquire;
+pub(crate) mod context;
 pub(crate) mod dead_letters;
 mod describe;
 pub(crate) mod fetch;
 pub(crate) mod initializer;
 mod partition;
 pub(crate) mod partitions;
-pub(crate) mod sessions;
+pub(crate) mod session;
+mod sessions;
 pub(crate) mod state_client;
 mod task;
 

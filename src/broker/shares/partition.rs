@@ -62,7 +62,7 @@ pub(super) struct State {
     /// The number of sessions that have it.
     pub sessions: usize,
     /// Each session that comes has the durable state read once more: the group may have been empty, and its
-    /// offsets reset (KAFKA-20742). These count the reads that were asked for, and those that were made.
+    /// offsets reset. These count the reads that were asked for, and those that were made.
     pub reads_wanted: u64,
     pub reads_done: u64,
     /// The requests that wait for the next write.
@@ -155,13 +155,18 @@ impl SharePartition {
         };
         self.change(&mut state, settings, acknowledge).unwrap_or_else(|| Err(nothing_held()))?;
         // Even if nothing has changed: the records may be complete by a write that is still under way.
+        Ok(self.once_stored(&mut state))
+    }
+
+    /// Tells when the window as it is now is durable.
+    pub(super) fn once_stored(&self, state: &mut State) -> Stored {
         let (confirm, stored) = oneshot::channel();
         if state.unconfirmed.len() >= PRUNE_FROM && state.coordinator_error.is_some() {
             state.unconfirmed.retain(|waiting| !waiting.is_closed());
         }
         state.unconfirmed.push(confirm);
         self.wake_storing.notify_one();
-        Ok(stored)
+        stored
     }
 
     /// Lets `change` alter the window, and wakes whoever has work then. Returns none if there is no window.

@@ -6,20 +6,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
+use super::context::ShareContext;
 use super::dead_letters::DeadLetters;
 use super::partition::{Attachment, Closed, SharePartition, Stored, nothing_held, rules};
-use super::sessions::ShareSessions;
-use super::state_client::ShareStateClient;
-use super::task;
-use crate::metadata::share_settings::{ShareDefaults, ShareSettings};
+use super::session::ShareSession;
+use super::task::Task;
+use crate::metadata::share_settings::ShareSettings;
+use crate::replication::Partition;
 use crate::replication::share::{Acknowledgement, ShareError, ShareTotals, WindowCounts};
-use crate::replication::{Partition, Replicas};
 use crate::types::share::SharePartitionKey;
 use crate::types::{
-    Clock, ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicIdPartition, TopicPartition,
+    ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicIdPartition, TopicPartition,
 };
+
+/// The most share partitions that wait for their state at a time. Any client can name groups that do not
+/// exist. One with a long id counts as several.
+const MAX_LOADING: usize = 20_000;
 
 /// The share partitions of a broker at one moment, and its totals, for metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -55,15 +60,16 @@ impl Loaded {
     }
 }
 
+/// By group and member.
+pub(super) type SessionKey = (Arc<str>, Arc<str>);
+
 /// The share partitions of this broker, and the sessions that fetch from them.
 pub(crate) struct SharePartitions {
-    pub(super) replicas: Arc<Replicas>,
-    pub(super) state: Arc<ShareStateClient>,
-    pub(super) dead_letters: DeadLetters,
-    pub(super) clock: Arc<dyn Clock>,
-    pub(super) defaults: ShareDefaults,
-    pub(super) sessions: ShareSessions,
+    pub(super) context: Arc<ShareContext>,
+    dead_letters: Arc<DeadLetters>,
+    pub(super) sessions: Mutex<BTreeMap<SessionKey, Arc<ShareSession>>>,
     loaded: Mutex<Loaded>,
+    loading: Arc<Semaphore>,
     fetches: AtomicU64,
 }
 
@@ -74,21 +80,13 @@ impl std::fmt::Debug for SharePartitions {
 }
 
 impl SharePartitions {
-    pub fn new(
-        replicas: Arc<Replicas>,
-        state: Arc<ShareStateClient>,
-        dead_letters: DeadLetters,
-        clock: Arc<dyn Clock>,
-        defaults: ShareDefaults,
-    ) -> Arc<Self> {
+    pub fn new(context: ShareContext, dead_letters: DeadLetters) -> Arc<Self> {
         Arc::new(Self {
-            replicas,
-            state,
-            dead_letters,
-            clock,
-            defaults,
-            sessions: ShareSessions::default(),
+            context: Arc::new(context),
+            dead_letters: Arc::new(dead_letters),
+            sessions: Mutex::default(),
             loaded: Mutex::default(),
+            loading: Arc::new(Semaphore::new(MAX_LOADING)),
             fetches: AtomicU64::new(0),
         })
     }
@@ -105,7 +103,7 @@ impl SharePartitions {
 
     /// The settings of a group now.
     pub fn settings(&self, group: &str) -> ShareSettings {
-        self.defaults.for_group(&self.replicas.image(), group)
+        self.context.settings(group)
     }
 
     /// Applies a member's acknowledgements for one partition: all of them, or none.
@@ -121,12 +119,12 @@ impl SharePartitions {
     ) -> Result<Stored, ShareError> {
         let (_, leader_epoch) = self.led_replica(key)?;
         let partition = self.find(key).filter(|it| it.leader_epoch == leader_epoch);
-        let now = self.clock.monotonic();
+        let now = self.context.clock.monotonic();
         partition.ok_or_else(nothing_held)?.acknowledge(member, acknowledgements, settings, now)
     }
 
     pub fn overview(&self) -> SharesOverview {
-        let sessions = self.sessions.count();
+        let sessions = self.sessions.lock().len();
         let loaded = self.loaded.lock();
         let (mut totals, mut partitions) = (loaded.totals, Vec::new());
         for (key, partition) in &loaded.partitions {
@@ -157,7 +155,10 @@ impl SharePartitions {
     }
 
     /// Begins a session's use of a share partition, and loads it if need be.
-    pub(super) fn attach(self: &Arc<Self>, key: SharePartitionKey) -> Result<Attachment, ShareError> {
+    pub(super) fn attach(
+        self: &Arc<Self>,
+        key: SharePartitionKey,
+    ) -> Result<Attachment, ShareError> {
         let (replica, leader_epoch) = self.led_replica(&key)?;
         let mut loaded = self.loaded.lock();
         let found = loaded.partitions.get(&key);
@@ -168,6 +169,11 @@ impl SharePartitions {
         if let Some(attachment) = present.and_then(Attachment::new) {
             return Ok(attachment);
         }
+        let weight = u32::try_from(1 + key.group.len() / 1024).unwrap_or(u32::MAX);
+        let Ok(loading) = Arc::clone(&self.loading).try_acquire_many_owned(weight) else {
+            let message = "Too many share partitions are loading. Try again.";
+            return Err(ShareError::new(ErrorCode::ReplicaNotAvailable, message));
+        };
         loaded.remove(&key);
         let partition = Arc::new(SharePartition::new(key.clone(), replica, leader_epoch));
         let attachment = Attachment::new(&partition).ok_or(ErrorCode::UnknownServerError)?;
@@ -177,16 +183,17 @@ impl SharePartitions {
                 tracing::error!(%error, "the task of a share partition has failed");
             }
         }
-        loaded.tasks.spawn(task::run(Arc::clone(self), partition));
+        let task = Task {
+            context: Arc::clone(&self.context),
+            dead_letters: Arc::clone(&self.dead_letters),
+            partition: Arc::clone(&partition),
+        };
+        let all = Arc::clone(self);
+        loaded.tasks.spawn(async move {
+            let _unloading = Unloading { all, partition };
+            task.run(loading).await;
+        });
         Ok(attachment)
-    }
-
-    /// Forgets a share partition whose task has ended, unless another has taken its place.
-    pub(super) fn unload(&self, partition: &Arc<SharePartition>) {
-        let mut loaded = self.loaded.lock();
-        if loaded.partitions.get(&partition.key).is_some_and(|it| Arc::ptr_eq(it, partition)) {
-            loaded.remove(&partition.key);
-        }
     }
 
     /// Releases all records that a member holds, also in partitions that its session had forgotten.
@@ -215,16 +222,32 @@ impl SharePartitions {
         &self,
         key: &SharePartitionKey,
     ) -> Result<(Arc<Partition>, LeaderEpoch), ErrorCode> {
-        let image = self.replicas.image();
+        let image = self.context.replicas.image();
         let topic = image.topic_by_id(key.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
         topic.partition(key.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let name = TopicPartition { topic: topic.name.clone(), partition: key.partition };
-        let replica = self.replicas.partition(&name)?;
+        let replica = self.context.replicas.partition(&name)?;
         if replica.topic_id() != key.topic_id {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let leader_epoch = replica.leading_epoch()?;
         Ok((replica, leader_epoch))
+    }
+}
+
+/// Forgets a share partition however its task ends, unless another has taken its place.
+struct Unloading {
+    all: Arc<SharePartitions>,
+    partition: Arc<SharePartition>,
+}
+
+impl Drop for Unloading {
+    fn drop(&mut self) {
+        let Unloading { all, partition } = self;
+        let mut loaded = all.loaded.lock();
+        if loaded.partitions.get(&partition.key).is_some_and(|it| Arc::ptr_eq(it, partition)) {
+            loaded.remove(&partition.key);
+        }
     }
 }
 

@@ -7,10 +7,12 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::sleep;
 
+use super::context::ShareContext;
+use super::dead_letters::DeadLetters;
 use super::partition::{Closed, LetterTrouble, SharePartition, State, rules};
-use super::partitions::SharePartitions;
 use crate::metadata::share_settings::OffsetReset;
 use crate::replication::share::{ShareError, ShareWindow};
 use crate::replication::{Isolation, ListOffset, ListOffsetCaller};
@@ -26,17 +28,11 @@ const LETTER_PATIENCE: Duration = Duration::from_secs(300);
 /// The longest time until waiting fetches notice that the group's settings let them have more.
 const LOOK_AGAIN: Duration = Duration::from_secs(5);
 
-/// Unloads the share partition however the task ends.
-struct Task {
-    all: Arc<SharePartitions>,
-    partition: Arc<SharePartition>,
-}
-
-impl Drop for Task {
-    fn drop(&mut self) {
-        self.partition.close(Closed::Outdated);
-        self.all.unload(&self.partition);
-    }
+/// The task of one share partition.
+pub(super) struct Task {
+    pub context: Arc<ShareContext>,
+    pub dead_letters: Arc<DeadLetters>,
+    pub partition: Arc<SharePartition>,
 }
 
 /// What the coordinator has, as far as this task knows.
@@ -52,22 +48,23 @@ impl Durable {
     }
 }
 
-pub(super) async fn run(all: Arc<SharePartitions>, partition: Arc<SharePartition>) {
-    let task = Task { all, partition };
-    let closed = tokio::select! {
-        biased;
-        Err(closed) = task.store_changes() => closed,
-        closed = task.follow_log() => closed,
-        never = task.expire_locks() => match never {},
-        never = task.write_dead_letters() => match never {},
-    };
-    task.partition.close(closed);
-}
-
 impl Task {
-    async fn store_changes(&self) -> Result<Infallible, Closed> {
-        let Task { all, partition } = self;
+    /// Runs until the share partition is closed. It holds `loading` until it has its window.
+    pub async fn run(self, loading: OwnedSemaphorePermit) {
+        let closed = tokio::select! {
+            biased;
+            Err(closed) = self.store_changes(loading) => closed,
+            closed = self.follow_log() => closed,
+            never = self.expire_locks() => match never {},
+            never = self.write_dead_letters() => match never {},
+        };
+        self.partition.close(closed);
+    }
+
+    async fn store_changes(&self, loading: OwnedSemaphorePermit) -> Result<Infallible, Closed> {
+        let Task { context, partition, .. } = self;
         let mut durable = self.load().await?;
+        drop(loading);
         loop {
             let (write, unconfirmed, read) = {
                 let mut state = partition.state();
@@ -79,14 +76,14 @@ impl Task {
                     return Err(closed.clone());
                 }
                 let window = state.window.as_mut();
-                let write =
-                    window.and_then(|it| it.take_write(durable.state_epoch, partition.leader_epoch));
+                let write = window
+                    .and_then(|it| it.take_write(durable.state_epoch, partition.leader_epoch));
                 let read = (state.reads_done < state.reads_wanted).then_some(state.reads_wanted);
                 (write, std::mem::take(&mut state.unconfirmed), read)
             };
             let had_work = write.is_some() || !unconfirmed.is_empty() || read.is_some();
             if let Some(write) = write {
-                self.until_answered(|| all.state.write(&partition.key, &write)).await?;
+                self.until_answered(|| context.state.write(&partition.key, &write)).await?;
                 durable.start_offset = Some(write.start_offset);
             }
             // The requests may have given up.
@@ -104,20 +101,20 @@ impl Task {
     }
 
     async fn load(&self) -> Result<Durable, Closed> {
-        let Task { all, partition } = self;
+        let Task { context, partition, .. } = self;
         let read = partition.state().reads_wanted;
         let stored = self.read().await?;
         let mut durable = Durable::of(&stored);
         let window = match stored.start_offset {
             Some(start) => {
-                let settings = all.settings(&partition.key.group);
+                let settings = context.settings(&partition.key.group);
                 ShareWindow::restored(start, &stored.batches, rules(&settings))
             }
             None => {
                 // Stored before anything is delivered: the next leader's `latest` would skip records.
                 let mut window = ShareWindow::beginning_at(self.first_offset().await?);
                 if let Some(write) = window.take_write(stored.state_epoch, partition.leader_epoch) {
-                    self.until_answered(|| all.state.write(&partition.key, &write)).await?;
+                    self.until_answered(|| context.state.write(&partition.key, &write)).await?;
                     durable.start_offset = Some(write.start_offset);
                 }
                 window
@@ -131,8 +128,8 @@ impl Task {
 
     /// Reading also fences the leaders before this one.
     async fn read(&self) -> Result<StoredShareState, Closed> {
-        let Task { all, partition } = self;
-        self.until_answered(|| all.state.read(&partition.key, partition.leader_epoch)).await
+        let Task { context, partition, .. } = self;
+        self.until_answered(|| context.state.read(&partition.key, partition.leader_epoch)).await
     }
 
     fn note_read(&self, read: u64) {
@@ -143,14 +140,14 @@ impl Task {
 
     /// Finds where a group begins, by `share.auto.offset.reset`.
     async fn first_offset(&self) -> Result<Offset, Closed> {
-        let Task { all, partition } = self;
-        let settings = all.settings(&partition.key.group);
+        let Task { context, partition, .. } = self;
+        let settings = context.settings(&partition.key.group);
         let mut timestamp = match settings.offset_reset {
             OffsetReset::Earliest => ListOffset::EARLIEST,
             OffsetReset::Latest => ListOffset::LATEST,
             OffsetReset::ByDuration(back) => {
                 let back = i64::try_from(back.as_millis()).unwrap_or(i64::MAX);
-                TimestampMs(all.clock.wall().0.saturating_sub(back).max(0))
+                TimestampMs(context.clock.wall().0.saturating_sub(back).max(0))
             }
         };
         // The middle of an open transaction is no place to begin for a group that reads what is committed.
@@ -162,7 +159,7 @@ impl Task {
             let caller = ListOffsetCaller::Consumer(isolation);
             let wanted =
                 ListOffset { timestamp, current_leader_epoch: partition.leader_epoch, caller };
-            match all.replicas.list_offset(partition.replica.topic_partition(), wanted).await {
+            match context.replicas.list_offset(partition.replica.topic_partition(), wanted).await {
                 Ok(listed) if listed.offset == Offset::UNKNOWN => timestamp = ListOffset::LATEST,
                 Ok(listed) => return Ok(listed.offset),
                 Err(ErrorCode::OffsetNotAvailable) => sleep(PAUSE).await,
@@ -210,7 +207,7 @@ impl Task {
         }
         let Some(window) = &state.window else { return true };
         let is_hopeless =
-            |it: &LetterTrouble| self.all.clock.monotonic().since(it.since) > LETTER_PATIENCE;
+            |it: &LetterTrouble| self.context.clock.monotonic().since(it.since) > LETTER_PATIENCE;
         let has_letters = window.dead_records().next().is_some()
             && !state.letter_trouble.as_ref().is_some_and(is_hopeless);
         !window.has_unwritten() && !window.has_locks() && !has_letters
@@ -228,13 +225,13 @@ impl Task {
     }
 
     async fn expire_locks(&self) -> Infallible {
-        let Task { all, partition } = self;
+        let Task { context, partition, .. } = self;
         loop {
             let due = partition.state().window.as_ref().and_then(ShareWindow::next_expiry);
-            let now = all.clock.monotonic();
+            let now = context.clock.monotonic();
             match due {
                 Some(due) if due <= now => {
-                    let settings = all.settings(&partition.key.group);
+                    let settings = context.settings(&partition.key.group);
                     let expire = |it: &mut ShareWindow| it.expire_locks(now, rules(&settings));
                     if partition.change(&mut partition.state(), &settings, expire).is_none() {
                         // It is closed, and the task is about to end.
@@ -253,10 +250,10 @@ impl Task {
     }
 
     async fn write_dead_letters(&self) -> Infallible {
-        let Task { all, partition } = self;
+        let Task { context, partition, .. } = self;
         let mut pause = PAUSE;
         loop {
-            match all.dead_letters.write_some(all, partition).await {
+            match self.dead_letters.write_some(context, partition).await {
                 Ok(has_written) => {
                     (partition.state().letter_trouble, pause) = (None, PAUSE);
                     if !has_written {
@@ -276,10 +273,11 @@ impl Task {
         let mut state = self.partition.state();
         let before = state.letter_trouble.take();
         if before.as_ref().is_none_or(|before| before.reason != reason) {
-            let (group, partition) = (&*self.partition.key.group, self.partition.replica.topic_partition());
+            let (group, partition) =
+                (&*self.partition.key.group, self.partition.replica.topic_partition());
             tracing::warn!(group, %partition, reason, "dead letters cannot be written: their records are kept");
         }
-        let since = before.map_or_else(|| self.all.clock.monotonic(), |before| before.since);
+        let since = before.map_or_else(|| self.context.clock.monotonic(), |before| before.since);
         state.letter_trouble = Some(LetterTrouble { since, reason });
         self.partition.wake_storing.notify_one();
     }

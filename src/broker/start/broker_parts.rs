@@ -17,12 +17,18 @@ use crate::broker::background::scrubber::Scrubber;
 use crate::broker::background::verification::Verifications;
 use crate::broker::config::{BrokerConfig, LiveConfig};
 use crate::broker::connections::BrokerConnections;
+use crate::broker::handlers::Parts;
 use crate::broker::health::watch_catching_up;
 use crate::broker::history::group_history::GroupHistory;
 use crate::broker::metrics::Rebalances;
 use crate::broker::mirror::MirrorFetcher;
 use crate::broker::mirror::source::SourceSeams;
 use crate::broker::security::Notices;
+use crate::broker::shares::context::ShareContext;
+use crate::broker::shares::dead_letters::DeadLetters;
+use crate::broker::shares::initializer::Initializer;
+use crate::broker::shares::state_client::ShareStateClient;
+use crate::broker::shares::{SharePartitions, ShareServices};
 use crate::broker::start::directories::Directories;
 use crate::broker::start::open_files;
 use crate::broker::start::seams::Seams;
@@ -38,6 +44,7 @@ use crate::coordinator::group::GroupConfig;
 use crate::coordinator::group::command::Effect;
 use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::shard::ShardSeams;
+use crate::coordinator::share_coordinator::ShareCoordinator;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::Endpoint;
 use crate::net::server::Server as NetServer;
@@ -51,6 +58,7 @@ pub(super) struct Broker {
     pub replicas: Arc<Replicas>,
     pub groups: Arc<GroupCoordinator>,
     pub transaction_services: TransactionServices,
+    pub shares: ShareServices,
     pub rebalances: Arc<Rebalances>,
     pub caught_up: watch::Receiver<bool>,
     pub mirror_fetcher: Arc<MirrorFetcher>,
@@ -75,6 +83,7 @@ impl BrokerParts<'_> {
         &self,
         endpoints: Vec<Endpoint>,
         history: GroupHistory,
+        parts: &Parts,
         net: &Arc<NetServer>,
         failure: &watch::Sender<Option<String>>,
         tasks: &mut JoinSet<()>,
@@ -91,7 +100,9 @@ impl BrokerParts<'_> {
         ));
         let caught_up = self.follow_catching_up(&lifecycle, tasks);
         let rebalances = Arc::new(Rebalances::default());
-        let groups = self.groups(&replicas, history, Arc::clone(&rebalances));
+        let shares = self.shares(&replicas, parts);
+        let share_state = Arc::clone(&shares.state);
+        let groups = self.groups(&replicas, history, Arc::clone(&rebalances), share_state, tasks);
         let transaction_services = self.transactions(&replicas, &groups, tasks);
         let mirror_fetcher = self.mirror_fetcher(&replicas, tasks);
         Broker {
@@ -99,6 +110,7 @@ impl BrokerParts<'_> {
             replicas,
             groups,
             transaction_services,
+            shares,
             rebalances,
             caught_up,
             mirror_fetcher,
@@ -145,7 +157,8 @@ impl BrokerParts<'_> {
         tasks: &mut JoinSet<()>,
     ) {
         let far_ends = FarEnds::new(
-            Arc::clone(&broker.groups),
+            (Arc::clone(&broker.groups), Arc::clone(&broker.shares.coordinator)),
+            self.controller.metadata(),
             (self.config.node_id, itself.clone()),
             Arc::clone(&self.seams.network),
             Arc::clone(&self.seams.clock),
@@ -226,19 +239,27 @@ impl BrokerParts<'_> {
         })
     }
 
-    /// Starts the coordinators of groups. They tell `history` and `rebalances` of each rebalance.
+    /// Starts the coordinators of groups. They tell `history` and `rebalances` of each rebalance, and
+    /// change the durable state of share groups through `state`.
     fn groups(
         &self,
         replicas: &Arc<Replicas>,
         history: GroupHistory,
         rebalances: Arc<Rebalances>,
+        state: Arc<ShareStateClient>,
+        tasks: &mut JoinSet<()>,
     ) -> Arc<GroupCoordinator> {
         let Self { config, seams, .. } = self;
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
-        let perform = move |Effect::Rebalanced(rebalance)| {
-            rebalances.note(rebalance.cause);
-            history.remember(rebalance);
+        let (queue, jobs) = mpsc::unbounded_channel();
+        let perform = move |effect| match effect {
+            Effect::Rebalanced(rebalance) => {
+                rebalances.note(rebalance.cause);
+                history.remember(rebalance);
+            }
+            // The receiver ends with the node.
+            Effect::ChangeShareState(job) => queue.send(job).unwrap_or_default(),
         };
         let groups = GroupCoordinator::new(
             Arc::clone(replicas),
@@ -248,8 +269,48 @@ impl BrokerParts<'_> {
             Arc::clone(&seams.random),
             perform,
         );
+        tasks.spawn(Initializer { groups: Arc::clone(&groups), state }.run(jobs));
         groups.start();
         groups
+    }
+
+    /// Starts the share coordinators. Share partitions are loaded when members fetch from them.
+    fn shares(&self, replicas: &Arc<Replicas>, parts: &Parts) -> ShareServices {
+        let Self { config, controller, seams, .. } = self;
+        let shards =
+            ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
+        let (options, state) = (config.shares.shard.clone(), config.shares.state.clone());
+        let coordinator = ShareCoordinator::new(Arc::clone(replicas), shards, options, state);
+        let state = ShareStateClient::new(
+            config.node_id,
+            controller.metadata(),
+            Arc::clone(&coordinator),
+            self.connections("share-state"),
+            parts.auto_create(),
+        );
+        let dead_letters = DeadLetters::new(
+            self.connections("dead-letters"),
+            Arc::clone(&parts.link),
+            Arc::clone(&seams.offload),
+            (config.num_partitions, config.default_replication_factor),
+        );
+        let context = ShareContext {
+            replicas: Arc::clone(replicas),
+            state: Arc::clone(&state),
+            clock: Arc::clone(&seams.clock),
+            defaults: config.shares.defaults.clone(),
+        };
+        let partitions = SharePartitions::new(context, dead_letters);
+        coordinator.start();
+        ShareServices { coordinator, state, partitions }
+    }
+
+    /// Connections to other brokers. Their client id says what they are for.
+    fn connections(&self, purpose: &str) -> BrokerConnections {
+        let client_id = format!("ottla-{purpose}-{}", self.config.node_id);
+        let listener = self.config.listeners.inter_broker.clone();
+        let network = Arc::clone(&self.seams.network);
+        BrokerConnections::new(self.controller.metadata(), network, listener, client_id)
     }
 
     /// Starts the coordinators of transactions, and to send the markers that end these.
@@ -271,12 +332,6 @@ impl BrokerParts<'_> {
             // The receiver ends with the node.
             move |marking| queue.send(marking).unwrap_or_default(),
         );
-        let connections = || {
-            let client_id = format!("ottla-transactions-{}", config.node_id);
-            let listener = config.listeners.inter_broker.clone();
-            let network = Arc::clone(&seams.network);
-            BrokerConnections::new(controller.metadata(), network, listener, client_id)
-        };
         let markers = Markers {
             replicas: Arc::clone(replicas),
             groups: Arc::clone(groups),
@@ -286,7 +341,7 @@ impl BrokerParts<'_> {
             node_id: config.node_id,
             metadata: controller.metadata(),
             transactions: Arc::clone(&transactions),
-            connections: connections(),
+            connections: self.connections("transactions"),
             markers: markers.clone(),
         };
         tasks.spawn(sender.run(markings));
@@ -294,7 +349,7 @@ impl BrokerParts<'_> {
             node_id: config.node_id,
             metadata: controller.metadata(),
             transactions: Arc::clone(&transactions),
-            connections: connections(),
+            connections: self.connections("transactions"),
         };
         transactions.start();
         TransactionServices { transactions, enrolment: Arc::new(enrolment), markers }

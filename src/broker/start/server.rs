@@ -378,6 +378,7 @@ impl Server {
                 replicas: Arc::clone(&broker.replicas),
                 groups: Arc::clone(&broker.groups),
                 transactions: Arc::clone(&broker.transaction_services.transactions),
+                shares: broker.shares.clone(),
                 rebalances: Arc::clone(&broker.rebalances),
                 mirror_fetcher: Arc::clone(&broker.mirror_fetcher),
             }),
@@ -404,6 +405,8 @@ impl Server {
         if let Some(broker) = &self.broker {
             // Members that wait for others would keep their connections open.
             broker.groups.stop().await;
+            broker.shares.partitions.stop().await;
+            broker.shares.coordinator.stop().await;
             broker.transaction_services.transactions.stop().await;
         }
         self.net.shutdown(DRAIN).await;

@@ -176,7 +176,7 @@ impl Serving<'_> {
             notices: self.notices,
         };
         let endpoints = of_brokers(bound).map(endpoint).collect();
-        let broker = own.start(endpoints, history, self.net, self.failure, self.tasks);
+        let broker = own.start(endpoints, history, parts, self.net, self.failure, self.tasks);
         let gate = Gate::closed();
         let verifications = own.start_verifying(&broker.replicas, self.tasks);
         let activity = own.start_sampling(&broker, self.tasks);
@@ -190,6 +190,7 @@ impl Serving<'_> {
             replicas: &broker.replicas,
             groups: &broker.groups,
             transaction_services: &broker.transaction_services,
+            shares: &broker.shares,
             verifications: &verifications,
             activity: &activity,
             schemas: self.schemas,

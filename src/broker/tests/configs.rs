@@ -53,7 +53,13 @@ async fn alter(connection: &Connection, changes: &[Change<'_>]) -> Vec<(i16, Str
 }
 
 /// Sets a key of one resource, which must succeed.
-pub(super) async fn set(connection: &Connection, resource_type: i8, name: &str, key: &str, value: &str) {
+pub(super) async fn set(
+    connection: &Connection,
+    resource_type: i8,
+    name: &str,
+    key: &str,
+    value: &str,
+) {
     let done = alter(connection, &[(resource_type, name, &[(key, 0, Some(value))])]).await;
     assert_eq!(done, [(0, String::new())], "{key}={value}");
 }

@@ -40,7 +40,7 @@ pub(super) async fn create(connection: &Connection, name: &str, policy: &str) {
 }
 
 /// Produces ten records to partition 0, once it has a leader.
-async fn fill(connection: &Connection, topic: &str) {
+pub(super) async fn fill(connection: &Connection, topic: &str) {
     let name = MetadataRequestTopic { name: Some(topic.into()), ..Default::default() };
     let metadata = MetadataRequest { topics: Some(vec![name]), ..Default::default() };
     let topic_id = connection.call(&metadata).await.unwrap().topics[0].topic_id;

@@ -130,6 +130,7 @@ pub fn context() -> Arc<RequestContext> {
         client_software: Arc::default(),
         lost_brokers_reported: Arc::default(),
         is_follower: Arc::default(),
+        on_close: Arc::default(),
         requests: Arc::default(),
     })
 }

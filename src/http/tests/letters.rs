@@ -15,11 +15,7 @@ impl Served {
         let signed_in = signed_in(user, "secret");
         let headers =
             format!("{signed_in}X-Ottla-Console: 1\r\nContent-Type: application/json\r\n");
-        let body = if body.is_null() {
-            String::new()
-        } else {
-            body.to_string()
-        };
+        let body = if body.is_null() { String::new() } else { body.to_string() };
         self.send(request, &headers, &body).await
     }
 
@@ -35,36 +31,18 @@ impl Served {
             resource_name: "g".into(),
             configs: vec![config],
         };
-        let request = IncrementalAlterConfigsRequest {
-            resources: vec![group],
-            ..Default::default()
-        };
+        let request =
+            IncrementalAlterConfigsRequest { resources: vec![group], ..Default::default() };
         let response = self.broker.connect().await.call(&request).await.unwrap();
         assert_eq!(response.responses[0].error_code, 0, "{response:?}");
         let letter = |source: &&str| {
-            let facts = [
-                ("topic", *source),
-                ("partition", "0"),
-                ("offset", "0"),
-                ("group", "g"),
-            ];
+            let facts = [("topic", *source), ("partition", "0"), ("offset", "0"), ("group", "g")];
             let headers =
                 facts.map(|(it, text)| json!([format!("__dlq.errors.{it}"), {"text": text}]));
-            (
-                "POST /api/v1/topics/dlq.t/messages",
-                json!({"headers": headers}),
-            )
+            ("POST /api/v1/topics/dlq.t/messages", json!({"headers": headers}))
         };
-        let topic = |name| {
-            (
-                "POST /api/v1/topics",
-                json!({"name": name, "partitions": 1}),
-            )
-        };
-        let record = (
-            "POST /api/v1/topics/t/messages",
-            json!({"value": {"text": "salary"}}),
-        );
+        let topic = |name| ("POST /api/v1/topics", json!({"name": name, "partitions": 1}));
+        let record = ("POST /api/v1/topics/t/messages", json!({"value": {"text": "salary"}}));
         let first = [topic("t"), topic("dlq.t"), record];
         for (request, body) in first.into_iter().chain(sources.iter().map(letter)) {
             let (status, response) = self.send_as("admin", request, &body).await;
@@ -79,94 +57,26 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
     let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER);
     let topic = |operation, name| (operation, ResourceType::Topic, name);
     let (sees, changes) = (cluster(Operation::Describe), cluster(Operation::Alter));
-    served
-        .with_user("admin", &[sees, changes, topic(Operation::All, Acl::ANY)])
-        .await;
+    served.with_user("admin", &[sees, changes, topic(Operation::All, Acl::ANY)]).await;
     served.with_user("viewer", &[sees]).await;
-    served
-        .with_user("clerk", &[sees, topic(Operation::Read, "dlq.t")])
-        .await;
-    served
-        .with_user("reader", &[sees, changes, topic(Operation::Read, Acl::ANY)])
-        .await;
-    served
-        .with_letters(&["t", "dlq.t", "missing", "_schemas"])
-        .await;
+    served.with_user("clerk", &[sees, topic(Operation::Read, "dlq.t")]).await;
+    served.with_user("reader", &[sees, changes, topic(Operation::Read, Acl::ANY)]).await;
+    served.with_letters(&["t", "dlq.t", "missing", "_schemas"]).await;
     let search = format!("{LIST}?query=salary");
     let one = |letter| json!({"letter": letter, "execute": true});
     for (user, request, body, status, says) in [
-        (
-            "viewer",
-            LIST,
-            Value::Null,
-            403,
-            "right Read on the Topic dlq.t",
-        ),
-        (
-            "clerk",
-            LIST,
-            Value::Null,
-            200,
-            "right Read on its source topic 't'",
-        ),
-        (
-            "clerk",
-            search.as_str(),
-            Value::Null,
-            200,
-            r#""letters":[]"#,
-        ),
-        (
-            "clerk",
-            REDRIVE,
-            one("0:0"),
-            403,
-            "right Alter on the Cluster",
-        ),
-        (
-            "reader",
-            search.as_str(),
-            Value::Null,
-            200,
-            r#""value":{"text":"salary"}"#,
-        ),
-        (
-            "reader",
-            REDRIVE,
-            one("0:0"),
-            200,
-            "right Write on its source topic 't'",
-        ),
+        ("viewer", LIST, Value::Null, 403, "right Read on the Topic dlq.t"),
+        ("clerk", LIST, Value::Null, 200, "right Read on its source topic 't'"),
+        ("clerk", search.as_str(), Value::Null, 200, r#""letters":[]"#),
+        ("clerk", REDRIVE, one("0:0"), 403, "right Alter on the Cluster"),
+        ("reader", search.as_str(), Value::Null, 200, r#""value":{"text":"salary"}"#),
+        ("reader", REDRIVE, one("0:0"), 200, "right Write on its source topic 't'"),
         ("admin", REDRIVE, one("0:1"), 200, "in a loop"),
-        (
-            "admin",
-            REDRIVE,
-            one("0:2"),
-            200,
-            "missing-0 does not exist",
-        ),
+        ("admin", REDRIVE, one("0:2"), 200, "missing-0 does not exist"),
         ("admin", REDRIVE, one("0:3"), 200, "internal topic"),
-        (
-            "admin",
-            REDRIVE,
-            json!({"letter": "0:4"}),
-            404,
-            "has no letter 0:4",
-        ),
-        (
-            "admin",
-            REDRIVE,
-            json!({"all": true}),
-            200,
-            r#""sent":1,"skipped":3"#,
-        ),
-        (
-            "admin",
-            "GET /api/v1/topics/missing",
-            Value::Null,
-            404,
-            "does not exist",
-        ),
+        ("admin", REDRIVE, json!({"letter": "0:4"}), 404, "has no letter 0:4"),
+        ("admin", REDRIVE, json!({"all": true}), 200, r#""sent":1,"skipped":3"#),
+        ("admin", "GET /api/v1/topics/missing", Value::Null, 404, "does not exist"),
     ] {
         let (found, response) = served.send_as(user, request, &body).await;
         assert!(

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::window::{DeliveryRules, Run, ShareError, ShareWindow, State};
+use super::window::{DeathCause, DeliveryRules, Run, ShareError, ShareWindow, State};
 use crate::types::{ErrorCode, Monotonic, Offset};
 
 /// What a member says about a record, with Kafka's numbers.
@@ -32,13 +32,6 @@ pub struct Acknowledgement {
     pub kind: AcknowledgeType,
 }
 
-/// Why a record is not delivered again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DeathCause {
-    Rejected,
-    DeliveryLimit,
-}
-
 /// Records whose dead letters have yet to be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeadRecords {
@@ -49,7 +42,7 @@ pub struct DeadRecords {
 
 impl ShareWindow {
     /// Applies all of `acknowledgements`, or none. They are in the order of their offsets, and do not
-    /// overlap. As in Kafka, offsets before the start are ignored.
+    /// overlap. As in Kafka, accepting what lies before the start succeeds: it may be a repetition.
     ///
     /// # Errors
     /// The member does not hold one of the records, or may not renew its lock.
@@ -138,6 +131,14 @@ impl ShareWindow {
         Acknowledgement { offsets, kind }: &Acknowledgement,
         rules: DeliveryRules,
     ) -> Result<(), ShareError> {
+        let refusal = |message: String| ShareError::new(ErrorCode::InvalidRecordState, message);
+        // Kafka ignores these too, and so tells a member of a lock or a dead letter that it does not get.
+        if offsets.start < self.start
+            && !matches!(kind, AcknowledgeType::Accept | AcknowledgeType::Gap)
+        {
+            let offset = offsets.start;
+            return Err(refusal(format!("Offset {offset} cannot be acknowledged: it is done.")));
+        }
         if offsets.end <= self.start {
             return Ok(());
         }
@@ -149,7 +150,6 @@ impl ShareWindow {
             let offset = offsets.start.max(self.end);
             return Err(ShareError::new(code, format!("Offset {offset} is not acquired.")));
         }
-        let refusal = |message: String| ShareError::new(ErrorCode::InvalidRecordState, message);
         for (part, run) in self.runs_in(offsets.clone()) {
             let reason = match &run.state {
                 State::Acquired { member: holder, .. } if **holder == *member => continue,
@@ -158,7 +158,10 @@ impl ShareWindow {
                 State::Acknowledged => "it was accepted before",
                 State::Archiving(_) | State::Archived => "it is not delivered any more",
             };
-            return Err(refusal(format!("Offset {} cannot be acknowledged: {reason}.", part.start)));
+            return Err(refusal(format!(
+                "Offset {} cannot be acknowledged: {reason}.",
+                part.start
+            )));
         }
         if *kind == AcknowledgeType::Renew && !rules.allows_renewal {
             // Kafka's words.

@@ -42,6 +42,13 @@ pub struct Acquired {
     pub delivery_count: i16,
 }
 
+impl Acquired {
+    /// True if they have failed so often that their fetch may get nothing else.
+    pub fn are_suspects(&self, rules: DeliveryRules) -> bool {
+        suspects_share(1, self.delivery_count - 1, rules).is_some()
+    }
+}
+
 /// What a fetch does to the window.
 #[derive(Debug, Default)]
 struct Selection {
@@ -70,6 +77,12 @@ impl ShareWindow {
     pub fn fetch_offset(&self, rules: DeliveryRules) -> Option<Offset> {
         let has_room = self.end.since(self.start) < rules.max_record_locks;
         (self.first_available < self.end || has_room).then_some(self.first_available)
+    }
+
+    /// True if the first available record has failed so often that it is delivered apart from others.
+    pub fn offers_suspect(&self, rules: DeliveryRules) -> bool {
+        let first = self.available_in(self.first_available..self.end).next();
+        first.is_some_and(|(_, deliveries)| suspects_share(1, deliveries, rules).is_some())
     }
 
     /// The offset up to which [`Self::acquire`] would use `batches` now. No more has to be read.
@@ -176,7 +189,8 @@ impl ShareWindow {
                 if is_exact {
                     size = size.min(limits.max_records - selection.records);
                 }
-                let share = suspects_share(size, deliveries, rules);
+                let batch_size = batch.offsets.end.since(batch.offsets.start);
+                let share = suspects_share(batch_size, deliveries, rules).map(|it| it.min(size));
                 if size == 0 || (share.is_some() && selection.records > 0) {
                     return selection;
                 }
@@ -197,7 +211,7 @@ impl ShareWindow {
     }
 }
 
-/// The number of `size` records that are delivered together, if they have failed often; none if they have
+/// How many of a batch's `size` records are delivered together, if they have failed often; none if they have
 /// not. One record may crash every worker, and must not take its neighbours along to the delivery limit.
 /// So, as in Kafka, they are delivered apart from others, in ever smaller numbers, and alone in the end.
 fn suspects_share(size: i64, deliveries: i16, rules: DeliveryRules) -> Option<i64> {

@@ -1,37 +1,10 @@
 //! What a window holds and what has passed through it, for metrics and tools.
 
 use std::collections::BTreeMap;
-use std::ops::AddAssign;
 use std::sync::Arc;
 
-use super::window::{Run, ShareWindow, State};
+use super::window::{Run, ShareTotals, ShareWindow, State};
 use crate::types::{Monotonic, Offset};
-
-/// The numbers of records since the window was loaded.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ShareTotals {
-    pub acquired: u64,
-    pub accepted: u64,
-    /// By their member, or with its session.
-    pub released: u64,
-    pub rejected: u64,
-    pub renewed: u64,
-    pub expired: u64,
-    /// Rejected, or delivered too often.
-    pub dead: u64,
-}
-
-impl AddAssign for ShareTotals {
-    fn add_assign(&mut self, other: Self) {
-        self.acquired += other.acquired;
-        self.accepted += other.accepted;
-        self.released += other.released;
-        self.rejected += other.rejected;
-        self.renewed += other.renewed;
-        self.expired += other.expired;
-        self.dead += other.dead;
-    }
-}
 
 /// The numbers of records in a window now.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -25,7 +25,7 @@ mod describe;
 mod tests;
 mod window;
 
-pub use acknowledge::{AcknowledgeType, Acknowledgement, DeadRecords, DeathCause};
+pub use acknowledge::{AcknowledgeType, Acknowledgement, DeadRecords};
 pub use acquire::{AcquireLimits, AcquireMode, Acquired, LogBatch};
-pub use describe::{Holder, ShareTotals, WindowCounts};
-pub use window::{DeliveryRules, ShareError, ShareWindow};
+pub use describe::{Holder, WindowCounts};
+pub use window::{DeathCause, DeliveryRules, ShareError, ShareTotals, ShareWindow};

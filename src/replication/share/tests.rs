@@ -119,7 +119,8 @@ fn huge_batch_stretches_the_window_only_so_far() {
 
 #[test]
 fn gaps_and_markers_are_archived_without_being_acquired() {
-    let log = vec![batch(5_000, 5_001, false), batch(5_002, 5_003, true), batch(5_004, 5_004, false)];
+    let log =
+        vec![batch(5_000, 5_001, false), batch(5_002, 5_003, true), batch(5_004, 5_004, false)];
     let mut queue = Queue::with([log, vec![batch(5_010, 5_011, true)]].concat());
     assert_eq!(queue.fetch("a", RecordLimit, 9), [(5_002, 5_003, 1), (5_010, 5_011, 1)]);
     assert_eq!(queue.start(), 5_002);
@@ -137,6 +138,9 @@ fn acknowledgement_of_a_record_that_is_not_held_changes_nothing() {
     assert_eq!(queue.acknowledge("a", &both), Err(ErrorCode::InvalidRecordState));
     assert_eq!(queue.acknowledge("b", &[(10, 20, Accept)]), Err(ErrorCode::InvalidRequest));
     assert_eq!((queue.start(), queue.window.counts().in_flight), (0, 20));
+    for (kind, is_refused) in [(Accept, false), (Accept, false), (Renew, true), (Reject, true)] {
+        assert_eq!(queue.acknowledge("a", &[(0, 9, kind)]).is_err(), is_refused, "{kind:?}");
+    }
 }
 
 #[test]
@@ -250,7 +254,8 @@ impl Model {
                     match kind {
                         Accept | Reject | Gap => _ = self.finished.insert(offset, false),
                         Renew => {
-                            self.locks.insert(offset, (member, queue.now.plus(RULES.lock_duration)));
+                            self.locks
+                                .insert(offset, (member, queue.now.plus(RULES.lock_duration)));
                         }
                         Release => {}
                     }
@@ -279,7 +284,8 @@ impl Model {
                     delivery_count,
                 });
                 let batches: Vec<StateBatch> = batches.collect();
-                queue.window = ShareWindow::restored(Offset(self.stored_start), &batches, queue.rules);
+                queue.window =
+                    ShareWindow::restored(Offset(self.stored_start), &batches, queue.rules);
                 self.locks.clear();
                 self.finished.retain(|_, is_stored| *is_stored);
             }

@@ -2,12 +2,10 @@
 //! same state.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{AddAssign, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::acknowledge::DeathCause;
-use super::describe::ShareTotals;
 use crate::types::share::{DeliveryState, ShareStateWrite, StateBatch, StateEpoch};
 use crate::types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
 
@@ -38,6 +36,39 @@ impl ShareError {
 impl From<ErrorCode> for ShareError {
     fn from(code: ErrorCode) -> Self {
         Self::new(code, code.message())
+    }
+}
+
+/// Why a record is not delivered again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DeathCause {
+    Rejected,
+    DeliveryLimit,
+}
+
+/// The numbers of records since the window was loaded.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ShareTotals {
+    pub acquired: u64,
+    pub accepted: u64,
+    /// By their member, or with its session.
+    pub released: u64,
+    pub rejected: u64,
+    pub renewed: u64,
+    pub expired: u64,
+    /// Rejected, or delivered too often.
+    pub dead: u64,
+}
+
+impl AddAssign for ShareTotals {
+    fn add_assign(&mut self, other: Self) {
+        self.acquired += other.acquired;
+        self.accepted += other.accepted;
+        self.released += other.released;
+        self.rejected += other.rejected;
+        self.renewed += other.renewed;
+        self.expired += other.expired;
+        self.dead += other.dead;
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::broker::shares::partitions::key_of;
-use crate::broker::shares::sessions::ShareSession;
+use crate::broker::shares::session::ShareSession;
 use crate::broker::shares::{SharePartitions, Stored};
 use crate::metadata::share_settings::ShareSettings;
 use crate::protocol::messages::share_acknowledge::AcknowledgementBatch;
@@ -31,14 +31,14 @@ impl Acknowledging<'_> {
     pub fn apply<'b>(
         &self,
         requested: impl Iterator<Item = (TopicIdPartition, &'b [AcknowledgementBatch])>,
-        may_read: impl Fn(TopicIdPartition) -> bool,
+        check_access: impl Fn(TopicIdPartition) -> Result<(), ErrorCode>,
     ) -> Unconfirmed {
         // A partition that is named twice has one result.
         let mut by_partition: BTreeMap<TopicIdPartition, Vec<_>> = BTreeMap::new();
         requested.for_each(|(id, batches)| by_partition.entry(id).or_default().extend(batches));
-        let results = by_partition.into_iter().map(|(id, batches)| match may_read(id) {
-            true => (id, self.apply_to(id, &batches)),
-            false => (id, Err(ErrorCode::TopicAuthorizationFailed.into())),
+        let results = by_partition.into_iter().map(|(id, batches)| match check_access(id) {
+            Ok(()) => (id, self.apply_to(id, &batches)),
+            Err(code) => (id, Err(code.into())),
         });
         Unconfirmed(results.collect())
     }
@@ -88,7 +88,10 @@ impl Unconfirmed {
 const MAX_RANGES: usize = 100_000;
 
 /// Turns the batches of one partition into ranges of one type each.
-fn parse(batches: &[&AcknowledgementBatch], may_renew: bool) -> Result<Vec<Acknowledgement>, String> {
+fn parse(
+    batches: &[&AcknowledgementBatch],
+    may_renew: bool,
+) -> Result<Vec<Acknowledgement>, String> {
     let mut parsed: Vec<Acknowledgement> = Vec::new();
     for AcknowledgementBatch { first_offset, last_offset, acknowledge_types } in batches {
         let (first, last) = (*first_offset, *last_offset);

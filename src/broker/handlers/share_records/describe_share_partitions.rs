@@ -35,7 +35,8 @@ impl Handler for DescribeSharePartitions {
                 if !seen.insert(name.clone()) {
                     continue;
                 }
-                let may = rights.as_ref().is_none_or(|it| it.topic(Operation::Describe, &name.topic));
+                let may =
+                    rights.as_ref().is_none_or(|it| it.topic(Operation::Describe, &name.topic));
                 let described = match may {
                     true => self.partitions.describe(&group, &name, start, &settings).await,
                     false => Err(ErrorCode::TopicAuthorizationFailed),

@@ -32,7 +32,8 @@ impl Guarded for ShareAcknowledgeRequest {
     const NEEDS: Needs = &[&[(Read, Group)], &[(Read, Topic)]];
 
     fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
-        let refusal = || ShareAcknowledgeResponse { error_code: GROUP_DENIED, ..Default::default() };
+        let refusal =
+            || ShareAcknowledgeResponse { error_code: GROUP_DENIED, ..Default::default() };
         Verdict::of(may_read_group(rights, self.group_id.as_ref()), refusal)
     }
 }

@@ -38,10 +38,17 @@ pub(super) fn partition_id(topic_id: uuid::Uuid, index: i32) -> TopicIdPartition
     TopicIdPartition { topic_id: TopicId(topic_id), partition: PartitionId(index) }
 }
 
-/// An unknown id names nothing that could be revealed.
-pub(super) fn may_read(rights: Option<&Rights>, image: &Image, id: TopicIdPartition) -> bool {
-    let name = || image.topic_name(id.topic_id);
-    rights.is_none_or(|rights| name().is_none_or(|name| rights.topic(Operation::Read, name)))
+/// An unknown id is refused even if it is known a moment later: nobody has checked the right to its topic.
+pub(super) fn check_access(
+    rights: Option<&Rights>,
+    image: &Image,
+    id: TopicIdPartition,
+) -> Result<(), ErrorCode> {
+    let name = image.topic_name(id.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+    match rights.is_none_or(|rights| rights.topic(Operation::Read, name)) {
+        true => Ok(()),
+        false => Err(ErrorCode::TopicAuthorizationFailed),
+    }
 }
 
 /// The leaders that a response names (KIP-951).
@@ -61,7 +68,8 @@ impl<'a> NewLeaders<'a> {
         if !error_codes.contains(&ErrorCode::NotLeaderOrFollower.code()) {
             return ShareLeader::default();
         }
-        let partition = self.image.topic_by_id(id.topic_id).and_then(|it| it.partition(id.partition));
+        let partition =
+            self.image.topic_by_id(id.topic_id).and_then(|it| it.partition(id.partition));
         let found = partition.and_then(|partition| {
             let leader = partition.leader?;
             Some((leader, partition.leader_epoch, endpoint(self.image, leader, self.listener)?))

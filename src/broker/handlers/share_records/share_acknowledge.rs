@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use super::acknowledgements::Acknowledging;
-use super::member::{NewLeaders, error_fields, identify, lock_timeout_ms, may_read, partition_id};
+use super::member::{
+    NewLeaders, check_access, error_fields, identify, lock_timeout_ms, partition_id,
+};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::shares::SharePartitions;
-use crate::broker::shares::sessions::{FINAL_EPOCH, INITIAL_EPOCH};
+use crate::broker::shares::session::{FINAL_EPOCH, INITIAL_EPOCH, check_known};
 use crate::metadata::MetadataSource;
 use crate::protocol::messages::share_acknowledge::{
     ShareAcknowledgePartitionResponse, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
@@ -29,7 +31,11 @@ impl Handler for ShareAcknowledge {
     ) -> Outcome<ShareAcknowledgeResponse> {
         self.begin(call).unwrap_or_else(|error| {
             let (error_code, error_message) = error_fields(Some(&error));
-            Outcome::Now(ShareAcknowledgeResponse { error_code, error_message, ..Default::default() })
+            Outcome::Now(ShareAcknowledgeResponse {
+                error_code,
+                error_message,
+                ..Default::default()
+            })
         })
     }
 }
@@ -45,20 +51,22 @@ impl ShareAcknowledge {
             let message = "Only a ShareFetch opens a share session.";
             return Err(ShareError::new(ErrorCode::InvalidShareSessionEpoch, message));
         }
-        let session = self.partitions.continue_session(ids, request.share_session_epoch)?;
-        let settings = self.partitions.settings(&session.group);
         let requested = request.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|it| {
                 (partition_id(topic.topic_id, it.partition_index), &it.acknowledgement_batches[..])
             })
         });
+        check_known(requested.clone().map(|(id, _)| id), &image)?;
+        let session = self.partitions.continue_session(ids, request.share_session_epoch)?;
+        let settings = self.partitions.settings(&session.group);
         let acknowledging = Acknowledging {
             partitions: &self.partitions,
             session: &session,
             settings: &settings,
             may_renew: request.is_renew_ack,
         };
-        let unconfirmed = acknowledging.apply(requested, |id| may_read(rights.as_ref(), &image, id));
+        let unconfirmed =
+            acknowledging.apply(requested, |id| check_access(rights.as_ref(), &image, id));
         if request.share_session_epoch == FINAL_EPOCH {
             self.partitions.close_session(&session);
         }

@@ -11,11 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::acknowledgements::Acknowledging;
-use super::member::{NewLeaders, error_fields, identify, lock_timeout_ms, may_read, partition_id};
+use super::member::{
+    NewLeaders, check_access, error_fields, identify, lock_timeout_ms, partition_id,
+};
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::shares::SharePartitions;
 use crate::broker::shares::fetch::{Delivery, ShareFetch, ShareFetchLimits};
-use crate::broker::shares::sessions::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
+use crate::broker::shares::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession, check_known};
 use crate::metadata::{Image, MetadataSource};
 use crate::net::server::RequestContext;
 use crate::protocol::messages::share_fetch::{
@@ -61,22 +63,24 @@ impl ShareFetchHandler {
         let image = self.metadata.image();
         let ids = identify(&image, request.group_id.as_ref(), request.member_id.as_ref())?;
         let limits = self.limits(&request)?;
-        let session = self.enter_session(ids, &request, &context, &image)?;
-        let settings = self.partitions.settings(&session.group);
-        let lock_timeout_ms = lock_timeout_ms(settings.lock_duration);
-        let may_read = |id| may_read(rights.as_ref(), &image, id);
         let requested = request.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|it| {
                 (partition_id(topic.topic_id, it.partition_index), &it.acknowledgement_batches[..])
             })
         });
+        check_known(requested.clone().map(|(id, _)| id), &image)?;
+        let session = self.enter_session(ids, &request, &context, &image)?;
+        let settings = self.partitions.settings(&session.group);
+        let lock_timeout_ms = lock_timeout_ms(settings.lock_duration);
+        let check_access = |id| check_access(rights.as_ref(), &image, id);
         let acknowledging = Acknowledging {
             partitions: &self.partitions,
             session: &session,
             settings: &settings,
             may_renew: request.is_renew_ack,
         };
-        let unconfirmed = acknowledging.apply(requested.filter(|it| !it.1.is_empty()), may_read);
+        let unconfirmed =
+            acknowledging.apply(requested.filter(|it| !it.1.is_empty()), check_access);
         let is_final = request.share_session_epoch == FINAL_EPOCH;
         if is_final {
             self.partitions.close_session(&session);
@@ -84,7 +88,7 @@ impl ShareFetchHandler {
         let fetches = !is_final && limits.acquire.max_records > 0 && limits.max_bytes > 0;
         let partitions = Arc::clone(&self.partitions);
         let fetch =
-            fetches.then(|| ShareFetch::begin(partitions, session, settings, limits, may_read));
+            fetches.then(|| ShareFetch::begin(partitions, session, settings, limits, check_access));
         let listener = Arc::clone(&context.listener);
         Ok(Outcome::in_turn(async move {
             let errors = unconfirmed.confirmed().await;
@@ -108,7 +112,11 @@ impl ShareFetchHandler {
         let mode = match request.share_acquire_mode {
             0 => AcquireMode::BatchOptimized,
             1 => AcquireMode::RecordLimit,
-            _ => return Err(invalid("ShareAcquireMode is 0 (batch_optimized) or 1 (record_limit).")),
+            _ => {
+                return Err(invalid(
+                    "ShareAcquireMode is 0 (batch_optimized) or 1 (record_limit).",
+                ));
+            }
         };
         let batch_size = request.batch_size.max(1).into();
         let max_bytes = usize::try_from(max_bytes).unwrap_or(0).min(self.max_bytes);

@@ -1,0 +1,61 @@
+//! What all share partitions of a broker use.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::partition::SharePartition;
+use super::state_client::ShareStateClient;
+use crate::metadata::share_settings::{ShareDefaults, ShareSettings};
+use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation, Replicas};
+use crate::types::{Clock, ErrorCode, LeaderEpoch, Offset};
+
+/// The parts of a broker that its share partitions use.
+pub(crate) struct ShareContext {
+    pub replicas: Arc<Replicas>,
+    pub state: Arc<ShareStateClient>,
+    pub clock: Arc<dyn Clock>,
+    pub defaults: ShareDefaults,
+}
+
+impl ShareContext {
+    /// The settings of a group now.
+    pub(super) fn settings(&self, group: &str) -> ShareSettings {
+        self.defaults.for_group(&self.replicas.image(), group)
+    }
+
+    /// Reads batches as a consumer does, while the leader epoch lasts. The first is read in any case.
+    pub(super) async fn read(
+        &self,
+        partition: &SharePartition,
+        fetch_offset: Offset,
+        max_bytes: usize,
+        held_bytes: Option<usize>,
+        settings: &ShareSettings,
+    ) -> FetchedPartition {
+        let wanted = FetchPartition {
+            topic_partition: partition.replica.topic_partition().clone(),
+            topic_id: partition.key.topic_id,
+            fetch_offset,
+            log_start_offset: Offset::UNKNOWN,
+            last_fetched_epoch: LeaderEpoch::NONE,
+            current_leader_epoch: partition.leader_epoch,
+            max_bytes,
+        };
+        let spec = FetchSpec {
+            replica: None,
+            max_wait: Duration::ZERO,
+            min_bytes: 0,
+            max_bytes,
+            held_bytes,
+            isolation: match settings.read_committed {
+                true => Isolation::ReadCommitted,
+                false => Isolation::ReadUncommitted,
+            },
+            client_rack: None,
+            every_batch: true,
+            partitions: vec![wanted],
+        };
+        let read = self.replicas.fetch(spec).await.pop();
+        read.unwrap_or_else(|| FetchedPartition::failed(ErrorCode::UnknownServerError, None))
+    }
+}
