@@ -131,12 +131,13 @@ public class ShareConsumerTest {
             queue.send(5);
             var exact = queue.worker(Map.of("share.acquire.mode", "record_limit", "max.poll.records", 2));
             Brokers.same(Queue.deliveries(queue.next(exact)), List.of("0#1", "1#1"), "with record_limit");
-            var whole = queue.worker(Map.of("share.acquire.mode", "batch_optimized", "max.poll.records", 2));
-            Brokers.same(Queue.deliveries(queue.next(whole)), List.of("2#1", "3#1", "4#1"), "with batch_optimized, beside the other");
-            queue.commit(whole);
-            queue.lags(2);
+            Brokers.same(Queue.deliveries(queue.next(exact)), List.of("2#1", "3#1"), "the next poll with record_limit");
+            Brokers.same(Queue.deliveries(queue.next(exact)), List.of("4#1"), "the rest of the batch");
             queue.commit(exact);
-            queue.lags(0);
+            exact.close();
+            queue.send(3);
+            var whole = queue.worker(Map.of("share.acquire.mode", "batch_optimized", "max.poll.records", 2));
+            Brokers.same(Queue.deliveries(queue.next(whole)), List.of("5#1", "6#1", "7#1"), "with batch_optimized");
         }
     }
 

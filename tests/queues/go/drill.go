@@ -81,7 +81,7 @@ func (d *drillRun) sendEvenly(records, seconds int) {
 // A killed worker's connections close. A frozen one's stay open, as when its machine dies, so only its locks' end frees its
 // records. No broker dies until they are due.
 func (d *drillRun) freezeAndKillWorkers() {
-	frozen := d.takeVictim()
+	frozen := d.takeVictim(5 * time.Second)
 	check(frozen.command.Process.Signal(syscall.SIGSTOP))
 	at := time.Now()
 	for time.Since(at) < lockDuration {
@@ -93,20 +93,18 @@ func (d *drillRun) freezeAndKillWorkers() {
 
 func (d *drillRun) killWorker() {
 	time.Sleep(time.Duration(500+d.random.IntN(1500)) * time.Millisecond)
-	victim := d.takeVictim()
+	victim := d.takeVictim(time.Duration(d.random.IntN(3)) * time.Second / 2)
 	d.ledger.deaths = append(d.ledger.deaths, death{"killed", time.Now(), victim.kill()})
 }
 
-// Any worker, and another one starts in its place. Mostly it gets a moment to take records first.
-func (d *drillRun) takeVictim() *workerProcess {
+// Any worker, and another one starts in its place. It has so long to take records first.
+func (d *drillRun) takeVictim(wait time.Duration) *workerProcess {
 	place := d.random.IntN(len(d.workers))
 	victim := d.workers[place]
 	d.workers[place] = d.startWorker()
-	if d.random.IntN(4) > 0 {
-		select {
-		case <-victim.hasTaken:
-		case <-time.After(time.Second):
-		}
+	select {
+	case <-victim.hasTaken:
+	case <-time.After(wait):
 	}
 	return victim
 }

@@ -35,6 +35,7 @@ import org.apache.kafka.server.common.Feature;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -170,9 +171,19 @@ public class OttlaCluster implements ClusterInstance {
         }
     }
 
+    /** Kafka's broker listens when this returns, and some tests connect at once. */
     @Override
     public void startBroker(int id) {
         nodes.get(id).start();
+        await("broker " + id + " listens", admin -> !isAlive(id) || listens(brokerPorts.get(id)));
+    }
+
+    private static boolean listens(int port) {
+        try (Socket probe = new Socket("localhost", port)) {
+            return probe.isConnected();
+        } catch (IOException notYet) {
+            return false;
+        }
     }
 
     @Override
