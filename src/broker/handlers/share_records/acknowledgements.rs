@@ -133,7 +133,10 @@ fn parse(
 mod tests {
     use super::*;
 
-    fn parsed(batches: &[(i64, i64, &[i8])]) -> Result<Vec<(i64, i64, i8)>, String> {
+    /// First offset, last offset, types.
+    type Batches<'a> = &'a [(i64, i64, &'a [i8])];
+
+    fn parsed(batches: Batches<'_>) -> Result<Vec<(i64, i64, i8)>, String> {
         let batches: Vec<AcknowledgementBatch> = batches
             .iter()
             .map(|&(first_offset, last_offset, types)| AcknowledgementBatch {
@@ -148,13 +151,13 @@ mod tests {
 
     #[test]
     fn acknowledgement_batches_become_ranges_of_one_type() {
-        let batches: &[(i64, i64, &[i8])] = &[(0, 4, &[1]), (5, 8, &[1, 2, 2, 0]), (20, 20, &[0])];
+        let batches: Batches<'_> = &[(0, 4, &[1]), (5, 8, &[1, 2, 2, 0]), (20, 20, &[0])];
         assert_eq!(parsed(batches), Ok(vec![(0, 6, 1), (6, 8, 2), (8, 9, 0), (20, 21, 0)]));
     }
 
     #[test]
     fn malformed_acknowledgement_batches_are_refused_with_a_sentence() {
-        let cases: [(&[(i64, i64, &[i8])], &str); 8] = [
+        let cases: [(Batches<'_>, &str); 8] = [
             (&[(5, 4, &[1])], "names no offsets"),
             (&[(i64::MIN, 4, &[1])], "names no offsets"),
             (&[(0, i64::MAX, &[1])], "names no offsets"),
