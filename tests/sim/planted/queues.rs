@@ -114,13 +114,13 @@ pub const BUGS: &[Bug] = &[
         name: "confirms-before-the-state-is-stored",
         breaks: "an acknowledgement is confirmed before the share coordinator has it",
         edits: &[(
-            "src/broker/shares/task.rs",
-            "            let had_work = write.is_some() || !unconfirmed.is_empty() || read.is_some();",
-            "            let had_work = write.is_some() || !unconfirmed.is_empty() || read.is_some();
-            let mut unconfirmed = unconfirmed;
-            if PLANTED {
-                unconfirmed.drain(..).for_each(|waiting| _ = waiting.send(Ok(())));
-            }",
+            "src/broker/shares/partition.rs",
+            "        state.unconfirmed.push(confirm);",
+            "        if PLANTED {
+            _ = confirm.send(Ok(()));
+        } else {
+            state.unconfirmed.push(confirm);
+        }",
         )],
     },
     Bug {

@@ -156,6 +156,8 @@ pub struct History {
     pub reset: Option<Reset>,
     /// From this time on nothing fails, no leader changes, and no worker begins to stall.
     pub calm_since: Duration,
+    /// True if even before that nothing fails for as long as a member waits for a response.
+    pub has_only_short_faults: bool,
     pub contents: BTreeMap<i32, Contents>,
     pub dead_letters: Vec<DeadLetter>,
 }

@@ -144,6 +144,7 @@ impl Queue {
         let mut history = self.scene.record(|history, _| std::mem::take(history));
         history.reigns.clone_from(&self.leaders.reigns);
         history.calm_since = self.leaders.calm_since;
+        history.has_only_short_faults = self.scene.plan.deposes;
         history.dead_letters = logs::dead_letters(machines)?;
         for (partition, log) in logs::of_leaders(machines, TOPIC) {
             let (start, read_committed) =

@@ -32,7 +32,8 @@ pub fn check(history: &History, findings: &mut Findings) {
         if let Some(fetch) = before.filter(|before| is_blocking(history, before, exchange)) {
             findings.add(Anomaly::Blocked, format!("{exchange} waits behind the fetch of {fetch}"));
         }
-        if exchange.reply == Reply::TimedOut && exchange.invoked >= history.calm_since {
+        let is_owed = history.has_only_short_faults || exchange.invoked >= history.calm_since;
+        if exchange.reply == Reply::TimedOut && is_owed {
             findings.add(Anomaly::Hung, format!("{exchange} gets no response"));
         }
         let Some(response) = exchange.response() else { continue };

@@ -7,7 +7,7 @@
 //!   Sessions from 5 on are on n2. `100-700` names the time of the response, too; `gets -` gets nothing
 //! - `a1 200 accepts 0`, and likewise `releases`, `rejects`, `renews`
 //! - a last word: `lost`, `hangs`, an error, or `x2` for a delivery count
-//! - `reset 300 1`, `letter 0 2` with its delivery count, `calm 300`, `committed`, `deleted 1`
+//! - `reset 300 1`, `letter 0 2` with its delivery count, `calm 300`, `short` faults, `committed`, `deleted 1`
 
 use std::time::Duration;
 
@@ -77,6 +77,7 @@ const STORIES: &[(&str, &[Anomaly])] = &[
     ("a1 100 gets 0; a1 200-900 gets -; a1 300-910 accepts 0", &[]),
     ("calm 0; a1 100 gets 0; a1 200 accepts 0 hangs", &[Hung]),
     ("a1 100 gets 0; a1 200 accepts 0 hangs", &[]),
+    ("short; a1 100 gets 0; a1 200 accepts 0 hangs", &[Hung]),
     // Errors and limits.
     ("letter 0 2; a1 100 gets 0,0", &[TooMany]),
     ("letter 0 2; a1 60000 gets -", &[WrongError]),
@@ -134,6 +135,7 @@ fn history(story: &str) -> History {
     for sentence in story.split(';').chain(ENDING.split(';')) {
         match sentence.split_whitespace().collect::<Vec<_>>()[..] {
             ["committed"] => history.settings.read_committed = true,
+            ["short"] => history.has_only_short_faults = true,
             ["calm", at] => history.calm_since = ms(at),
             ["deleted", before] => {
                 let contents = history.contents.get_mut(&0).unwrap();
