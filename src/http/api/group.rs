@@ -47,6 +47,7 @@ pub(super) struct GroupView {
 
 /// A member of a group.
 #[derive(Debug, Serialize, ToSchema)]
+#[schema(as = GroupMember)]
 struct Member {
     member_id: String,
     client_id: String,
