@@ -53,12 +53,15 @@ def number(text) -> int:
 class Ours:
     """The `message!` blocks of src/protocol/messages."""
 
-    def __init__(self, source: str):
-        source = re.sub(r"//.*", "", source)
+    def __init__(self, file: Path):
+        source = re.sub(r"//.*", "", file.read_text())
         self.requests = re.findall(
             r"pub request (\w+)\s*:\s*ApiKey::\w+,\s*\((\d+)\.\.=(\d+), flexible [\w:]+\)\s*=>\s*(\w+)", source)
         self.flexible = dict(re.findall(r"pub (?:request|message) (\w+)[^(]*\([^)]*flexible ([\w:]+)\)", source))
         self.structs = dict(re.findall(r"pub (?:request|message|struct) (\w+)[^{]*\{([^}]*)\}", source))
+        # Some messages share structs.
+        for other in re.findall(r"^use (?:super|crate::protocol::messages)::(\w+)::", source, re.M):
+            self.structs = Ours(file.with_name(f"{other}.rs")).structs | self.structs
 
     def fields(self, name: str, known: range) -> dict:
         found = {}
@@ -123,7 +126,7 @@ def main() -> None:
     compared, failed = 0, 0
     with zipfile.ZipFile(sys.argv[1]) as jar:
         for path in sorted(Path("src/protocol/messages").glob("*.rs")):
-            ours = Ours(path.read_text())
+            ours = Ours(path)
             for request, first, last, response in ours.requests:
                 known = range(int(first), int(last) + 1)
                 for name in (request, response):
