@@ -5,7 +5,6 @@
 //! creates the topic first. A rebalance that cannot be written within [`PATIENCE`] is dropped, with
 //! a line in the log: a group never waits for its history.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +17,6 @@ use crate::coordinator::group::rebalance::Rebalance;
 use crate::coordinator::{history, partition_of};
 use crate::metadata::MetadataSource;
 use crate::metadata::topic_name::GROUP_HISTORY;
-use crate::net::server::RequestContext;
 use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use crate::record::BatchBuilder;
 use crate::types::{Clock, ErrorCode, NodeId, Offset, PartitionId, TopicName};
@@ -61,8 +59,6 @@ pub(crate) struct Writer {
     pub metadata: Arc<dyn MetadataSource>,
     /// Creates the topic.
     pub auto_create: AutoCreate,
-    /// The listener by which brokers reach one another.
-    pub listener: String,
     pub clock: Arc<dyn Clock>,
     /// The connections to leaders. Their requests bear [`ADMIN_CLIENT`].
     pub connections: BrokerConnections,
@@ -100,7 +96,7 @@ impl Writer {
     async fn try_write(&self, group: &str, batch: &Bytes) -> Result<(), Reason> {
         let topic = TopicName::new(GROUP_HISTORY);
         if self.metadata.image().topic(&topic).is_none() {
-            self.auto_create.create(&[topic], &self.context(), TIMEOUT).await;
+            self.auto_create.create(&[topic], &self.connections.own_context(), TIMEOUT).await;
         }
         let image = self.metadata.image();
         let found = image.topic(GROUP_HISTORY).ok_or("the topic could not be created")?;
@@ -139,23 +135,6 @@ impl Writer {
             Some(code) => Err(ErrorCode::from_code(code)
                 .map_or_else(|| format!("error {code}"), |error| error.name().to_owned())),
             None => Err("the leader's answer does not name the partition".to_owned()),
-        }
-    }
-
-    /// This broker itself is the client.
-    fn context(&self) -> RequestContext {
-        RequestContext {
-            connection_id: 0,
-            peer: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
-            listener: self.listener.as_str().into(),
-            principal: "User:ANONYMOUS".into(),
-            is_delegated: false,
-            client_id: Some(ADMIN_CLIENT.to_owned()),
-            client_software: Arc::default(),
-            lost_brokers_reported: Arc::default(),
-            is_follower: Arc::default(),
-            on_close: Arc::default(),
-            requests: Arc::default(),
         }
     }
 }

@@ -234,7 +234,6 @@ impl Serving<'_> {
             rebalances,
             metadata: Arc::clone(&parts.metadata),
             auto_create: parts.auto_create(),
-            listener: self.config.listeners.inter_broker.clone(),
             clock: Arc::clone(&self.seams.clock),
             connections: BrokerConnections::new(
                 Arc::clone(&parts.metadata),
