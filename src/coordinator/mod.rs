@@ -7,6 +7,7 @@
 //! - [`group`]: groups and committed offsets (no I/O); [`group_coordinator`]: the interface for handlers
 //! - [`transaction`]: transactions (no I/O); [`transaction_coordinator`]: the interface for handlers
 //! - [`share`]: the durable state of share partitions (no I/O); [`share_coordinator`]: the interface to it
+//! - `share_pages`: reads the pages of sleepers from its logs
 //! - [`history`]: the stored form of rebalances (no I/O)
 //! - `names`: the macro behind the types of ids that clients choose
 
@@ -18,6 +19,7 @@ pub mod shard;
 pub mod shards;
 pub mod share;
 pub mod share_coordinator;
+mod share_pages;
 pub mod takeovers;
 pub mod transaction;
 pub mod transaction_coordinator;

@@ -15,6 +15,7 @@ use crate::metadata::{Image, MetadataSource};
 use crate::net::secure::ClientSecurity;
 use crate::net::transport::{HostPort, Network};
 use crate::storage::{Offload, offload};
+use crate::types::sleepers::SleeperSummary;
 use crate::types::{Clock, NodeId, Offset, TopicPartition};
 
 /// The pause between two requests to a leader. Metrics are read less often.
@@ -29,13 +30,19 @@ pub(in crate::broker) struct ShareProgress {
     start_offset: Offset,
     /// The number of complete offsets from the start offset on; negative if it is not known.
     complete: i32,
+    /// The window counts them as complete.
+    pub sleepers: SleeperSummary,
 }
 
 impl ShareProgress {
-    /// The offsets before `end` that are not complete (KIP-1226). The end may be some seconds old.
+    /// The offsets before `end` that are not complete (KIP-1226), and the sleepers that are due.
+    /// The end may be some seconds old.
     pub fn lag(&self, end: Offset) -> i64 {
         let from_start = end.0.saturating_sub(self.start_offset.0);
-        from_start.saturating_sub(self.complete.max(0).into()).max(0)
+        from_start
+            .saturating_sub(self.complete.max(0).into())
+            .max(0)
+            .saturating_add(self.sleepers.due)
     }
 }
 
@@ -45,10 +52,11 @@ pub(in crate::broker) fn share_progress(
     image: &Image,
 ) -> Vec<ShareProgress> {
     let begun = shares.start_offsets().into_iter().filter(|(_, start, _)| start.0 >= 0);
-    let named = begun.filter_map(|(key, start_offset, complete)| {
+    let named = begun.filter_map(|(key, start_offset, summary)| {
+        let (complete, sleepers) = (summary.delivery_complete_count.unwrap_or(0), summary.sleepers);
         let topic = image.topic_name(key.topic_id)?.clone();
         let partition = TopicPartition { topic, partition: key.partition };
-        Some(ShareProgress { group: key.group, partition, start_offset, complete })
+        Some(ShareProgress { group: key.group, partition, start_offset, complete, sleepers })
     });
     named.collect()
 }
@@ -134,12 +142,19 @@ mod tests {
 
     #[test]
     fn share_lag_leaves_out_complete_records_and_is_never_negative() {
-        for (start, complete, end, expected) in
-            [(10, 0, 25, 15), (10, 4, 25, 11), (10, -1, 25, 15), (25, 0, 25, 0), (30, 2, 25, 0)]
-        {
+        for (start, complete, due, end, expected) in [
+            (10, 0, 0, 25, 15),
+            (10, 4, 0, 25, 11),
+            (10, -1, 0, 25, 15),
+            (25, 0, 0, 25, 0),
+            (30, 2, 0, 25, 0),
+            (10, 4, 3, 25, 14),
+            (30, 2, 3, 25, 3),
+        ] {
             let (group, partition) = (Arc::from("g"), TopicPartition::new("t", 0));
+            let sleepers = SleeperSummary { sleeping: 50, due, lost: 70 };
             let progress =
-                ShareProgress { group, partition, start_offset: Offset(start), complete };
+                ShareProgress { group, partition, start_offset: Offset(start), complete, sleepers };
             assert_eq!(progress.lag(Offset(end)), expected, "{start}, {complete}, {end}");
         }
     }

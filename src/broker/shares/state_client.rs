@@ -15,8 +15,10 @@ use crate::broker::connections::BrokerConnections;
 use crate::coordinator::partition_of;
 pub(crate) use crate::coordinator::share::command::ShareStateSummary;
 use crate::coordinator::share::command::{StateOperation, StateResponse};
+use crate::coordinator::share::sleeper_codec;
 use crate::coordinator::share_coordinator::ShareCoordinator;
 use crate::metadata::{MetadataSource, topic_name};
+use crate::protocol::DecodeError;
 use crate::protocol::messages::delete_share_group_state::{
     DeleteShareGroupStateRequest, DeleteStatePartition, DeleteStateTopic,
 };
@@ -33,6 +35,7 @@ use crate::protocol::messages::write_share_group_state::{
     WriteShareGroupStateRequest, WriteStatePartition, WriteStateTopic,
 };
 use crate::types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
+use crate::types::sleepers::{PageId, SleeperPage, SleeperSummary};
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicName};
 
 /// The longest time that a call takes.
@@ -89,16 +92,42 @@ impl ShareStateClient {
         key: &SharePartitionKey,
         leader_epoch: LeaderEpoch,
     ) -> Result<StoredShareState, ErrorCode> {
-        match self.call(key, &StateOperation::Read(leader_epoch)).await? {
-            StateResponse::State(state) => Ok(state),
-            StateResponse::Done | StateResponse::Summary(_) => Err(ErrorCode::UnknownServerError),
+        let response = self.call(key, &StateOperation::Read(leader_epoch)).await?;
+        let StateResponse::State(state) = response else {
+            return Err(ErrorCode::UnknownServerError);
+        };
+        Ok(state)
+    }
+
+    /// Reads at most `MAX_PAGES_READ` pages of sleepers, in the order of `ids`.
+    ///
+    /// # Errors
+    /// FENCED_STATE_EPOCH if the state has another epoch, or lacks a page; otherwise as [`Self::read`].
+    pub async fn read_pages(
+        &self,
+        key: &SharePartitionKey,
+        leader_epoch: LeaderEpoch,
+        state_epoch: StateEpoch,
+        ids: &[PageId],
+    ) -> Result<Vec<SleeperPage>, ErrorCode> {
+        // On the wire, that would be a read of the state.
+        if ids.is_empty() {
+            return Ok(Vec::new());
         }
+        let operation = StateOperation::ReadPages(leader_epoch, state_epoch, ids.to_vec());
+        if let StateResponse::Pages(pages) = self.call(key, &operation).await?
+            && pages.iter().map(|page| &page.header.id).eq(ids)
+        {
+            return Ok(pages);
+        }
+        Err(ErrorCode::UnknownServerError)
     }
 
     /// Stores a change.
     ///
     /// # Errors
-    /// FENCED_STATE_EPOCH if the state was reset since it was read; otherwise as [`Self::read`].
+    /// FENCED_STATE_EPOCH if the state was reset since it was read, or if the write of sleepers is neither
+    /// the next one nor the last; otherwise as [`Self::read`].
     pub async fn write(
         &self,
         key: &SharePartitionKey,
@@ -125,10 +154,11 @@ impl ShareStateClient {
     /// # Errors
     /// UNKNOWN_TOPIC_OR_PARTITION; a retriable error if no coordinator answers.
     pub async fn summary(&self, key: &SharePartitionKey) -> Result<ShareStateSummary, ErrorCode> {
-        match self.call(key, &StateOperation::Summarize).await? {
-            StateResponse::Summary(summary) => Ok(summary),
-            StateResponse::Done | StateResponse::State(_) => Err(ErrorCode::UnknownServerError),
-        }
+        let response = self.call(key, &StateOperation::Summarize).await?;
+        let StateResponse::Summary(summary) = response else {
+            return Err(ErrorCode::UnknownServerError);
+        };
+        Ok(summary)
     }
 
     async fn call(
@@ -237,7 +267,7 @@ impl ShareStateClient {
         name: &str,
         operation: &StateOperation,
     ) -> Result<StateResponse, ErrorCode> {
-        // Boxed, since it has the states of five requests, and most callers keep their futures.
+        // Boxed, since it has the states of six requests, and most callers keep their futures.
         let call = Box::pin(call_at(&self.connections, node, key, operation));
         tokio::select! {
             biased;
@@ -281,7 +311,11 @@ async fn call_at(
             Ok(StateResponse::Done)
         }
         StateOperation::Read(leader_epoch) => {
-            let one = ReadStatePartition { partition, leader_epoch: leader_epoch.0 };
+            let one = ReadStatePartition {
+                partition,
+                leader_epoch: leader_epoch.0,
+                ..Default::default()
+            };
             let result = call!(ReadShareGroupStateRequest, ReadStateTopic, one);
             let batches: Option<_> =
                 result.state_batches.iter().map(ShareStateBatch::parse).collect();
@@ -289,7 +323,18 @@ async fn call_at(
                 state_epoch: StateEpoch(result.state_epoch),
                 start_offset: known(result.start_offset),
                 batches: batches.ok_or(ErrorCode::UnknownServerError)?,
+                sleepers: sleeper_codec::decode_stored(&result.sleepers).map_err(unreadable)?,
             }))
+        }
+        StateOperation::ReadPages(leader_epoch, state_epoch, ids) => {
+            let one = ReadStatePartition {
+                partition,
+                leader_epoch: leader_epoch.0,
+                page_ids: ids.iter().map(|id| id.0).collect(),
+                state_epoch: state_epoch.0,
+            };
+            let result = call!(ReadShareGroupStateRequest, ReadStateTopic, one);
+            sleeper_codec::decode_pages(&result.pages).map(StateResponse::Pages).map_err(unreadable)
         }
         StateOperation::Write(write) => {
             call!(WriteShareGroupStateRequest, WriteStateTopic, written(partition, write));
@@ -308,6 +353,11 @@ async fn call_at(
                 leader_epoch: LeaderEpoch(result.leader_epoch),
                 start_offset: known(result.start_offset),
                 delivery_complete_count: Some(result.delivery_complete_count).filter(|it| *it >= 0),
+                sleepers: SleeperSummary {
+                    sleeping: result.sleeping,
+                    due: result.due_sleepers,
+                    lost: result.lost_sleepers,
+                },
             }))
         }
     }
@@ -321,7 +371,13 @@ fn written(partition: i32, write: &ShareStateWrite) -> WriteStatePartition {
         start_offset: write.start_offset.0,
         delivery_complete_count: write.delivery_complete_count,
         state_batches: write.batches.iter().map(ShareStateBatch::of).collect(),
+        sleepers: write.sleepers.as_deref().map(sleeper_codec::encode_write).unwrap_or_default(),
     }
+}
+
+fn unreadable(error: DecodeError) -> ErrorCode {
+    tracing::warn!(%error, "the sleepers from a share partition's coordinator cannot be decoded");
+    ErrorCode::UnknownServerError
 }
 
 fn known(offset: i64) -> Option<Offset> {

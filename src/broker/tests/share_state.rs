@@ -14,6 +14,8 @@ use crate::broker::shares::state_client::{ShareStateClient, ShareStateSummary};
 use crate::broker::start::controller_link::ControllerLink;
 use crate::coordinator::shard::{ShardOptions, ShardSeams};
 use crate::coordinator::share::ShareStateConfig;
+use crate::coordinator::share::command::{StateOperation, StateResponse};
+use crate::coordinator::share::tests::{numbered, page, sleeper};
 use crate::coordinator::share_coordinator::ShareCoordinator;
 use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{Cause, Image, MetadataRecord, MetadataSource, Partition};
@@ -26,6 +28,7 @@ use crate::replication::tests::seen::Seen;
 use crate::types::share::{
     DeliveryState, SharePartitionKey, ShareStateWrite, StateBatch, StateEpoch, StoredShareState,
 };
+use crate::types::sleepers::{PageId, SleeperLosses, SleeperSummary, SleeperWrite, StoredSleepers};
 use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition};
 
 /// The longest that any step may take, even on a busy machine.
@@ -46,22 +49,32 @@ async fn start(settings: &str) -> (Node, SharePartitionKey) {
     (node, SharePartitionKey { group: "team:a".into(), topic_id, partition: PartitionId(1) })
 }
 
+/// A further coordinator on the node's logs. It does nothing until it is started.
+fn coordinator(node: &Node, config: ShareStateConfig) -> Arc<ShareCoordinator> {
+    let (replicas, seams) = (node.server().replicas().unwrap(), &node.seams);
+    let seams = ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
+    ShareCoordinator::new(Arc::clone(replicas), seams, ShardOptions::default(), config)
+}
+
 /// The client of a broker 9, which knows `metadata`.
 fn client(node: &Node, metadata: Arc<dyn MetadataSource>) -> Arc<ShareStateClient> {
+    client_of(NodeId(9), node, metadata, coordinator(node, ShareStateConfig::default()))
+}
+
+fn client_of(
+    broker: NodeId,
+    node: &Node,
+    metadata: Arc<dyn MetadataSource>,
+    local: Arc<ShareCoordinator>,
+) -> Arc<ShareStateClient> {
     let (server, seams) = (node.server(), &node.seams);
     let config = BrokerConfig::load(&format!("{CONFIG}{SETTINGS}"), &[], |_| None).unwrap();
     let controller = Arc::clone(server.controller());
     let link = ControllerLink::new(NodeId(1), controller, Arc::clone(&seams.clock));
-    let unused = ShareCoordinator::new(
-        Arc::clone(server.replicas().unwrap()),
-        ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) },
-        ShardOptions::default(),
-        ShareStateConfig::default(),
-    );
     let (network, listener) = (Arc::clone(&seams.network), "PLAINTEXT".to_owned());
     let connections = BrokerConnections::new(Arc::clone(&metadata), network, listener, "9".into());
     let auto_create = AutoCreate::new(Arc::new(link), &config);
-    ShareStateClient::new(NodeId(9), metadata, unused, connections, auto_create)
+    ShareStateClient::new(broker, metadata, local, connections, auto_create)
 }
 
 /// Moves the start offset, and marks a record after it.
@@ -74,12 +87,14 @@ fn change(start_offset: i64) -> ShareStateWrite {
         start_offset: Offset(start_offset),
         delivery_complete_count: 6,
         batches: vec![StateBatch { first_offset, last_offset, state, delivery_count: 5 }],
+        sleepers: None,
     }
 }
 
 fn after_change(start_offset: i64) -> Result<StoredShareState, ErrorCode> {
     let ShareStateWrite { state_epoch, start_offset, batches, .. } = change(start_offset);
-    Ok(StoredShareState { state_epoch, start_offset: Some(start_offset), batches })
+    let sleepers = StoredSleepers::default();
+    Ok(StoredShareState { state_epoch, start_offset: Some(start_offset), batches, sleepers })
 }
 
 #[tokio::test]
@@ -99,10 +114,12 @@ async fn every_operation_and_its_refusal_crosses_the_network() {
         leader_epoch: LeaderEpoch(5),
         start_offset: Some(Offset(7)),
         delivery_complete_count: Some(6),
+        sleepers: SleeperSummary::default(),
     };
     assert_eq!(client.summary(&key).await, Ok(summary));
 
-    let partitions = vec![ReadStatePartition { partition: 1, leader_epoch: 5 }; 2];
+    let partitions =
+        vec![ReadStatePartition { partition: 1, leader_epoch: 5, ..Default::default() }; 2];
     let topics = vec![ReadStateTopic { topic_id: key.topic_id.0, partitions }];
     let twice = ReadShareGroupStateRequest { group_id: "team:a".into(), topics };
     let response = node.connect().await.call(&twice).await.unwrap();
@@ -187,6 +204,96 @@ async fn log_is_pruned_up_to_the_last_snapshot_and_loads_from_there() {
         let read = client(&node, metadata(&node)).read(&key, LeaderEpoch(4)).await;
         assert_eq!(read, after_change(last));
     }
+    node.stop().await;
+}
+
+fn with(sleepers: SleeperWrite) -> ShareStateWrite {
+    ShareStateWrite { sleepers: Some(Box::new(sleepers)), ..change(7) }
+}
+
+#[tokio::test]
+async fn pages_of_sleepers_are_read_while_and_after_the_log_is_pruned_past_them() {
+    let often = "share.coordinator.state.topic.prune.interval.ms=10\n\
+        share.coordinator.snapshot.update.records.per.snapshot=3\n";
+    let settings = format!("{SETTINGS}{often}");
+    let (node, key) = start(&settings).await;
+    let before = client(&node, metadata(&node));
+    before.initialize(&key, StateEpoch(2), None).await.unwrap();
+    let (leader_epoch, state_epoch) = (LeaderEpoch(4), StateEpoch(2));
+    let pages = vec![page(1, 5, 1024), page(2, i64::MAX / 2, 300), page(3, 5, 1)];
+    let losses = SleeperLosses { count: 4, ..SleeperLosses::default() };
+    let put = vec![sleeper(3, 9)];
+    let first = with(SleeperWrite { put, added_pages: pages.clone(), losses, ..numbered(1) });
+    for _ in 0..2 {
+        before.write(&key, &first).await.unwrap();
+    }
+    assert_eq!(before.write(&key, &with(numbered(3))).await, Err(ErrorCode::FencedStateEpoch));
+    let sleepers = SleeperSummary { sleeping: 300, due: 1026, lost: 4 };
+    assert_eq!(before.summary(&key).await.unwrap().sleepers, sleepers);
+
+    let name = TopicPartition::new(SHARE_GROUP_STATE, 0);
+    let log = node.server().replicas().unwrap().partition(&name).unwrap().log();
+    let (ids, expected) = ([2, 1].map(PageId), Ok(vec![pages[1].clone(), pages[0].clone()]));
+    let (pages_end, mut number) = (log.log_end_offset(), 1);
+    // Page 3 is replaced until the dead ones outweigh the two others.
+    let pruned = async {
+        while log.log_start_offset() < pages_end {
+            number += 1;
+            let (removed_pages, added_pages) = (vec![PageId(3)], vec![page(3, 5, 500)]);
+            let write = SleeperWrite { removed_pages, added_pages, ..numbered(number) };
+            before.write(&key, &with(write)).await.unwrap();
+            assert_eq!(before.read_pages(&key, leader_epoch, state_epoch, &ids).await, expected);
+        }
+    };
+    tokio::time::timeout(PATIENCE, pruned).await.expect("waited for the pruning");
+    let seams = node.seams.clone();
+    drop((before, log));
+    node.stop().await;
+
+    let node = Node::start_with(seams, &settings).await;
+    let after = client(&node, metadata(&node));
+    let stored = StoredSleepers {
+        sequence: numbered(number).sequence,
+        loose: vec![sleeper(3, 9)],
+        pages: vec![pages[0].header, pages[1].header, page(3, 5, 500).header],
+        losses: SleeperLosses::default(),
+    };
+    assert_eq!(after.read(&key, leader_epoch).await.unwrap().sleepers, stored);
+    assert_eq!(after.read_pages(&key, leader_epoch, state_epoch, &ids).await, expected);
+    after.initialize(&key, StateEpoch(3), None).await.unwrap();
+    let gone = after.read_pages(&key, leader_epoch, StateEpoch(3), &ids).await;
+    assert_eq!(gone, Err(ErrorCode::FencedStateEpoch));
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn read_follows_a_page_that_is_moved_and_pruned_after_its_offset_was_found() {
+    let (node, key) = start(SETTINGS).await;
+    // The node's own coordinator gets no request, and has no upkeep due for minutes.
+    let prune_interval = Duration::from_millis(10);
+    let config = ShareStateConfig { updates_per_snapshot: 0, prune_interval, ..Default::default() };
+    let local = coordinator(&node, config);
+    local.start();
+    let client = client_of(NodeId(1), &node, metadata(&node), Arc::clone(&local));
+    client.initialize(&key, StateEpoch(2), None).await.unwrap();
+    let added_pages = vec![page(1, 5, 2)];
+    client.write(&key, &with(SleeperWrite { added_pages, ..numbered(1) })).await.unwrap();
+    let name = TopicPartition::new(SHARE_GROUP_STATE, 0);
+    let log = node.server().replicas().unwrap().partition(&name).unwrap().log();
+    let page_end = log.log_end_offset();
+    // It is decided at once, and reads the log only when it is awaited.
+    let read = StateOperation::ReadPages(LeaderEpoch(4), StateEpoch(2), vec![PageId(1)]);
+    let read = local.submit(&key, read);
+    let pruned = async {
+        while log.log_start_offset() < page_end {
+            client.write(&key, &change(7)).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, pruned).await.expect("waited for the pruning");
+    assert_eq!(read.await, Ok(StateResponse::Pages(vec![page(1, 5, 2)])));
+    local.stop().await;
+    drop((log, client, local));
     node.stop().await;
 }
 

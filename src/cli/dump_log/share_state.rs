@@ -1,12 +1,13 @@
-//! The records of `__share_group_state` as Kafka's tools print them.
+//! The records of `__share_group_state` as Kafka's tools print them. Sleepers are Ottla's own.
 
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::coordinator::share::decode_record;
-use crate::coordinator::share::record::{ShareStateRecord, ShareUpdate};
+use crate::coordinator::share::record::{ShareStateRecord, ShareUpdate, StoredPage};
+use crate::coordinator::share::{PAGE_RECORD_KIND, decode_record, sleeper_codec};
 use crate::record::Record;
 use crate::types::Offset;
+use crate::types::sleepers::Sleeper;
 
 /// Formats a record as the console consumer's formatter does; `None` if it is of another kind.
 pub(in crate::cli) fn message(
@@ -52,11 +53,43 @@ fn fields(record: &ShareStateRecord) -> (i16, Value, Option<Value>) {
         }
         ShareStateRecord::Update(key, update) => (1, key, Some(update_fields(update))),
         ShareStateRecord::Tombstone(key) => (0, key, None),
+        ShareStateRecord::Page(key, page) => (PAGE_RECORD_KIND, key, Some(page_fields(page))),
+        ShareStateRecord::PageTombstone(key, _) => (PAGE_RECORD_KIND, key, None),
     };
-    let key = json!({
+    let mut key = json!({
         "groupId": &*key.group, "topicId": key.topic_id.to_string(), "partition": key.partition.0
     });
+    if let ShareStateRecord::Page(_, page) = record {
+        key["pageId"] = json!(page.header.id.0);
+    } else if let ShareStateRecord::PageTombstone(_, id) = record {
+        key["pageId"] = json!(id.0);
+    }
     (kind, key, data)
+}
+
+fn page_fields(page: &StoredPage) -> Value {
+    let mut data = json!({ "stateEpoch": page.state_epoch.0, "level": page.header.level });
+    match sleeper_codec::decode_page(&page.bytes) {
+        Ok(page) => data["sleepers"] = page.sleepers.iter().map(sleeper_fields).collect(),
+        Err(error) => data["error"] = json!(error.to_string()),
+    }
+    data
+}
+
+/// What most sleepers do not have is left out.
+fn sleeper_fields(sleeper: &Sleeper) -> Value {
+    let mut data = json!({
+        "offset": sleeper.offset.0, "due": sleeper.due.0, "deliveryCount": sleeper.delivery_count
+    });
+    if let Some(key) = sleeper.key {
+        data["keyHash"] = json!(format!("{:016x}", key.0));
+    }
+    for (name, is_set) in [("holdsKey", sleeper.holds_key()), ("isDead", sleeper.is_dead)] {
+        if is_set {
+            data[name] = json!(true);
+        }
+    }
+    data
 }
 
 fn update_fields(update: &ShareUpdate) -> Value {
@@ -78,6 +111,16 @@ fn update_fields(update: &ShareUpdate) -> Value {
     if update.delivery_complete_count != -1 {
         data["deliveryCompleteCount"] = json!(update.delivery_complete_count);
     }
+    if let Some(change) = &update.sleepers {
+        let losses = change.losses;
+        data["sleepers"] = json!({
+            "writer": change.sequence.writer,
+            "number": change.sequence.number,
+            "removed": change.removed.iter().map(|offset| offset.0).collect::<Vec<_>>(),
+            "put": change.put.iter().map(sleeper_fields).collect::<Vec<_>>(),
+            "losses": { "count": losses.count, "offset": losses.offset.0, "at": losses.at.0 }
+        });
+    }
     data
 }
 
@@ -85,7 +128,29 @@ fn update_fields(update: &ShareUpdate) -> Value {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::coordinator::share::tests::encoding::written_by_kafka;
+    use crate::coordinator::share::tests::encoding::{with_sleepers, written_by_kafka};
+
+    #[test]
+    fn sleepers_and_their_pages_are_printed() {
+        let [update, page, tombstone] =
+            with_sleepers().map(|(key, value)| message(Some(key), value).unwrap().unwrap());
+        let held = json!({
+            "offset": 7, "due": 0, "deliveryCount": 0, "keyHash": "0102030405060708", "holdsKey": true
+        });
+        let dead = json!({ "offset": 8, "due": 1000, "deliveryCount": 2, "isDead": true });
+        let losses = json!({ "count": 1, "offset": 2, "at": 3 });
+        assert_eq!(
+            update["value"]["data"]["sleepers"],
+            json!({ "writer": 5, "number": 6, "removed": [3, 4], "put": [held, dead], "losses": losses })
+        );
+        assert_eq!(
+            (&page["key"]["type"], &page["key"]["data"]["pageId"]),
+            (&json!(10000), &json!(9))
+        );
+        let last = json!({ "offset": 5, "due": 1010, "deliveryCount": 0 });
+        assert_eq!(page["value"]["data"]["sleepers"][1], last);
+        assert_eq!(tombstone, json!({ "key": page["key"], "value": null }));
+    }
 
     /// The lines are from Kafka 4.4's own formatter, for these bytes.
     #[test]

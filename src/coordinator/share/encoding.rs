@@ -1,17 +1,23 @@
 //! Encodes and decodes records as Kafka stores them in `__share_group_state`. A key begins with the
-//! kind of its record, a value with its version.
+//! kind of its record, a value with its version. Sleepers have a tag and a kind that Kafka skips.
 
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::coordinator::share::record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
+use crate::coordinator::share::record::{
+    LooseChange, ShareSnapshot, ShareStateRecord, ShareUpdate, StoredPage,
+};
+use crate::coordinator::share::sleeper_codec;
 use crate::message;
 use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
 use crate::types::share::{DeliveryState, SharePartitionKey, StateBatch, StateEpoch};
+use crate::types::sleepers::PageId;
 use crate::types::{LeaderEpoch, Offset, PartitionId, TimestampMs, TopicId};
 
 const SNAPSHOT: i16 = 0;
 const UPDATE: i16 = 1;
+/// The kind of a page's record.
+pub const PAGE: i16 = 10_000;
 
 /// The only version of keys and values.
 const VERSION: i16 = 0;
@@ -34,6 +40,8 @@ message! {
         create_timestamp: i64 [0..];
         write_timestamp: i64 [0..];
         state_batches: Vec<StoredStateBatch> [0..];
+        /// Ottla's own: all loose sleepers.
+        sleepers: Bytes [0.., tag 10_000];
     }
 
     /// A change of a share partition.
@@ -43,6 +51,20 @@ message! {
         start_offset: i64 [0..];
         delivery_complete_count: i32 [0.., tag 0] = -1;
         state_batches: Vec<StoredStateBatch> [0..];
+        /// Ottla's own: the change of the loose sleepers.
+        sleepers: Bytes [0.., tag 10_000];
+    }
+
+    /// Ottla's own: names a page of sleepers. It begins as the other keys do.
+    pub message SleeperPageKey (flexible i16::MAX) {
+        share_partition: ShareStateKey [0..];
+        page_id: i64 [0..];
+    }
+
+    /// Ottla's own: a page of sleepers.
+    pub message SleeperPageValue (flexible 0) {
+        state_epoch: i32 [0..];
+        page: Bytes [0..];
     }
 
     /// Records that have the same state.
@@ -54,9 +76,24 @@ message! {
     }
 }
 
-/// Returns the most bytes that a record of `key` with so many batches takes in the log.
-pub(super) fn size_bytes(key: &SharePartitionKey, batches: usize) -> usize {
-    100 + key.group.len() + 20 * batches
+/// Returns about how many bytes a record of `key` takes in the log without batches and sleepers.
+pub(super) fn least_bytes(key: &SharePartitionKey) -> usize {
+    100 + key.group.len()
+}
+
+/// Returns about how many bytes a record takes in the log.
+pub(super) fn size_bytes(record: &ShareStateRecord) -> usize {
+    match record {
+        ShareStateRecord::Snapshot(key, ShareSnapshot { content: update, .. })
+        | ShareStateRecord::Update(key, update) => {
+            let sleepers = update.sleepers.as_ref().map(|it| 12 * it.put.len() + it.removed.len());
+            least_bytes(key) + 20 * update.batches.len() + sleepers.unwrap_or(0)
+        }
+        ShareStateRecord::Page(key, page) => least_bytes(key) + page.bytes.len(),
+        ShareStateRecord::Tombstone(key) | ShareStateRecord::PageTombstone(key, _) => {
+            least_bytes(key)
+        }
+    }
 }
 
 /// Returns a record's key and value. A tombstone has no value.
@@ -67,13 +104,26 @@ pub(super) fn encode(record: &ShareStateRecord) -> (Bytes, Option<Bytes>) {
         }
         ShareStateRecord::Update(key, update) => (UPDATE, key, Some(update_bytes(update))),
         ShareStateRecord::Tombstone(key) => (SNAPSHOT, key, None),
+        ShareStateRecord::Page(key, page) => {
+            let value =
+                SleeperPageValue { state_epoch: page.state_epoch.0, page: page.bytes.clone() };
+            return (page_key(key, page.header.id), Some(prefixed(VERSION, &value)));
+        }
+        ShareStateRecord::PageTombstone(key, id) => return (page_key(key, *id), None),
     };
-    let key = ShareStateKey {
+    (prefixed(kind, &stored_key(key)), value)
+}
+
+fn stored_key(key: &SharePartitionKey) -> ShareStateKey {
+    ShareStateKey {
         group_id: Str::from(&*key.group),
         topic_id: key.topic_id.0,
         partition: key.partition.0,
-    };
-    (prefixed(kind, &key), value)
+    }
+}
+
+fn page_key(key: &SharePartitionKey, id: PageId) -> Bytes {
+    prefixed(PAGE, &SleeperPageKey { share_partition: stored_key(key), page_id: id.0 })
 }
 
 fn snapshot_bytes(snapshot: &ShareSnapshot) -> Bytes {
@@ -87,6 +137,7 @@ fn snapshot_bytes(snapshot: &ShareSnapshot) -> Bytes {
         create_timestamp: snapshot.created_at.0,
         write_timestamp: snapshot.written_at.0,
         state_batches: content.batches.iter().map(stored).collect(),
+        sleepers: sleeper_bytes(content),
     };
     prefixed(VERSION, &value)
 }
@@ -98,8 +149,13 @@ fn update_bytes(update: &ShareUpdate) -> Bytes {
         start_offset: update.start_offset.unwrap_or(Offset::UNKNOWN).0,
         delivery_complete_count: update.delivery_complete_count,
         state_batches: update.batches.iter().map(stored).collect(),
+        sleepers: sleeper_bytes(update),
     };
     prefixed(VERSION, &value)
+}
+
+fn sleeper_bytes(update: &ShareUpdate) -> Bytes {
+    update.sleepers.as_deref().map(sleeper_codec::encode_change).unwrap_or_default()
 }
 
 fn stored(batch: &StateBatch) -> StoredStateBatch {
@@ -127,7 +183,7 @@ fn prefixed<M: Message>(prefix: i16, message: &M) -> Bytes {
 pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<ShareStateRecord>, DecodeError> {
     let mut reader = Reader::new(key);
     let kind = reader.i16()?;
-    if !matches!(kind, SNAPSHOT | UPDATE) {
+    if !matches!(kind, SNAPSHOT | UPDATE | PAGE) {
         return Ok(None);
     }
     let key = ShareStateKey::decode(&mut reader, VERSION)?;
@@ -137,6 +193,10 @@ pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<ShareStateRecor
         partition: PartitionId(key.partition),
     };
     Ok(match (kind, value) {
+        (PAGE, Some(value)) => {
+            Some(ShareStateRecord::Page(key, read_page(PageId(reader.i64()?), value)?))
+        }
+        (PAGE, None) => Some(ShareStateRecord::PageTombstone(key, PageId(reader.i64()?))),
         (SNAPSHOT, Some(value)) => Some(ShareStateRecord::Snapshot(key, read_snapshot(value)?)),
         (SNAPSHOT, None) => Some(ShareStateRecord::Tombstone(key)),
         (_, Some(value)) => Some(ShareStateRecord::Update(key, read_update(value)?)),
@@ -157,6 +217,7 @@ fn read_snapshot(value: Bytes) -> Result<ShareSnapshot, DecodeError> {
             start_offset: (value.start_offset >= 0).then_some(Offset(value.start_offset)),
             delivery_complete_count: value.delivery_complete_count,
             batches: read_batches(&value.state_batches)?,
+            sleepers: read_sleepers(&value.sleepers)?,
         },
     })
 }
@@ -169,7 +230,21 @@ fn read_update(value: Bytes) -> Result<ShareUpdate, DecodeError> {
         start_offset: (value.start_offset >= 0).then_some(Offset(value.start_offset)),
         delivery_complete_count: value.delivery_complete_count,
         batches: read_batches(&value.state_batches)?,
+        sleepers: read_sleepers(&value.sleepers)?,
     })
+}
+
+fn read_sleepers(bytes: &[u8]) -> Result<Option<Box<LooseChange>>, DecodeError> {
+    (!bytes.is_empty()).then(|| sleeper_codec::decode_change(bytes).map(Box::new)).transpose()
+}
+
+fn read_page(id: PageId, value: Bytes) -> Result<StoredPage, DecodeError> {
+    let value: SleeperPageValue = read_value(value)?;
+    let header = sleeper_codec::decode_page_header(&value.page)?;
+    if header.id != id {
+        return Err(DecodeError::BadValue(format!("page {} has the key of {}", header.id.0, id.0)));
+    }
+    Ok(StoredPage { state_epoch: StateEpoch(value.state_epoch), header, bytes: value.page })
 }
 
 fn read_value<M: Message>(value: Bytes) -> Result<M, DecodeError> {

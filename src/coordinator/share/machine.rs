@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::coordinator::share::command::{Command, Prune, StateResult};
+use crate::coordinator::share::command::{Command, Effect, StateResponse, StateResult};
 use crate::coordinator::share::record::ShareStateRecord;
 use crate::coordinator::share::state::{Note, ShareDecision, ShareStateMachine};
 use crate::coordinator::share::{encoding, operations, upkeep};
@@ -19,18 +19,22 @@ impl Machine for ShareStateMachine {
     type Record = ShareStateRecord;
     type Note = Note;
     type Reply = (RequestId, StateResult);
-    type Effect = Prune;
+    type Effect = Effect;
 
     fn decide(&self, now: Now, command: Command) -> ShareDecision {
         let mut decision = ShareDecision::default();
         match command {
             Command::Request(request_id, key, operation) => {
                 let decided = operations::decide(self, now.wall, key, operation);
-                let result = decided.map(|(response, record)| {
-                    decision.records.extend(record);
+                let result = decided.map(|(response, records)| {
+                    decision.records = records;
                     response
                 });
                 decision.replies.push((request_id, result));
+            }
+            Command::Relocate(request_id, step, found) => {
+                upkeep::relocate(self, now.monotonic, &step, found, &mut decision);
+                decision.replies.push((request_id, Ok(StateResponse::Done)));
             }
             Command::Tick => upkeep::tick(self, now, &mut decision),
             Command::Loaded => upkeep::loaded(self, now.monotonic, &mut decision),

@@ -3,10 +3,12 @@
 use std::cmp::Ordering;
 
 use crate::coordinator::share::batches::{self, MAX_STATE_BATCHES};
-use crate::coordinator::share::command::{StateError, StateOperation, StateResponse};
+use crate::coordinator::share::command::{StateError, StateOperation, StateResponse, require};
 use crate::coordinator::share::record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
+use crate::coordinator::share::sleeper_write::Before;
 use crate::coordinator::share::state::{ShareState, ShareStateMachine};
 use crate::types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
+use crate::types::sleepers::{MAX_PAGES_READ, PageId};
 use crate::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 const BAD_GROUP: &str = "The group id must have 1 to 32767 bytes.";
@@ -17,9 +19,11 @@ const READ_UNINITIALIZED: &str = "Read operation on uninitialized share partitio
 const WRITE_UNINITIALIZED: &str = "Write operation on uninitialized share partition not allowed.";
 const BAD_BATCH: &str = "A state batch has a negative offset or count, or ends before it begins.";
 const TOO_MANY_BATCHES: &str = "The share partition would have too many state batches.";
+const TOO_MANY_PAGES: &str = "The request reads too many pages of sleepers.";
+const NO_SUCH_PAGE: &str = "The share partition has no such page of sleepers in that state epoch.";
 
-/// A response, and the record that it needs.
-type Decided = Result<(StateResponse, Option<ShareStateRecord>), StateError>;
+/// A response, and the records that it needs.
+type Decided = Result<(StateResponse, Vec<ShareStateRecord>), StateError>;
 
 /// An operation on one share partition that is being decided.
 struct Subject<'a> {
@@ -42,21 +46,24 @@ pub(super) fn decide(
     match operation {
         StateOperation::Initialize(epoch, start_offset) => subject.initialize(epoch, start_offset),
         StateOperation::Read(leader_epoch) => subject.read(leader_epoch),
-        StateOperation::Write(write) => subject.write(&write),
+        StateOperation::ReadPages(leader_epoch, state_epoch, ids) => {
+            subject.read_pages(leader_epoch, state_epoch, &ids)
+        }
+        StateOperation::Write(write) => subject.write(write),
         StateOperation::Delete => {
             subject.check_partition()?;
             let tombstone = subject.state.map(|_| ShareStateRecord::Tombstone(subject.key));
-            Ok((StateResponse::Done, tombstone))
+            Ok((StateResponse::Done, Vec::from_iter(tombstone)))
         }
         StateOperation::Summarize => {
             subject.check_partition()?;
-            let summary = subject.state.map(ShareState::summary).unwrap_or_default();
-            Ok((StateResponse::Summary(summary), None))
+            let summary = subject.state.map(|state| machine.summary(&subject.key, state, now));
+            Ok((StateResponse::Summary(summary.unwrap_or_default()), Vec::new()))
         }
     }
 }
 
-impl Subject<'_> {
+impl<'a> Subject<'a> {
     fn initialize(self, state_epoch: StateEpoch, start_offset: Option<Offset>) -> Decided {
         require(state_epoch.0 >= 0, NEGATIVE_STATE_EPOCH)?;
         if self.state.is_some_and(|state| state.state_epoch > state_epoch) {
@@ -64,10 +71,11 @@ impl Subject<'_> {
         }
         self.check_partition()?;
         let start_offset = start_offset.filter(|it| *it >= Offset::ZERO);
-        let batches = match self.state.filter(|state| state.state_epoch == state_epoch) {
+        let continued = self.state.filter(|state| state.state_epoch == state_epoch);
+        let batches = match continued {
             // A repetition. Kafka would begin anew, and deliver again what was accepted meanwhile.
             Some(state) if start_offset <= state.start_offset => {
-                return Ok((StateResponse::Done, None));
+                return Ok((StateResponse::Done, Vec::new()));
             }
             Some(state) => batches::normalized(start_offset, &state.batches.to_vec()),
             None => Vec::new(),
@@ -82,35 +90,61 @@ impl Subject<'_> {
             start_offset,
             delivery_complete_count: if start_offset.is_some() { complete } else { -1 },
             batches,
+            sleepers: continued.and_then(|state| state.loose.whole()),
         };
         let (created_at, written_at) = (self.now, self.now);
         let snapshot = ShareSnapshot { state_epoch, created_at, written_at, content };
-        Ok((StateResponse::Done, Some(ShareStateRecord::Snapshot(self.key, snapshot))))
+        Ok((StateResponse::Done, vec![ShareStateRecord::Snapshot(self.key, snapshot)]))
     }
 
-    fn read(self, leader_epoch: LeaderEpoch) -> Decided {
+    /// The state, if the leader in that epoch may read it.
+    fn readable(&self, leader_epoch: LeaderEpoch) -> Result<&'a ShareState, StateError> {
         require(leader_epoch.0 >= 0, NEGATIVE_LEADER_EPOCH)?;
         let state = self.state.ok_or(StateError::invalid(READ_UNINITIALIZED))?;
         if leader_epoch < state.leader_epoch {
             return Err(ErrorCode::FencedLeaderEpoch.into());
         }
         self.check_partition()?;
+        Ok(state)
+    }
+
+    fn read(self, leader_epoch: LeaderEpoch) -> Decided {
+        let state = self.readable(leader_epoch)?;
         let fence = (leader_epoch > state.leader_epoch).then(|| ShareUpdate {
             snapshot_epoch: state.snapshot_epoch,
             leader_epoch,
             start_offset: state.start_offset,
             delivery_complete_count: state.delivery_complete_count,
             batches: Vec::new(),
+            sleepers: None,
         });
         let stored = StoredShareState {
             state_epoch: state.state_epoch,
             start_offset: state.start_offset,
             batches: state.batches.to_vec(),
+            sleepers: state.loose.stored(self.machine.pages.headers(&self.key).copied().collect()),
         };
-        Ok((StateResponse::State(stored), fence.map(|update| self.record(state, update))))
+        let fence = fence.map(|update| self.record(state, update));
+        Ok((StateResponse::State(stored), Vec::from_iter(fence)))
     }
 
-    fn write(self, write: &ShareStateWrite) -> Decided {
+    /// Fences nobody: the leader has the pages' ids from a read that did.
+    fn read_pages(
+        self,
+        leader_epoch: LeaderEpoch,
+        state_epoch: StateEpoch,
+        ids: &[PageId],
+    ) -> Decided {
+        require(ids.len() <= MAX_PAGES_READ, TOO_MANY_PAGES)?;
+        let state = self.readable(leader_epoch)?;
+        let offsets: Option<Vec<Offset>> =
+            ids.iter().map(|id| self.machine.pages.offset(&self.key, *id)).collect();
+        let missing = StateError { code: ErrorCode::FencedStateEpoch, message: NO_SUCH_PAGE };
+        let offsets = offsets.filter(|_| state_epoch == state.state_epoch).ok_or(missing)?;
+        Ok((StateResponse::PagesAt(self.machine.page_offsets(offsets)), Vec::new()))
+    }
+
+    fn write(self, write: ShareStateWrite) -> Decided {
         require(write.leader_epoch.0 >= 0, NEGATIVE_LEADER_EPOCH)?;
         require(write.state_epoch.0 >= 0, NEGATIVE_STATE_EPOCH)?;
         let state = self.state.ok_or(StateError::invalid(WRITE_UNINITIALIZED))?;
@@ -125,9 +159,19 @@ impl Subject<'_> {
         self.check_partition()?;
         require(write.batches.len() <= MAX_STATE_BATCHES, TOO_MANY_BATCHES)?;
         require(write.batches.iter().all(batches::is_valid), BAD_BATCH)?;
-        let update = update_of(state, write);
+        let (mut update, mut records) = (update_of(state, &write), Vec::new());
+        if let Some(sleepers) = write.sleepers {
+            let (state_epoch, pages) = (state.state_epoch, &self.machine.pages);
+            let before = Before { key: &self.key, state_epoch, loose: &state.loose, pages };
+            if before.has(&sleepers) {
+                return Ok((StateResponse::Done, records));
+            }
+            let (change, page_records) = before.records(*sleepers)?;
+            (update.sleepers, records) = (Some(Box::new(change)), page_records);
+        }
         require(fits(state, &update), TOO_MANY_BATCHES)?;
-        Ok((StateResponse::Done, Some(self.record(state, update))))
+        records.insert(0, self.record(state, update));
+        Ok((StateResponse::Done, records))
     }
 
     fn check_partition(&self) -> Result<(), StateError> {
@@ -148,7 +192,7 @@ impl Subject<'_> {
     }
 }
 
-/// Returns what `write` adds to `state`. It may have been overtaken by later writes.
+/// Returns what `write` adds to the window of `state`. It may have been overtaken by later writes.
 fn update_of(state: &ShareState, write: &ShareStateWrite) -> ShareUpdate {
     let written = Some(write.start_offset).filter(|it| *it >= Offset::ZERO);
     let start_offset = written.max(state.start_offset);
@@ -164,6 +208,7 @@ fn update_of(state: &ShareState, write: &ShareStateWrite) -> ShareUpdate {
         start_offset,
         delivery_complete_count,
         batches: batches::normalized(start_offset, &write.batches),
+        sleepers: None,
     }
 }
 
@@ -177,8 +222,4 @@ fn fits(state: &ShareState, update: &ShareUpdate) -> bool {
     next.update(update.start_offset, &update.batches);
     update.batches.len() <= MAX_STATE_BATCHES
         && next.count() <= MAX_STATE_BATCHES.max(state.batches.count())
-}
-
-fn require(holds: bool, otherwise: &'static str) -> Result<(), StateError> {
-    if holds { Ok(()) } else { Err(StateError::invalid(otherwise)) }
 }

@@ -1,16 +1,29 @@
 //! The records of `__share_group_state`.
 
+use bytes::Bytes;
+
 use crate::types::share::{SharePartitionKey, StateBatch, StateEpoch};
+use crate::types::sleepers::{PageHeader, PageId, Sleeper, SleeperLosses, WriteSequence};
 use crate::types::{LeaderEpoch, Offset, TimestampMs};
+
+/// The most loose sleepers of one share partition. Its snapshot has them all.
+pub const MAX_LOOSE_SLEEPERS: usize = 200_000;
+/// The most pages of one share partition. The response to a read has all their headers.
+pub const MAX_PAGES: usize = 1_000_000;
+/// The most pages that one write adds. They are one batch, and a page is read with its batch.
+pub const MAX_ADDED_PAGES: usize = 256;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ShareStateRecord {
-    /// Replaces all earlier records of the share partition.
+    /// Replaces all earlier records of the share partition, but for the pages of its state epoch.
     Snapshot(SharePartitionKey, ShareSnapshot),
     /// Is combined with the earlier ones.
     Update(SharePartitionKey, ShareUpdate),
-    /// The share partition is deleted.
+    /// The share partition is deleted, with its pages.
     Tombstone(SharePartitionKey),
+    /// A page of sleepers is added, or written again to let the log's start move.
+    Page(SharePartitionKey, StoredPage),
+    PageTombstone(SharePartitionKey, PageId),
 }
 
 /// The whole state of a share partition.
@@ -35,4 +48,25 @@ pub struct ShareUpdate {
     /// -1 if it is not known.
     pub delivery_complete_count: i32,
     pub batches: Vec<StateBatch>,
+    /// None leaves them as they are.
+    pub sleepers: Option<Box<LooseChange>>,
+}
+
+/// A change of the loose sleepers. Removals come first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LooseChange {
+    pub sequence: WriteSequence,
+    pub removed: Vec<Offset>,
+    pub put: Vec<Sleeper>,
+    /// As they are now.
+    pub losses: SleeperLosses,
+}
+
+/// A page whose sleepers are not decoded. Neither a replay nor a relocation looks at them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredPage {
+    pub state_epoch: StateEpoch,
+    pub header: PageHeader,
+    /// The whole page, with its header.
+    pub bytes: Bytes,
 }

@@ -5,17 +5,20 @@ use std::sync::Arc;
 
 use crate::coordinator::shard::RequestId;
 use crate::coordinator::share::batches::Batches;
-use crate::coordinator::share::command::{Prune, ShareStateSummary, StateResult};
+use crate::coordinator::share::command::{Effect, PageOffsets, ShareStateSummary, StateResult};
 use crate::coordinator::share::config::ShareStateConfig;
+use crate::coordinator::share::encoding::size_bytes;
+use crate::coordinator::share::loose::Loose;
+use crate::coordinator::share::pages::{Extent, Pages};
 use crate::coordinator::share::record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
 use crate::metadata::Image;
 use crate::types::machine::Decision;
 use crate::types::share::{SharePartitionKey, StateEpoch};
 use crate::types::{LeaderEpoch, Monotonic, Offset, PartitionId, TimestampMs};
 
-pub(super) type ShareDecision = Decision<ShareStateRecord, Note, (RequestId, StateResult), Prune>;
+pub(super) type ShareDecision = Decision<ShareStateRecord, Note, (RequestId, StateResult), Effect>;
 
-/// One share partition: its last snapshot with the updates since.
+/// One share partition without its pages: its last snapshot with the updates since.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct ShareState {
     pub state_epoch: StateEpoch,
@@ -23,6 +26,7 @@ pub(super) struct ShareState {
     pub start_offset: Option<Offset>,
     pub delivery_complete_count: i32,
     pub batches: Batches,
+    pub loose: Loose,
     pub snapshot_epoch: i32,
     pub created_at: TimestampMs,
     /// The place of the snapshot in the log.
@@ -37,6 +41,9 @@ impl ShareState {
         self.start_offset = update.start_offset.or(self.start_offset);
         self.delivery_complete_count = update.delivery_complete_count;
         self.batches.update(self.start_offset, &update.batches);
+        if let Some(change) = &update.sleepers {
+            self.loose.apply(change);
+        }
     }
 
     /// Returns the next snapshot, which says what this state says.
@@ -47,17 +54,9 @@ impl ShareState {
             start_offset: self.start_offset,
             delivery_complete_count: self.delivery_complete_count,
             batches: self.batches.to_vec(),
+            sleepers: self.loose.whole(),
         };
         ShareSnapshot { state_epoch: self.state_epoch, created_at, written_at, content }
-    }
-
-    pub fn summary(&self) -> ShareStateSummary {
-        ShareStateSummary {
-            state_epoch: self.state_epoch,
-            leader_epoch: self.leader_epoch,
-            start_offset: self.start_offset,
-            delivery_complete_count: Some(self.delivery_complete_count).filter(|it| *it >= 0),
-        }
     }
 }
 
@@ -80,9 +79,12 @@ pub struct ShareStateMachine {
     pub(super) leadership: (PartitionId, LeaderEpoch),
     pub(super) states: BTreeMap<SharePartitionKey, ShareState>,
     /// The last snapshot of each, by its place in the log.
-    pub(super) snapshots: BTreeMap<Offset, SharePartitionKey>,
+    pub(super) snapshots: BTreeMap<Offset, (SharePartitionKey, Extent)>,
+    pub(super) pages: Pages,
     /// The offset of the next record.
     pub(super) log_end: Offset,
+    /// About the size of all records that were applied.
+    applied_bytes: u64,
     /// A share partition is cold if its snapshot lies before this: where the last round has ended.
     pub(super) cold_before: Offset,
     pub(super) image: Arc<Image>,
@@ -98,7 +100,9 @@ impl ShareStateMachine {
             leadership,
             states: BTreeMap::new(),
             snapshots: BTreeMap::new(),
+            pages: Pages::default(),
             log_end: Offset::ZERO,
+            applied_bytes: 0,
             cold_before: Offset::ZERO,
             image: Arc::default(),
             removal_due: None,
@@ -108,13 +112,47 @@ impl ShareStateMachine {
     }
 
     /// All share partitions, in the order of their keys.
-    pub fn summaries(&self) -> impl Iterator<Item = (&SharePartitionKey, ShareStateSummary)> {
-        self.states.iter().map(|(key, state)| (key, state.summary()))
+    pub fn summaries(
+        &self,
+        now: TimestampMs,
+    ) -> impl Iterator<Item = (&SharePartitionKey, ShareStateSummary)> {
+        self.states.iter().map(move |(key, state)| (key, self.summary(key, state, now)))
+    }
+
+    pub(super) fn summary(
+        &self,
+        key: &SharePartitionKey,
+        state: &ShareState,
+        now: TimestampMs,
+    ) -> ShareStateSummary {
+        ShareStateSummary {
+            state_epoch: state.state_epoch,
+            leader_epoch: state.leader_epoch,
+            start_offset: state.start_offset,
+            delivery_complete_count: Some(state.delivery_complete_count).filter(|it| *it >= 0),
+            sleepers: state.loose.summary(self.pages.headers(key), now),
+        }
+    }
+
+    /// The oldest of the last snapshots, or else the end of the log.
+    pub(super) fn first_snapshot(&self) -> Extent {
+        self.snapshots.values().next().map_or(self.next_extent(0), |(_, extent)| *extent)
+    }
+
+    fn next_extent(&self, size_bytes: usize) -> Extent {
+        Extent { offset: self.log_end, bytes_before: self.applied_bytes, size_bytes }
+    }
+
+    /// Names places in this machine's log.
+    pub(super) fn page_offsets(&self, offsets: Vec<Offset>) -> PageOffsets {
+        let (partition, leader_epoch) = self.leadership;
+        PageOffsets { partition, leader_epoch, offsets }
     }
 
     /// The offset of the first record that a replay needs.
     pub(super) fn first_needed(&self) -> Offset {
-        self.snapshots.keys().next().copied().unwrap_or(self.log_end)
+        let first_page = self.pages.by_offset.keys().next().copied();
+        self.first_snapshot().offset.min(first_page.unwrap_or(self.log_end))
     }
 
     /// True if the metadata has the key's partition.
@@ -125,6 +163,7 @@ impl ShareStateMachine {
 
     /// Applies the record at the end of the log.
     pub(super) fn apply_record(&mut self, record: &ShareStateRecord) {
+        let extent = self.next_extent(size_bytes(record));
         match record {
             ShareStateRecord::Snapshot(key, snapshot) => {
                 // Kafka initializes with leader epoch 0, and goes on fencing with the one before.
@@ -135,7 +174,8 @@ impl ShareStateMachine {
                     created_at: snapshot.created_at,
                     ..ShareState::default()
                 };
-                self.insert(key, state, &snapshot.content);
+                self.insert(key, state, &snapshot.content, extent);
+                self.pages.keep_only(key, Some(snapshot.state_epoch));
             }
             ShareStateRecord::Update(key, update) => match self.states.get_mut(key) {
                 Some(state) => {
@@ -143,17 +183,29 @@ impl ShareStateMachine {
                     state.updates = state.updates.saturating_add(1);
                 }
                 // Its snapshot was pruned, so a later one or a tombstone follows.
-                None => self.insert(key, ShareState::default(), update),
+                None => self.insert(key, ShareState::default(), update, extent),
             },
-            ShareStateRecord::Tombstone(key) => _ = self.remove(key),
+            ShareStateRecord::Tombstone(key) => {
+                self.remove(key);
+                self.pages.keep_only(key, None);
+            }
+            ShareStateRecord::Page(key, page) => self.pages.insert(key, page, extent),
+            ShareStateRecord::PageTombstone(key, id) => self.pages.remove(key, *id),
         }
+        self.applied_bytes += extent.size_bytes as u64;
         self.log_end = self.log_end.plus(1);
     }
 
-    fn insert(&mut self, key: &SharePartitionKey, mut state: ShareState, content: &ShareUpdate) {
+    fn insert(
+        &mut self,
+        key: &SharePartitionKey,
+        mut state: ShareState,
+        content: &ShareUpdate,
+        extent: Extent,
+    ) {
         state.apply(content);
-        (state.snapshot_epoch, state.snapshot_offset) = (content.snapshot_epoch, self.log_end);
-        self.snapshots.insert(self.log_end, key.clone());
+        (state.snapshot_epoch, state.snapshot_offset) = (content.snapshot_epoch, extent.offset);
+        self.snapshots.insert(extent.offset, (key.clone(), extent));
         self.states.insert(key.clone(), state);
     }
 

@@ -2,19 +2,23 @@
 //!
 //! The log is needed from the oldest of the share partitions' last snapshots on. A share partition
 //! that is seldom written would hold that point back, so its snapshot is written again from time to
-//! time. A log that holds nothing but last snapshots is left alone.
+//! time. A log that holds nothing but last snapshots and live pages is left alone.
+//!
+//! A page of sleepers may be needed for years, and holds the log's start back too. Pages are large, so
+//! they are written again only if that frees more than it writes. The machine does not have their
+//! content: it names them in an effect, and the shell returns them in a command, step by step.
 
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 
-use crate::coordinator::share::command::Prune;
+use crate::coordinator::share::command::{Effect, PagesFound, Prune, Relocation};
 use crate::coordinator::share::encoding::size_bytes;
 use crate::coordinator::share::record::ShareStateRecord;
 use crate::coordinator::share::state::{Note, ShareDecision, ShareStateMachine};
 use crate::metadata::Image;
-use crate::types::Monotonic;
 use crate::types::machine::Now;
+use crate::types::{Monotonic, Offset};
 
 /// The most bytes that one tick writes, unless they are one record: a decision is one batch. The next
 /// tick, with the rest, follows at once.
@@ -57,43 +61,75 @@ pub(super) fn tick(machine: &ShareStateMachine, now: Now, decision: &mut ShareDe
         snapshot_cold(machine, now, decision);
     } else if is_due(machine.prune_due) {
         let (partition, leader_epoch) = machine.leadership;
-        decision.effects.push(Prune { partition, leader_epoch, log_start: machine.first_needed() });
+        let log_start = machine.first_needed();
+        decision.effects.push(Effect::Prune(Prune { partition, leader_epoch, log_start }));
+        let until = machine.pages.worth_moving(machine.first_snapshot());
+        decision.effects.extend(until.and_then(|until| next_step(machine, log_start, until)));
         decision.notes.push(Note::PruneDue(now.monotonic.plus(machine.config.prune_interval)));
     }
 }
 
+/// Writes again those of the pages that have not been removed or moved while they were read.
+pub(super) fn relocate(
+    machine: &ShareStateMachine,
+    now: Monotonic,
+    step: &Relocation,
+    found: PagesFound,
+    decision: &mut ShareDecision,
+) {
+    if (step.pages.partition, step.pages.leader_epoch) != machine.leadership {
+        return;
+    }
+    for (offset, (key, page)) in found {
+        if machine.pages.offset(&key, page.header.id) == Some(offset) {
+            decision.records.push(ShareStateRecord::Page(key, page));
+        }
+    }
+    let from = step.pages.offsets.last().map_or(step.until, |last| last.plus(1));
+    match next_step(machine, from, step.until) {
+        Some(effect) => decision.effects.push(effect),
+        // Otherwise a page that cannot be found would be looked for without a pause.
+        None if decision.records.is_empty() => {}
+        None => decision.notes.push(Note::PruneDue(now)),
+    }
+}
+
+fn next_step(machine: &ShareStateMachine, from: Offset, until: Offset) -> Option<Effect> {
+    let pages = machine.page_offsets(machine.pages.step(from, until));
+    (!pages.offsets.is_empty()).then_some(Effect::Relocate(Relocation { pages, until }))
+}
+
 fn remove_deleted(machine: &ShareStateMachine, decision: &mut ShareDecision) {
     let deleted = machine.states.keys().filter(|key| !machine.has_partition(key));
-    let tombstones =
-        deleted.map(|key| (size_bytes(key, 0), ShareStateRecord::Tombstone(key.clone())));
+    let tombstones = deleted.map(|key| ShareStateRecord::Tombstone(key.clone()));
     if write_some(tombstones, decision) {
         decision.notes.push(Note::RemovalDue(None));
     }
 }
 
 fn snapshot_cold(machine: &ShareStateMachine, now: Now, decision: &mut ShareDecision) {
-    let needed_records = machine.log_end.since(machine.first_needed());
-    let has_only_snapshots = usize::try_from(needed_records) == Ok(machine.states.len());
-    let cold = machine.snapshots.range(..machine.cold_before).filter_map(|(_, key)| {
+    let first = machine.first_snapshot().offset;
+    let live_records = machine.states.len() + machine.pages.by_offset.range(first..).count();
+    let is_all_live = usize::try_from(machine.log_end.since(first)) == Ok(live_records);
+    let cold = machine.snapshots.range(..machine.cold_before).filter_map(|(_, (key, _))| {
         let state = machine.states.get(key)?;
         let snapshot = state.snapshot(state.created_at, now.wall);
-        let record = ShareStateRecord::Snapshot(key.clone(), snapshot);
-        Some((size_bytes(key, state.batches.count()), record))
+        Some(ShareStateRecord::Snapshot(key.clone(), snapshot))
     });
-    if has_only_snapshots || write_some(cold, decision) {
+    if is_all_live || write_some(cold, decision) {
         let due = now.monotonic.plus(machine.config.cold_snapshot_interval);
         decision.notes.push(Note::ColdSnapshotsDue(due));
     }
 }
 
-/// Adds as many of `records`, which come with their sizes, as one tick may write. True if that is all.
+/// Adds as many of `records` as one tick may write. True if that is all.
 fn write_some(
-    records: impl Iterator<Item = (usize, ShareStateRecord)>,
+    records: impl Iterator<Item = ShareStateRecord>,
     decision: &mut ShareDecision,
 ) -> bool {
     let mut total_bytes = 0;
-    for (size_bytes, record) in records {
-        total_bytes += size_bytes;
+    for record in records {
+        total_bytes += size_bytes(&record);
         if total_bytes > BYTES_PER_TICK && !decision.records.is_empty() {
             return false;
         }

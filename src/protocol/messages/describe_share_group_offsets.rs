@@ -53,9 +53,15 @@ message! {
         /// All records before it are complete; -1: not chosen yet.
         start_offset: i64 [0..];
         leader_epoch: i32 [0..];
-        /// The offsets that are not complete; -1: not known.
+        /// The offsets that are not complete, without those that are `sleeping`; -1: not known.
         lag: i64 [1..; ignorable] = -1;
         error_code: i16 [0..];
         error_message: Option<Str> [0..];
+        /// Ottla's own: the records with a delay or a back-off whose time has not come.
+        sleeping: i64 [0.., tag 10_000];
+        /// Ottla's own: those that were gone when it came, since the offsets were last set.
+        lost_sleepers: i64 [0.., tag 10_001];
+        /// Ottla's own: the unfinished records outside the window that wait for no time. They are in the lag.
+        due_sleepers: i64 [0.., tag 10_002];
     }
 }

@@ -1,6 +1,7 @@
 //! ReadShareGroupState (key 84), version 0: a partition's leader loads the state of share partitions from
 //! their share coordinator (KIP-932).
 
+use bytes::Bytes;
 use uuid::Uuid;
 
 use crate::message;
@@ -27,6 +28,10 @@ message! {
         partition: i32 [0..];
         /// Fences the writes of earlier leaders.
         leader_epoch: i32 [0..];
+        /// Ottla's own: if there are any, these pages of sleepers are read instead of the state.
+        page_ids: Vec<i64> [0.., tag 10_000];
+        /// Ottla's own: the state epoch of those pages.
+        state_epoch: i32 [0.., tag 10_001];
     }
 
     /// The result for each partition.
@@ -49,6 +54,10 @@ message! {
         /// -1: not chosen yet.
         start_offset: i64 [0..];
         state_batches: Vec<ShareStateBatch> [0..];
+        /// Ottla's own: the loose sleepers and the headers of the pages, encoded. Empty: none.
+        sleepers: Bytes [0.., tag 10_000];
+        /// Ottla's own: the requested pages, encoded. Then no other field says anything about the state.
+        pages: Bytes [0.., tag 10_001];
     }
 
     /// A range of offsets with one state.

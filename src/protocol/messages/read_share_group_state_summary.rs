@@ -48,5 +48,11 @@ message! {
         start_offset: i64 [0..];
         /// The complete records from the start offset on; -1: not known (KIP-1226).
         delivery_complete_count: i32 [1..; ignorable] = -1;
+        /// Ottla's own: the sleepers whose time has not come.
+        sleeping: i64 [0.., tag 10_000];
+        /// Ottla's own: the sleepers whose records were gone when they woke.
+        lost_sleepers: i64 [0.., tag 10_001];
+        /// Ottla's own: the unfinished records outside the window that wait for no time.
+        due_sleepers: i64 [0.., tag 10_002];
     }
 }

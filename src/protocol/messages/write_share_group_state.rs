@@ -1,6 +1,7 @@
 //! WriteShareGroupState (key 85), versions 0-1: a partition's leader stores changes of share partitions
 //! at their share coordinator (KIP-932).
 
+use bytes::Bytes;
 use uuid::Uuid;
 
 use super::read_share_group_state::ShareStateBatch;
@@ -31,6 +32,8 @@ message! {
         /// The complete records from the start offset on; -1: not known (KIP-1226).
         delivery_complete_count: i32 [1..; ignorable] = -1;
         state_batches: Vec<ShareStateBatch> [0..];
+        /// Ottla's own: the change of the sleepers, encoded. Empty: none.
+        sleepers: Bytes [0.., tag 10_000];
     }
 
     /// The result for each partition.

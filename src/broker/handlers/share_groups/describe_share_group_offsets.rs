@@ -4,7 +4,7 @@
 //! coordinator is needed only to find all partitions. Without state, the start offset is -1.
 //!
 //! Unlike in Kafka, a state that cannot be read is an error and not -1, and a leader that is away
-//! costs only the lag.
+//! costs only the lag. Sleepers that are due are part of the lag; tagged fields count the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -169,6 +169,9 @@ fn described(
             start_offset: summary.and_then(|it| it.start_offset).map_or(-1, |offset| offset.0),
             leader_epoch: summary.map_or(0, |it| it.leader_epoch.0),
             lag: summary.and_then(|it| lag(it, *ends.get(&partition)?)).unwrap_or(-1),
+            sleeping: summary.map_or(0, |it| it.sleepers.sleeping),
+            lost_sleepers: summary.map_or(0, |it| it.sleepers.lost),
+            due_sleepers: summary.map_or(0, |it| it.sleepers.due),
             ..Default::default()
         }
     });
@@ -179,10 +182,12 @@ fn described(
     }
 }
 
-/// The number of offsets that are not complete. An operator may have set the start beyond the end.
+/// The number of offsets that are not complete, with the sleepers that are due. An operator may have set
+/// the start beyond the end.
 fn lag(summary: &ShareStateSummary, end: Offset) -> Option<i64> {
     let complete = i64::from(summary.delivery_complete_count?);
-    Some(end.0.saturating_sub(summary.start_offset?.0).saturating_sub(complete).max(0))
+    let in_log = end.0.saturating_sub(summary.start_offset?.0).saturating_sub(complete).max(0);
+    Some(in_log.saturating_add(summary.sleepers.due))
 }
 
 impl Describe for DescribeShareGroupOffsets {

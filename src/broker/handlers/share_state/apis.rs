@@ -5,6 +5,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::coordinator::share::command::{StateError, StateOperation, StateResponse, StateResult};
+use crate::coordinator::share::sleeper_codec;
 use crate::protocol::Request;
 use crate::protocol::messages::delete_share_group_state::{
     DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, DeleteStatePartition,
@@ -27,6 +28,7 @@ use crate::protocol::messages::write_share_group_state::{
     WriteStatePartitionResult, WriteStateTopicResult,
 };
 use crate::types::share::{ShareStateWrite, StateEpoch};
+use crate::types::sleepers::PageId;
 use crate::types::{LeaderEpoch, Offset};
 
 /// Something for each partition of each topic, in the order of the request.
@@ -34,24 +36,38 @@ pub(super) type Topics<T> = Vec<(Uuid, Vec<(i32, T)>)>;
 
 type Operation = Result<StateOperation, StateError>;
 
+const BAD_SLEEPERS: &str = "The sleepers are damaged, or more than one write may have.";
+
 /// A request to share coordinators.
 pub(super) trait StateApi: Request {
-    /// Returns the group, and what is to be done with its partitions.
-    fn into_operations(self) -> (Arc<str>, Topics<Operation>);
+    type Partition: Send;
+
+    /// Returns the group, and what the request says about its partitions.
+    fn into_partitions(self) -> (Arc<str>, Topics<Self::Partition>);
+
+    /// Returns what is to be done with a partition. Decoded sleepers take many times their bytes, so
+    /// this is done for one partition at a time.
+    fn operation(partition: &Self::Partition) -> Operation;
 
     fn response(results: Topics<StateResult>) -> Self::Response;
 }
 
 /// Implements [`StateApi`] with a function that reads a partition, and one that fills its result.
 macro_rules! state_api {
-    ($request:ident, $operation:expr => $response:ident, $topic:ident, $result:ident, $fill:expr) => {
+    ($request:ident, $partition:ident, $operation:expr => $response:ident, $topic:ident, $result:ident, $fill:expr) => {
         impl StateApi for $request {
-            fn into_operations(self) -> (Arc<str>, Topics<Operation>) {
+            type Partition = $partition;
+
+            fn into_partitions(self) -> (Arc<str>, Topics<$partition>) {
                 let topics = self.topics.into_iter().map(|topic| {
-                    let partitions = topic.partitions.iter();
-                    (topic.topic_id, partitions.map(|it| (it.partition, $operation(it))).collect())
+                    let partitions = topic.partitions.into_iter();
+                    (topic.topic_id, partitions.map(|it| (it.partition, it)).collect())
                 });
                 (self.group_id.as_str().into(), topics.collect())
+            }
+
+            fn operation(partition: &$partition) -> Operation {
+                $operation(partition)
             }
 
             fn response(results: Topics<StateResult>) -> $response {
@@ -76,15 +92,17 @@ macro_rules! state_api {
     };
 }
 
-state_api!(InitializeShareGroupStateRequest, initialize => InitializeShareGroupStateResponse,
+state_api!(InitializeShareGroupStateRequest, InitializeStatePartition, initialize
+    => InitializeShareGroupStateResponse,
     InitializeStateTopicResult, InitializeStatePartitionResult, fill_nothing);
-state_api!(ReadShareGroupStateRequest, read => ReadShareGroupStateResponse,
+state_api!(ReadShareGroupStateRequest, ReadStatePartition, read => ReadShareGroupStateResponse,
     ReadStateTopicResult, ReadStatePartitionResult, fill_state);
-state_api!(WriteShareGroupStateRequest, write => WriteShareGroupStateResponse,
+state_api!(WriteShareGroupStateRequest, WriteStatePartition, write => WriteShareGroupStateResponse,
     WriteStateTopicResult, WriteStatePartitionResult, fill_nothing);
-state_api!(DeleteShareGroupStateRequest, delete => DeleteShareGroupStateResponse,
-    DeleteStateTopicResult, DeleteStatePartitionResult, fill_nothing);
-state_api!(ReadShareGroupStateSummaryRequest, summarize => ReadShareGroupStateSummaryResponse,
+state_api!(DeleteShareGroupStateRequest, DeleteStatePartition, delete
+    => DeleteShareGroupStateResponse, DeleteStateTopicResult, DeleteStatePartitionResult, fill_nothing);
+state_api!(ReadShareGroupStateSummaryRequest, ReadStateSummaryPartition, summarize
+    => ReadShareGroupStateSummaryResponse,
     ReadStateSummaryTopicResult, ReadStateSummaryPartitionResult, fill_summary);
 
 fn initialize(partition: &InitializeStatePartition) -> Operation {
@@ -93,17 +111,25 @@ fn initialize(partition: &InitializeStatePartition) -> Operation {
 }
 
 fn read(partition: &ReadStatePartition) -> Operation {
-    Ok(StateOperation::Read(LeaderEpoch(partition.leader_epoch)))
+    let leader_epoch = LeaderEpoch(partition.leader_epoch);
+    if partition.page_ids.is_empty() {
+        return Ok(StateOperation::Read(leader_epoch));
+    }
+    let ids = partition.page_ids.iter().copied().map(PageId).collect();
+    Ok(StateOperation::ReadPages(leader_epoch, StateEpoch(partition.state_epoch), ids))
 }
 
 fn write(partition: &WriteStatePartition) -> Operation {
     let batches: Option<_> = partition.state_batches.iter().map(ShareStateBatch::parse).collect();
+    let sleepers = (!partition.sleepers.is_empty())
+        .then(|| sleeper_codec::decode_write(&partition.sleepers).map(Box::new));
     Ok(StateOperation::Write(ShareStateWrite {
         state_epoch: StateEpoch(partition.state_epoch),
         leader_epoch: LeaderEpoch(partition.leader_epoch),
         start_offset: Offset(partition.start_offset),
         delivery_complete_count: partition.delivery_complete_count,
         batches: batches.ok_or(StateError::invalid("A delivery state must be 0, 2, 3 or 4."))?,
+        sleepers: sleepers.transpose().map_err(|_| StateError::invalid(BAD_SLEEPERS))?,
     }))
 }
 
@@ -122,6 +148,9 @@ fn fill_state(result: &mut ReadStatePartitionResult, response: StateResponse) {
         result.state_epoch = state.state_epoch.0;
         result.start_offset = state.start_offset.unwrap_or(Offset::UNKNOWN).0;
         result.state_batches = state.batches.iter().map(ShareStateBatch::of).collect();
+        result.sleepers = sleeper_codec::encode_stored(&state.sleepers);
+    } else if let StateResponse::Pages(pages) = response {
+        result.pages = sleeper_codec::encode_pages(&pages);
     }
 }
 
@@ -131,5 +160,8 @@ fn fill_summary(result: &mut ReadStateSummaryPartitionResult, response: StateRes
         result.leader_epoch = summary.leader_epoch.0;
         result.start_offset = summary.start_offset.unwrap_or(Offset::UNKNOWN).0;
         result.delivery_complete_count = summary.delivery_complete_count.unwrap_or(-1);
+        result.sleeping = summary.sleepers.sleeping;
+        result.due_sleepers = summary.sleepers.due;
+        result.lost_sleepers = summary.sleepers.lost;
     }
 }

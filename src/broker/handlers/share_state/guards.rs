@@ -42,7 +42,7 @@ for_brokers! {
 
 fn denied<R: StateApi>(request: R) -> R::Response {
     let error = StateError::from(ErrorCode::ClusterAuthorizationFailed);
-    let (_, topics) = request.into_operations();
+    let (_, topics) = request.into_partitions();
     let results = topics.into_iter().map(|(topic_id, partitions)| {
         (topic_id, partitions.into_iter().map(|(partition, _)| (partition, Err(error))).collect())
     });

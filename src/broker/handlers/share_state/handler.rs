@@ -16,6 +16,9 @@ use crate::types::{PartitionId, TopicId};
 const PARTITIONS_PER_TURN: usize = 128;
 
 const READ_TWICE: &str = "The request reads this partition more than once.";
+/// The most partitions whose pages one request reads. Its response holds them all in memory.
+const MAX_PAGE_READS: usize = 16;
+const TOO_MANY_PAGE_READS: &str = "The request reads the pages of too many partitions.";
 
 struct ShareState<R> {
     coordinator: Arc<ShareCoordinator>,
@@ -33,13 +36,20 @@ impl<R: StateApi + Guarded + Send + 'static> Handler for ShareState<R> {
 
     /// Decides in phase one, so the connection's next request does not wait for this one's commit.
     async fn handle(self: Arc<Self>, call: Call<R>) -> Outcome<R::Response> {
-        let (group, topics) = call.request.into_operations();
+        let (group, topics) = call.request.into_partitions();
         let mut read = BTreeSet::new();
         let mut submitted = Vec::with_capacity(topics.len());
-        let mut count = 0;
-        for (topic_id, operations) in topics {
-            let mut pending = Vec::with_capacity(operations.len());
-            for (partition, mut operation) in operations {
+        let (mut count, mut page_reads) = (0, 0);
+        for (topic_id, partitions) in topics {
+            let mut pending = Vec::with_capacity(partitions.len());
+            for (partition, requested) in partitions {
+                let mut operation = R::operation(&requested);
+                if matches!(operation, Ok(StateOperation::ReadPages(..))) {
+                    page_reads += 1;
+                    if page_reads > MAX_PAGE_READS {
+                        operation = Err(StateError::invalid(TOO_MANY_PAGE_READS));
+                    }
+                }
                 // Otherwise a small request could ask for any multiple of what the node holds.
                 if matches!(operation, Ok(StateOperation::Read(_)))
                     && !read.insert((topic_id, partition))

@@ -7,6 +7,7 @@
 //! - An initialization that is repeated in its state epoch keeps what was written since.
 //! - A write with a higher state epoch than the stored one is fenced too.
 //! - Batches that make no sense, too many of them, and an empty group id get INVALID_REQUEST.
+//! - Tagged fields from 10000 on carry sleepers. With `page_ids`, a read returns those pages instead.
 //!
 //! The five APIs differ only in what they say about each partition, so they have one handler.
 //!

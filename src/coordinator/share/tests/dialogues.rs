@@ -15,6 +15,7 @@ fn state(state_epoch: i32, start_offset: Option<i64>, text: &str) -> StoredShare
         state_epoch: StateEpoch(state_epoch),
         start_offset: start_offset.map(Offset),
         batches: batches(text),
+        sleepers: StoredSleepers::default(),
     }
 }
 
@@ -34,6 +35,7 @@ fn share_partition_is_initialized_written_read_and_deleted() {
         leader_epoch: LeaderEpoch(2),
         start_offset: Some(Offset(4)),
         delivery_complete_count: Some(3),
+        sleepers: SleeperSummary::default(),
     };
     assert_eq!(bench.summary(&key), expected);
     for _ in 0..2 {

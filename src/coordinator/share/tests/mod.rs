@@ -3,13 +3,16 @@
 //!
 //! - `combining`: overlapping batches; `dialogues`: operations and their refusals
 //! - `upkeep`: snapshots, pruning, deleted topics; `random`: all of it against a plain model
-//! - `encoding`: bytes that Kafka wrote
+//! - `sleepers`: their writes and pages; `random_sleepers`: those against a plain model
+//! - `encoding`: bytes that Kafka wrote, and those of sleepers
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod combining;
 mod dialogues;
 pub(crate) mod encoding;
 mod random;
+mod random_sleepers;
+mod sleepers;
 mod upkeep;
 
 use std::sync::Arc;
@@ -20,14 +23,20 @@ use uuid::Uuid;
 
 use crate::coordinator::shard::{RequestId, ShardMachine};
 use crate::coordinator::share::command::{
-    Command, ShareStateSummary, StateOperation, StateResponse,
+    Command, Effect, PagesFound, Relocation, ShareStateSummary, StateOperation, StateResponse,
 };
 use crate::coordinator::share::record::ShareStateRecord;
-use crate::coordinator::share::{ShareStateConfig, ShareStateMachine, decode_record};
+use crate::coordinator::share::{
+    ShareStateConfig, ShareStateMachine, decode_record, sleeper_codec,
+};
 use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
 use crate::types::machine::{Machine, Now};
 use crate::types::share::{
     DeliveryState, SharePartitionKey, ShareStateWrite, StateBatch, StateEpoch, StoredShareState,
+};
+use crate::types::sleepers::{
+    KeyHash, PageId, Sleeper, SleeperLosses, SleeperPage, SleeperSummary, SleeperWrite,
+    StoredSleepers, WriteSequence,
 };
 use crate::types::{
     DirectoryId, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch, PartitionId,
@@ -104,7 +113,27 @@ fn change(start_offset: i64, text: &str) -> ShareStateWrite {
         start_offset: Offset(start_offset),
         delivery_complete_count: 0,
         batches: batches(text),
+        sleepers: None,
     }
+}
+
+pub(crate) fn sleeper(offset: i64, due: i64) -> Sleeper {
+    let (offset, due) = (Offset(offset), TimestampMs(due));
+    Sleeper { due, offset, delivery_count: 0, key: None, turn: None, is_dead: false }
+}
+
+/// A page of `count` sleepers with keys, a millisecond apart from `due` on.
+pub(crate) fn page(id: i64, due: i64, count: i64) -> SleeperPage {
+    let one = |index: i64| Sleeper {
+        key: Some(KeyHash::of(&(due + index).to_be_bytes())),
+        ..sleeper(id * 10_000 + count - index, due + index)
+    };
+    SleeperPage::new(PageId(id), 1, (0..count).map(one).collect()).unwrap()
+}
+
+/// A write of writer 1 that changes nothing.
+pub(crate) fn numbered(number: i64) -> SleeperWrite {
+    SleeperWrite { sequence: WriteSequence { writer: 1, number }, ..SleeperWrite::default() }
 }
 
 /// A machine and its surroundings.
@@ -116,6 +145,8 @@ struct Bench {
     log_start: usize,
     /// The size of the largest decision.
     most_bytes: usize,
+    /// The step that the shell has read, and not returned yet.
+    relocation: Option<(Relocation, PagesFound)>,
 }
 
 impl Bench {
@@ -128,6 +159,7 @@ impl Bench {
             log: Vec::new(),
             log_start: 0,
             most_bytes: 0,
+            relocation: None,
         };
         bench.run(Command::Loaded);
         bench.run(Command::MetadataChanged(image(&[("one", 1), ("two", 2)])));
@@ -140,16 +172,69 @@ impl Bench {
     }
 
     fn fail_over_with(&mut self, image: Arc<Image>) {
+        self.machine = self.replay(self.log_start);
+        self.run(Command::Loaded);
+        self.run(Command::MetadataChanged(image));
+    }
+
+    /// Replays the log from `start` on, which must give the same state.
+    fn replay(&self, start: usize) -> ShareStateMachine {
         let mut next = ShareStateMachine::new(self.machine.config.clone(), self.machine.leadership);
-        for (offset, (key, value)) in (0..).zip(&self.log).skip(self.log_start) {
+        for (offset, (key, value)) in (0..).zip(&self.log).skip(start) {
             next.next_record_is_at(Offset(offset));
             next.apply(&decode_record(key.clone(), value.clone()).unwrap().unwrap());
         }
         assert_eq!(next.states, self.machine.states);
-        assert_eq!(next.snapshots, self.machine.snapshots);
-        self.machine = next;
-        self.run(Command::Loaded);
-        self.run(Command::MetadataChanged(image));
+        assert!(next.snapshots.keys().eq(self.machine.snapshots.keys()));
+        assert_eq!(next.pages.by_key, self.machine.pages.by_key);
+        assert!(next.pages.by_offset.keys().eq(self.machine.pages.by_offset.keys()));
+        next
+    }
+
+    /// Reads pages as the shell does. They must not be pruned.
+    fn find(&self, offsets: &[Offset]) -> PagesFound {
+        let find = |offset: &Offset| {
+            let index = usize::try_from(offset.0).unwrap();
+            assert!(index >= self.log_start, "a live page is pruned");
+            let (key, value) = self.log[index].clone();
+            match decode_record(key, value) {
+                Ok(Some(ShareStateRecord::Page(key, page))) => (*offset, (key, page)),
+                other => panic!("{other:?}"),
+            }
+        };
+        offsets.iter().map(find).collect()
+    }
+
+    /// Returns the step of a relocation that was read. False if there is none.
+    fn relocate(&mut self) -> bool {
+        let Some((step, found)) = self.relocation.take() else { return false };
+        self.run(Command::Relocate(RequestId(1), step, found));
+        true
+    }
+
+    /// Lets so many intervals pass, with all their relocations.
+    fn settle(&mut self, intervals: usize) {
+        for _ in 0..intervals {
+            self.pass(INTERVAL);
+            while self.relocate() {
+                self.pass(Duration::ZERO);
+            }
+        }
+    }
+
+    fn read_pages(
+        &mut self,
+        key: &SharePartitionKey,
+        (leader_epoch, state_epoch): (i32, i32),
+        ids: &[i64],
+    ) -> Result<Vec<SleeperPage>, ErrorCode> {
+        let ids = ids.iter().copied().map(PageId).collect();
+        let read =
+            StateOperation::ReadPages(LeaderEpoch(leader_epoch), StateEpoch(state_epoch), ids);
+        let StateResponse::PagesAt(at) = self.submit(key, read)? else { panic!("no offsets") };
+        let found = self.find(&at.offsets);
+        let decode = |offset: &Offset| sleeper_codec::decode_page(&found[offset].1.bytes).unwrap();
+        Ok(at.offsets.iter().map(decode).collect())
     }
 
     fn run(&mut self, command: Command) -> Option<Result<StateResponse, ErrorCode>> {
@@ -168,8 +253,16 @@ impl Bench {
         for note in decision.notes {
             self.machine.note(note);
         }
-        for prune in decision.effects {
-            self.log_start = self.log_start.max(prune.log_start.0.try_into().unwrap());
+        for effect in decision.effects {
+            match effect {
+                Effect::Prune(prune) => {
+                    self.log_start = self.log_start.max(prune.log_start.0.try_into().unwrap());
+                }
+                Effect::Relocate(step) => {
+                    let found = self.find(&step.pages.offsets);
+                    self.relocation = Some((step, found));
+                }
+            }
         }
         decision.replies.pop().map(|(_, result)| result.map_err(|error| error.code))
     }
@@ -213,7 +306,8 @@ impl Bench {
         panic!("the ticks do not end");
     }
 
-    /// The records that are left of the log: `S` is a snapshot, `u` an update, `x` a tombstone.
+    /// The records that are left of the log: `S` is a snapshot, `u` an update, `x` a tombstone,
+    /// `P` a page, `-` its tombstone.
     fn kinds(&self) -> String {
         let kind =
             |(key, value): &(Bytes, Option<Bytes>)| match decode_record(key.clone(), value.clone())
@@ -223,6 +317,8 @@ impl Bench {
                 ShareStateRecord::Snapshot(..) => 'S',
                 ShareStateRecord::Update(..) => 'u',
                 ShareStateRecord::Tombstone(_) => 'x',
+                ShareStateRecord::Page(..) => 'P',
+                ShareStateRecord::PageTombstone(..) => '-',
             };
         self.log[self.log_start..].iter().map(kind).collect()
     }

@@ -52,6 +52,7 @@ impl Model {
             start_offset,
             delivery_complete_count: 0,
             batches: (0..count).map(batch).collect(),
+            sleepers: None,
         }
     }
 
