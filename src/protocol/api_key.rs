@@ -132,6 +132,8 @@ api_keys! {
     10007 AlterMirrors;
     10008 VerifyMirror;
     10009 DescribeSharePartitions;
+    10010 DescribeSleepers;
+    10011 AlterSleepers;
 }
 
 impl ApiKey {

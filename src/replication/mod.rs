@@ -12,7 +12,7 @@
 //! - `tasks`: starts, supervises and stops the background tasks
 //! - `metadata_changes`: applies new metadata; `hosting`: finds, creates and deletes the logs for it
 //! - `fetch`: reads many partitions with a long poll, and waits for acknowledgements
-//! - `batch_headers`: reads the headers of batches, for share fetches
+//! - `batch_headers`: reads the headers of batches, for share fetches; `single_records`: reads the records of sleepers
 //! - `taking_over`: lets clients wait a moment for a leader that has not taken over yet
 //! - `deletions`: deletes the oldest records of many partitions, on all their replicas
 //! - `without_room`: lets replicas with a full disk still follow their leaders' log starts
@@ -60,6 +60,7 @@ mod partition;
 mod repair;
 mod replicas;
 pub mod share;
+mod single_records;
 mod suspects;
 mod taking_over;
 mod tasks;

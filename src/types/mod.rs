@@ -6,6 +6,7 @@
 //! - [`watch`]: a value that changes; [`unread`]: bytes that are read when there is room for them
 //! - [`guarded_bytes`]: bytes that keep their share of a limit
 //! - [`bandwidth`]: how busy a partition is; [`share`]: the durable state of a share partition
+//! - [`sleepers`]: the records of a share partition that wait for a time, or for their key
 //! - [`datetime`]: dates as text; [`text`]: text in any encoding; [`properties`]: Java's properties files
 
 pub mod bandwidth;
@@ -18,6 +19,7 @@ pub mod machine;
 pub mod properties;
 pub mod random;
 pub mod share;
+pub mod sleepers;
 pub mod text;
 pub mod unread;
 pub mod watch;

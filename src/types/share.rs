@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::types::ids::{LeaderEpoch, Offset, PartitionId, TopicId};
+use crate::types::sleepers::{SleeperWrite, StoredSleepers};
 
 /// Names a share partition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -81,6 +82,7 @@ pub struct StoredShareState {
     pub start_offset: Option<Offset>,
     /// In the order of their offsets, without overlaps. What they leave out was never delivered.
     pub batches: Vec<StateBatch>,
+    pub sleepers: StoredSleepers,
 }
 
 /// A change of the durable state, by the partition's leader.
@@ -93,6 +95,8 @@ pub struct ShareStateWrite {
     pub delivery_complete_count: i32,
     /// Only those that have changed. There may be none.
     pub batches: Vec<StateBatch>,
+    /// None if no sleeper has changed.
+    pub sleepers: Option<Box<SleeperWrite>>,
 }
 
 /// The headers of a dead letter (KIP-1191). Their values are text.

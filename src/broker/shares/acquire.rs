@@ -13,7 +13,7 @@ use crate::log::AbortedTransaction;
 use crate::metadata::share_settings::ShareSettings;
 use crate::protocol::codec::Records;
 use crate::record::BatchHeader;
-use crate::replication::share::{AcquireLimits, Acquired, LogBatch, ShareWindow};
+use crate::replication::share::{AcquireLimits, Acquired, LogBatch, LogEnds, Offer, ShareQueue};
 use crate::types::{ErrorCode, Offset};
 
 /// What is left of a fetch's limits.
@@ -39,34 +39,47 @@ pub(super) enum Attempt {
 }
 
 impl Attachment {
-    /// The offsets that the session may read now; none if there are none.
+    /// What the session may try to acquire now; none if there is nothing.
     ///
     /// # Errors
     /// The share partition is closed.
-    pub(super) fn readable(
-        &self,
-        settings: &ShareSettings,
-    ) -> Result<Option<Range<Offset>>, Closed> {
-        let end = self.partition.readable_end(settings);
+    pub(super) fn offer(&self, settings: &ShareSettings) -> Result<Option<Offer>, Closed> {
+        let ends = self.partition.ends(settings);
         let state = self.partition.state();
+        let has_work = |queue: &ShareQueue| {
+            let scan = queue.scan_offset(ends.delays, rules(settings));
+            scan.is_some_and(|from| from < ends.readable) || queue.is_outdated(rules(settings))
+        };
+        if state.queue.as_ref().is_some_and(has_work) {
+            self.partition.wake_scanning.notify_one();
+        }
         match &state.closed {
             Some(closed) => Err(closed.clone()),
             None if state.reads_done < self.read => Ok(None),
-            None => Ok(state.readable(end, settings)),
+            None => Ok(state.offer(ends, settings)),
         }
     }
 }
 
+impl SharePartition {
+    pub(super) fn offers_sleepers(&self, settings: &ShareSettings) -> bool {
+        let ends = self.ends(settings);
+        self.state().queue.as_ref().is_some_and(|it| it.offers_sleepers(ends, rules(settings)))
+    }
+}
+
 impl State {
-    /// The offsets before `end` that a fetch would read now; none if there are none.
-    pub(super) fn readable(&self, end: Offset, settings: &ShareSettings) -> Option<Range<Offset>> {
-        let window = self.window.as_ref().filter(|_| self.coordinator_error.is_none())?;
-        Some(window.fetch_offset(rules(settings))?..end).filter(|offsets| !offsets.is_empty())
+    /// What a fetch would try to acquire now; none if there is nothing.
+    pub(super) fn offer(&self, ends: LogEnds, settings: &ShareSettings) -> Option<Offer> {
+        self.queue
+            .as_ref()
+            .filter(|_| self.coordinator_error.is_none())?
+            .offer(ends, rules(settings))
     }
 }
 
 impl ShareContext {
-    /// Tries once to acquire records for a session, from the start of `offsets` on.
+    /// Tries once to acquire records for a session, among `offsets` of the window.
     pub(super) async fn try_acquire(
         &self,
         partition: &SharePartition,
@@ -75,25 +88,40 @@ impl ShareContext {
         room: Room,
         settings: &ShareSettings,
     ) -> Result<Attempt, ErrorCode> {
-        let (from, limits, rules) = (offsets.start, room.limits, rules(settings));
-        let offers_suspect = |window: &ShareWindow| window.offers_suspect(rules);
-        if !room.is_empty && partition.state().window.as_ref().is_some_and(offers_suspect) {
-            return Ok(Attempt::Nothing);
-        }
+        let (Range { start: from, end }, rules) = (offsets, rules(settings));
+        let limits = match partition.state().queue.as_mut() {
+            Some(queue) if room.is_empty || !queue.window.offers_suspect(rules) => {
+                queue.window_limits(room.limits, rules)
+            }
+            Some(_) | None => return Ok(Attempt::Nothing),
+        };
         let max_records = limits.max_records.min(rules.max_record_locks);
+        // The offsets may end within a batch, whose other records are not scanned or wait for room.
+        let offsets = from..partition.ends(settings).readable;
+        let offered = |headers: &[BatchHeader], aborted: &[AbortedTransaction]| -> Vec<LogBatch> {
+            let cut = |it: LogBatch| LogBatch {
+                offsets: it.offsets.start.min(end)..it.offsets.end.min(end),
+                ..it
+            };
+            log_batches(headers, aborted).map(cut).collect()
+        };
         let headers =
             self.replicas.batch_headers(&partition.replica, offsets, max_records, room.max_bytes);
+        let skip = |error| match skip_removed(partition, from, error, settings)? {
+            true => Ok(Attempt::Passed),
+            false => Ok(Attempt::Nothing),
+        };
         let mut headers = match headers.await {
             Ok(headers) => headers,
-            Err(error) => return skip_removed(partition, from, error, settings),
+            Err(error) => return skip(error),
         };
         let fits = |first: &BatchHeader| room.is_empty || first.size_bytes() <= room.max_bytes;
         if !headers.first().is_some_and(fits) {
             return Ok(Attempt::Nothing);
         }
-        let batches = log_batches(&headers, &[]);
-        let needed = |window: &ShareWindow| window.needed_end(from, &batches, limits, rules);
-        let needed_end = partition.state().window.as_ref().map_or(from, needed);
+        let batches = offered(&headers, &[]);
+        let needed = |queue: &ShareQueue| queue.window.needed_end(from, &batches, limits, rules);
+        let needed_end = partition.state().queue.as_ref().map_or(from, needed);
         if needed_end == from {
             return Ok(Attempt::Passed);
         }
@@ -103,21 +131,22 @@ impl ShareContext {
         let size_bytes = headers.iter().map(BatchHeader::size_bytes).sum();
         let read = self.read(partition, from, size_bytes, Some(room.held_bytes), settings).await;
         if !read.error.is_none() {
-            return skip_removed(partition, from, read.error, settings);
+            return skip(read.error);
         }
         headers.retain(|header| header.next_offset() <= read.next_offset);
         if headers.is_empty() {
             return Ok(Attempt::Nothing);
         }
-        let batches = log_batches(&headers, read.aborted.as_deref().unwrap_or_default());
+        let batches = offered(&headers, read.aborted.as_deref().unwrap_or_default());
         let mut state = partition.state();
         // Under the lock: the end of a session releases its records only once.
         if session.has_ended() {
             return Ok(Attempt::Nothing);
         }
         let now = self.clock.monotonic();
-        let acquire = |window: &mut ShareWindow| {
-            window.acquire(&session.member, (from, &batches), limits, rules, now)
+        let acquire = |queue: &mut ShareQueue| {
+            let limits = queue.window_limits(limits, rules);
+            queue.window.acquire(&session.member, (from, &batches), limits, rules, now)
         };
         Ok(match partition.change(&mut state, settings, acquire) {
             Some(acquired) if !acquired.is_empty() => {
@@ -146,27 +175,31 @@ impl ShareContext {
     }
 }
 
-/// Goes on at the log's start if `error` says that retention has removed the records at `from`.
-fn skip_removed(
+/// Goes on at the log's start, and returns true, if `error` says that retention has removed the records at
+/// `from`.
+pub(super) fn skip_removed(
     partition: &SharePartition,
     from: Offset,
     error: ErrorCode,
     settings: &ShareSettings,
-) -> Result<Attempt, ErrorCode> {
+) -> Result<bool, ErrorCode> {
     let log_start = partition.replica.log().log_start_offset();
     match error {
         ErrorCode::OffsetOutOfRange if from < log_start => {
-            partition.change(&mut partition.state(), settings, |it| it.skip_to(log_start));
-            Ok(Attempt::Passed)
+            partition.change(&mut partition.state(), settings, |it| it.window.skip_to(log_start));
+            Ok(true)
         }
-        ErrorCode::OffsetOutOfRange => Ok(Attempt::Nothing),
+        ErrorCode::OffsetOutOfRange => Ok(false),
         // The client knows no leader epoch: that of the share partition is over.
         ErrorCode::FencedLeaderEpoch => Err(ErrorCode::NotLeaderOrFollower),
         error => Err(error),
     }
 }
 
-fn log_batches(headers: &[BatchHeader], aborted: &[AbortedTransaction]) -> Vec<LogBatch> {
+pub(super) fn log_batches<'a>(
+    headers: impl IntoIterator<Item = &'a BatchHeader>,
+    aborted: &[AbortedTransaction],
+) -> impl Iterator<Item = LogBatch> {
     let is_aborted = |header: &BatchHeader| {
         header.is_transactional()
             && aborted.iter().any(|it| {
@@ -174,9 +207,8 @@ fn log_batches(headers: &[BatchHeader], aborted: &[AbortedTransaction]) -> Vec<L
                     && (it.first_offset..it.last_offset).contains(&header.base_offset)
             })
     };
-    let batches = headers.iter().map(|header| LogBatch {
+    headers.into_iter().map(move |header| LogBatch {
         offsets: header.base_offset..header.next_offset(),
         is_deliverable: header.record_count > 0 && !header.is_control() && !is_aborted(header),
-    });
-    batches.collect()
+    })
 }

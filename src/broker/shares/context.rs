@@ -3,21 +3,43 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
+
 use super::partition::SharePartition;
 use super::state_client::ShareStateClient;
 use crate::metadata::share_settings::{ShareDefaults, ShareSettings};
 use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation, Replicas};
+use crate::storage::Offload;
+use crate::types::machine::Now;
 use crate::types::{Clock, ErrorCode, LeaderEpoch, Offset};
+
+const SCANS_AT_ONCE: usize = 8;
 
 /// The parts of a broker that its share partitions use.
 pub(crate) struct ShareContext {
     pub replicas: Arc<Replicas>,
     pub state: Arc<ShareStateClient>,
     pub clock: Arc<dyn Clock>,
+    pub offload: Arc<dyn Offload>,
     pub defaults: ShareDefaults,
+    /// A scan holds a permit while it holds records.
+    pub(super) scans: Semaphore,
 }
 
 impl ShareContext {
+    pub fn new(
+        replicas: Arc<Replicas>,
+        state: Arc<ShareStateClient>,
+        (clock, offload): (Arc<dyn Clock>, Arc<dyn Offload>),
+        defaults: ShareDefaults,
+    ) -> Self {
+        Self { replicas, state, clock, offload, defaults, scans: Semaphore::new(SCANS_AT_ONCE) }
+    }
+
+    pub(super) fn now(&self) -> Now {
+        Now { monotonic: self.clock.monotonic(), wall: self.clock.wall() }
+    }
+
     /// The settings of a group now.
     pub(super) fn settings(&self, group: &str) -> ShareSettings {
         self.defaults.for_group(&self.replicas.image(), group)

@@ -19,6 +19,7 @@ use crate::controller::machine::{Command, NewTopic, Reply};
 use crate::metadata::share_settings::{DeadLetterSettings, ShareDefaults, ShareSettings};
 use crate::metadata::{ConfigResource, Image};
 use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use crate::record::delay::is_delay_header;
 use crate::record::{
     Batch, BatchBuilder, Header, MAX_DECOMPRESSED_BYTES, Record, RecordError, Records,
 };
@@ -94,8 +95,7 @@ impl DeadLetters {
         if let Some(DeadLetterSettings { topic, copies_record }) = &settings.dead_letters {
             let destination = self.destination(context, partition, topic).await?;
             // Otherwise the next leader could deliver a record that has a letter, and a redrive double it.
-            let stored = partition.once_stored(&mut partition.state());
-            if !matches!(stored.await, Ok(Ok(()))) {
+            if partition.stored().await.is_err() {
                 return Ok(false);
             }
             if *copies_record {
@@ -104,8 +104,8 @@ impl DeadLetters {
             self.send(partition, &mut letters, &destination, context.clock.wall()).await?;
             self.written.fetch_add(letters.len() as u64, Ordering::Relaxed);
         }
-        partition.change(&mut partition.state(), &settings, |window| {
-            letters.iter().for_each(|it| window.archive_dead(it.offset..it.offset.plus(1)));
+        partition.change(&mut partition.state(), &settings, |queue| {
+            letters.iter().for_each(|it| queue.archive_dead(it.offset));
         });
         Ok(true)
     }
@@ -248,13 +248,15 @@ impl DeadLetters {
 
 fn due_letters(partition: &SharePartition) -> Vec<Letter> {
     let state = partition.state();
-    let window = state.window.iter().filter(|_| state.closed.is_none());
-    let dead = window.flat_map(|window| window.dead_records());
+    let queue = state.queue.iter().filter(|_| state.closed.is_none());
+    let dead = queue.flat_map(|queue| queue.dead_records());
     let letters = dead.flat_map(|DeadRecords { offsets, delivery_count, cause }| {
         let offsets = (offsets.start.0..offsets.end.0).map(Offset);
         offsets.map(move |offset| Letter { offset, delivery_count, cause, original: None })
     });
-    letters.take(MAX_LETTERS).collect()
+    let mut letters: Vec<Letter> = letters.take(MAX_LETTERS).collect();
+    letters.sort_by_key(|letter| letter.offset);
+    letters
 }
 
 /// Returns true if the topic exists, false if it is to be created.
@@ -336,9 +338,10 @@ fn encode(
             (dead_letter::MESSAGE, message.to_owned()),
         ];
         let own = own.map(|(key, value)| Header { key: key.into(), value: Some(value.into()) });
-        // A letter of a letter must not name two sources.
+        // A letter of a letter must not name two sources. And a letter is not delayed.
         let copied = original.iter().flat_map(|record| &record.headers);
         let copied = copied.filter(|it| !it.key.starts_with(dead_letter::PREFIX.as_bytes()));
+        let copied = copied.filter(|it| !is_delay_header(&it.key));
         let headers: Vec<Header> = own.into_iter().chain(copied.cloned()).collect();
         let key = original.as_ref().and_then(|record| record.key.as_deref());
         let value = original.as_ref().and_then(|record| record.value.as_deref());

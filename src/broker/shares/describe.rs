@@ -2,18 +2,28 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
+use super::notices::sentences;
 use super::partition::{State, rules};
 use super::partitions::SharePartitions;
 use crate::metadata::share_settings::ShareSettings;
 use crate::protocol::own::describe_share_partitions::{
-    DescribedSharePartition, SharePartitionHolder,
+    DescribedSharePartition, HotKey, SharePartitionHolder,
 };
+use crate::record::{Batch, HEADER_BYTES, raw_records};
 use crate::replication::Partition;
+use crate::replication::share::{Crowding, MAX_HOLDING_KEYS, ShareQueue};
 use crate::types::share::SharePartitionKey;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
 /// The most holders that are named for one partition.
 const MAX_HOLDERS: usize = 100;
+/// The most hot keys that are named, and the most bytes of each.
+const MAX_HOT_KEYS: usize = 5;
+const MAX_KEY_BYTES: usize = 256;
+/// The key of a larger record is not named.
+const MAX_RECORD_BYTES: usize = 2 << 20;
 
 /// The offsets of a log that bound what a group gets.
 #[derive(Debug, Clone, Copy)]
@@ -43,13 +53,23 @@ impl SharePartitions {
         let ends = Ends { high_watermark, readable };
         let (group, topic_id) = (Arc::clone(group), replica.topic_id());
         let loaded = self.find(&SharePartitionKey { group, topic_id, partition: name.partition });
+        let mut start = stored_start.unwrap_or(Offset::UNKNOWN);
         let mut described = match loaded {
             Some(partition) => {
-                self.describe_state(&partition.state(), stored_start, ends, settings)
+                let state = partition.state();
+                let mut described = self.describe_state(&state, stored_start, ends, settings);
+                if let Some(queue) = &state.queue {
+                    start = queue.first_unfinished();
+                    described.notices =
+                        sentences(&state.notices, queue.losses(), &replica.log().config());
+                }
+                described
             }
             None => self.describe_state(&State::default(), stored_start, ends, settings),
         };
-        let start = Offset(described.start_offset);
+        for hot in &mut described.hot_keys {
+            hot.key = self.key_at(&replica, Offset(hot.first_offset)).await;
+        }
         if start != Offset::UNKNOWN {
             let oldest = self.timestamp_at(&replica, start, high_watermark).await;
             described.oldest_timestamp = oldest.unwrap_or(-1);
@@ -64,20 +84,29 @@ impl SharePartitions {
         ends: Ends,
         settings: &ShareSettings,
     ) -> DescribedSharePartition {
-        let start = state.window.as_ref().map(|window| window.start_offset()).or(stored_start);
+        let start = state.queue.as_ref().map(|it| it.window.start_offset()).or(stored_start);
+        let wall = self.context.clock.wall();
         let mut described = DescribedSharePartition {
             sessions: i32::try_from(state.sessions).unwrap_or(i32::MAX),
             start_offset: start.unwrap_or(Offset::UNKNOWN).0,
             high_watermark: ends.high_watermark.0,
-            standstill: standstill(state, start, ends, settings).map(|it| it.as_str().into()),
+            standstill: standstill(state, start, ends, settings, wall).map(|it| it.as_str().into()),
             ..Default::default()
         };
-        let Some(window) = &state.window else { return described };
-        let (counts, now) = (window.counts(), self.context.clock.monotonic());
-        described.waiting = window.waiting(ends.high_watermark);
+        let Some(queue) = &state.queue else { return described };
+        let (counts, now) = (queue.counts(wall), self.context.clock.monotonic());
+        (described.waiting, described.sleeping) =
+            (queue.waiting(ends.high_watermark, wall), counts.sleeping);
         (described.in_flight, described.retrying) = (counts.in_flight, counts.retrying);
-        described.dead = i64::try_from(window.totals().dead).unwrap_or(i64::MAX);
-        let holders = window.holders().into_iter().take(MAX_HOLDERS).map(|holder| {
+        described.dead = i64::try_from(queue.totals().dead).unwrap_or(i64::MAX);
+        let hot_keys = queue.busy_keys(MAX_HOT_KEYS).into_iter().map(|busy| HotKey {
+            key: None,
+            records: busy.records,
+            first_offset: busy.first_offset.0,
+            due_ms: busy.due.unwrap_or(TimestampMs::NONE).0,
+        });
+        described.hot_keys = hot_keys.collect();
+        let holders = queue.holders().into_iter().take(MAX_HOLDERS).map(|holder| {
             let left = holder.expires_at.since(now).as_millis();
             SharePartitionHolder {
                 member_id: (&*holder.member).into(),
@@ -89,6 +118,14 @@ impl SharePartitions {
         });
         described.holders = holders.collect();
         described
+    }
+
+    /// The beginning of a record's key. The window keeps only its hash.
+    async fn key_at(&self, replica: &Arc<Partition>, offset: Offset) -> Option<Bytes> {
+        let read = self.context.replicas.single_records(replica, vec![offset], MAX_RECORD_BYTES);
+        let batch = Batch::split_from(&mut read.await.ok()?.records).ok()?;
+        let key = raw_records(batch.bytes.get(HEADER_BYTES..)?).next()?.ok()?.key?;
+        Some(Bytes::copy_from_slice(key.get(..MAX_KEY_BYTES).unwrap_or(key)))
     }
 
     /// The timestamp of the first batch with records from `start` on, among the next few.
@@ -116,11 +153,25 @@ fn standstill(
     start: Option<Offset>,
     ends: Ends,
     settings: &ShareSettings,
+    now: TimestampMs,
 ) -> Option<String> {
     if let Some(error) = state.coordinator_error {
         return Some(format!(
             "The share coordinator does not store the group's progress ({}). See whether \
              __share_group_state has its leaders and enough replicas in sync.",
+            error.name()
+        ));
+    }
+    if let Some(error) = state.paging_error {
+        return Some(format!(
+            "The share coordinator does not give out the next sleepers ({}). See whether \
+             __share_group_state has its leaders, and what their logs say.",
+            error.name()
+        ));
+    }
+    if let Some(error) = state.scan_error {
+        return Some(format!(
+            "The next records cannot be read for their delays and keys ({}). The leader's log says why.",
             error.name()
         ));
     }
@@ -134,8 +185,8 @@ fn standstill(
             ends.high_watermark
         ));
     }
-    let waiting = match &state.window {
-        Some(window) => window.waiting(ends.high_watermark),
+    let waiting = match &state.queue {
+        Some(queue) => queue.waiting(ends.high_watermark, now),
         None => ends.high_watermark.since(start),
     };
     if waiting == 0 {
@@ -144,21 +195,43 @@ fn standstill(
     if state.sessions == 0 {
         return Some("No member fetches from this partition. Start a worker.".to_owned());
     }
-    let window = state.window.as_ref()?;
-    match window.fetch_offset(rules(settings)) {
-        Some(offset) if offset >= ends.readable => Some(format!(
+    let queue = state.queue.as_ref()?;
+    if let Some(crowding) = queue.crowding(rules(settings)) {
+        return crowded(queue, crowding, settings);
+    }
+    match queue.window.fetch_offset(rules(settings)) {
+        Some(offset) if offset >= ends.readable && offset < ends.high_watermark => Some(format!(
             "A transaction that begins at offset {} is still open, and the group reads only what is \
              committed. `ottla transactions` shows whose it is.",
             ends.readable
         )),
         Some(_) => None,
         None => {
-            let holder = window.holders().into_iter().find(|it| it.first_offset == start)?;
+            let holder = queue.window.first_holder()?;
             Some(format!(
-                "Member {} holds offset {start}, and no record is delivered more than {} offsets behind \
+                "Member {holder} holds offset {start}, and no record is delivered more than {} offsets behind \
                  it. Let the member finish it sooner, or raise share.partition.max.record.locks.",
-                holder.member, settings.max_record_locks
+                settings.max_record_locks
             ))
         }
     }
+}
+
+fn crowded(queue: &ShareQueue, crowding: Crowding, settings: &ShareSettings) -> Option<String> {
+    let hottest = queue.busy_keys(1).pop();
+    Some(match crowding {
+        Crowding::TooManyInBackoff => format!(
+            "{MAX_HOLDING_KEYS} or more records are in back-off and hold their keys, so no further record is \
+             taken up. Mend what makes them fail, and wake them; or cancel them."
+        ),
+        Crowding::WaitingForKeys => {
+            let (records, first) = hottest.map(|it| (it.records, it.first_offset))?;
+            format!(
+                "Records that wait for others of their keys fill the {} places of the partition. The key of \
+                 offset {first} has {records} of them. Finish its records sooner, spread them over more keys, or \
+                 raise share.partition.max.record.locks.",
+                settings.max_record_locks
+            )
+        }
+    })
 }

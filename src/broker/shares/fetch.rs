@@ -13,7 +13,7 @@ use super::partitions::{SharePartitions, key_of};
 use super::session::ShareSession;
 use crate::metadata::share_settings::ShareSettings;
 use crate::protocol::codec::Records;
-use crate::replication::share::{AcquireLimits, Acquired, ShareError};
+use crate::replication::share::{AcquireLimits, Acquired, Offer, ShareError};
 use crate::types::{ErrorCode, Monotonic, TopicIdPartition, TopicPartition};
 
 /// A client may ask for 50 MB, and leave them unread.
@@ -23,6 +23,9 @@ const READS_IN_A_ROW: usize = 16;
 /// A session that has not fetched for so long has the durable state read again. Its member may have been
 /// out of the group, and the offsets reset.
 const LONG_PAUSE: Duration = Duration::from_secs(10);
+
+/// The wait of a fetch whose member has just acquired keys.
+const SHORTEST_WAIT: Duration = Duration::from_millis(2);
 
 /// What a fetch asks for.
 #[derive(Debug, Clone, Copy)]
@@ -94,6 +97,7 @@ impl ShareFetch {
     /// Returns the partitions of which the client has to hear.
     pub async fn run(mut self) -> BTreeMap<TopicIdPartition, Delivery> {
         self.await_takeovers().await;
+        self.hurry_while_keys_are_held();
         while !self.session.has_ended() {
             let left = self.limits.deadline.since(self.all.context.clock.monotonic());
             let is_last = left.is_zero() || self.session.state.lock().requests != self.request;
@@ -116,6 +120,22 @@ impl ShareFetch {
             }
         }
         self.finish()
+    }
+
+    /// Clients send no acknowledgement while their fetch waits, and some fetch before they acknowledge. So
+    /// the fetch of a member that holds keys waits only for a part of the time that it has held them.
+    fn hurry_while_keys_are_held(&mut self) {
+        if !self.settings.orders_keys {
+            return;
+        }
+        let attachments = self.partitions.iter().filter_map(|it| it.attachment.as_ref());
+        let expiries = attachments.filter_map(|attachment| {
+            attachment.partition.state().queue.as_ref()?.last_key_expiry(&self.session.member)
+        });
+        let Some(expires_at) = expiries.max() else { return };
+        let now = self.all.context.clock.monotonic();
+        let held = self.settings.lock_duration.saturating_sub(expires_at.since(now));
+        self.limits.deadline = self.limits.deadline.min(now.plus((held / 4).max(SHORTEST_WAIT)));
     }
 
     /// A client may hear of a new leader before that has taken over.
@@ -179,11 +199,13 @@ impl ShareFetch {
             let (Some(attachment), None) = (&partition.attachment, &partition.delivery) else {
                 continue;
             };
-            ready_bytes += match attachment.readable(&self.settings) {
-                Ok(Some(offsets)) => {
+            ready_bytes += match attachment.offer(&self.settings) {
+                // A sleeper would be late.
+                Ok(Some(_)) if attachment.partition.offers_sleepers(&self.settings) => min_bytes,
+                Ok(Some(Offer::Window(offsets))) => {
                     self.all.context.readable_bytes(&attachment.partition, offsets, enough).await
                 }
-                Ok(None) => 0,
+                Ok(Some(Offer::Sleepers) | None) => 0,
                 Err(_) => min_bytes,
             };
             if ready_bytes >= min_bytes {
@@ -229,17 +251,19 @@ impl ShareFetch {
     async fn acquire_in(&self, attachment: &Attachment, room: Room) -> Result<Attempt, ErrorCode> {
         let ShareFetch { all, session, settings, .. } = self;
         for _ in 0..READS_IN_A_ROW {
-            let offsets = match attachment.readable(settings) {
-                Ok(Some(offsets)) => offsets,
+            let (context, partition) = (&all.context, &attachment.partition);
+            let attempt = match attachment.offer(settings) {
+                Ok(Some(Offer::Window(offsets))) => {
+                    context.try_acquire(partition, session, offsets, room, settings).await
+                }
+                Ok(Some(Offer::Sleepers)) => {
+                    Box::pin(context.try_acquire_sleepers(partition, session, room, settings)).await
+                }
                 Ok(None) => return Ok(Attempt::Nothing),
                 // The next round finds out what takes its place.
                 Err(_) => break,
             };
-            match all
-                .context
-                .try_acquire(&attachment.partition, session, offsets, room, settings)
-                .await?
-            {
+            match attempt? {
                 Attempt::Passed => {}
                 attempt => return Ok(attempt),
             }
@@ -280,10 +304,10 @@ impl ShareFetch {
     fn leave(&mut self) {
         let Some(number) = self.number.take() else { return };
         for attachment in self.partitions.iter().filter_map(|it| it.attachment.as_ref()) {
-            let end = attachment.partition.readable_end(&self.settings);
+            let ends = attachment.partition.ends(&self.settings);
             let mut state = attachment.partition.state();
             state.fetches.remove(&number);
-            if state.readable(end, &self.settings).is_some() {
+            if state.offer(ends, &self.settings).is_some() {
                 state.wake_next_fetch();
             }
         }

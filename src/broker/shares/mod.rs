@@ -7,13 +7,16 @@
 //!   its window and the requests that wait for it
 //! - `task`: loads a share partition, stores its changes, and expires its locks
 //! - `acquire`: reads records and acquires them
+//! - `scanning`: finds the records that leave the window as sleepers; `sleeper_delivery`: delivers them
+//! - `paging`: wakes sleepers in time, and reads their pages
+//! - `sleeper_requests`: describes, wakes and cancels them; `notices`: says which delays went wrong
 //! - `dead_letters`: writes the letters of records that are not delivered again
 //! - `describe`: says what a share partition does, and why it stands still
 //! - `context`: what all share partitions use; `state_client`: reaches the share coordinators
 //! - `initializer`: has the state of a group's new partitions made
 //!
-//! Lock order: all sessions, one session, all share partitions, one share partition. No lock is held across
-//! an await.
+//! Lock order: all sessions, one session, all share partitions, one share partition. None of them is held
+//! across an await.
 
 mod acquire;
 pub(crate) mod context;
@@ -21,10 +24,15 @@ pub(crate) mod dead_letters;
 mod describe;
 pub(crate) mod fetch;
 pub(crate) mod initializer;
+mod notices;
+mod paging;
 mod partition;
 pub(crate) mod partitions;
+mod scanning;
 pub(crate) mod session;
 mod sessions;
+mod sleeper_delivery;
+mod sleeper_requests;
 pub(crate) mod state_client;
 mod task;
 

@@ -9,11 +9,13 @@ use std::sync::Arc;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
+use super::notices::Notices;
 use crate::metadata::share_settings::ShareSettings;
 use crate::replication::Partition;
-use crate::replication::share::{Acknowledgement, DeliveryRules, ShareError, ShareWindow};
-use crate::types::share::SharePartitionKey;
-use crate::types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
+use crate::replication::share::{Acknowledgement, DeliveryRules, LogEnds, ShareError, ShareQueue};
+use crate::types::machine::Now;
+use crate::types::share::{SharePartitionKey, StateEpoch};
+use crate::types::{Clock, ErrorCode, LeaderEpoch, Monotonic};
 
 /// Requests that have given up waiting for a write are forgotten once so many wait.
 const PRUNE_FROM: usize = 64;
@@ -57,7 +59,8 @@ pub(super) struct LetterTrouble {
 #[derive(Debug, Default)]
 pub(super) struct State {
     /// None while it is loading.
-    pub window: Option<ShareWindow>,
+    pub queue: Option<ShareQueue>,
+    pub state_epoch: StateEpoch,
     pub closed: Option<Closed>,
     /// The number of sessions that have it.
     pub sessions: usize,
@@ -70,6 +73,10 @@ pub(super) struct State {
     /// The coordinator's last error, while it fails. Nothing is acquired meanwhile.
     pub coordinator_error: Option<ErrorCode>,
     pub letter_trouble: Option<LetterTrouble>,
+    /// The last errors in reading the log ahead of the window, and in reading pages, while they last.
+    pub scan_error: Option<ErrorCode>,
+    pub paging_error: Option<ErrorCode>,
+    pub notices: Notices,
     /// The longest waiting comes first.
     pub fetches: BTreeMap<u64, WaitingFetch>,
     /// The dead records for which the writer of letters was last woken.
@@ -99,8 +106,16 @@ pub(crate) struct SharePartition {
     pub(super) key: SharePartitionKey,
     pub(super) replica: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
+    clock: Arc<dyn Clock>,
     state: Mutex<State>,
-    /// These wake the three parts of its task.
+    /// Held by whoever reads pages of sleepers, so that none is removed meanwhile.
+    pub(super) paging: tokio::sync::Mutex<()>,
+    /// Wakes the requests that wait until there is nothing to scan.
+    pub(super) scans_ended: Notify,
+    /// These wake the parts of its task.
+    pub(super) wake_scanning: Notify,
+    pub(super) wake_sleepers: Notify,
+    pub(super) wake_paging: Notify,
     pub(super) wake_storing: Notify,
     pub(super) wake_letters: Notify,
     pub(super) wake_expiry: Notify,
@@ -111,12 +126,19 @@ impl SharePartition {
         key: SharePartitionKey,
         replica: Arc<Partition>,
         leader_epoch: LeaderEpoch,
+        clock: Arc<dyn Clock>,
     ) -> Self {
         Self {
             key,
             replica,
             leader_epoch,
+            clock,
             state: Mutex::default(),
+            paging: tokio::sync::Mutex::default(),
+            scans_ended: Notify::new(),
+            wake_scanning: Notify::new(),
+            wake_sleepers: Notify::new(),
+            wake_paging: Notify::new(),
             wake_storing: Notify::new(),
             wake_letters: Notify::new(),
             wake_expiry: Notify::new(),
@@ -127,12 +149,13 @@ impl SharePartition {
         self.state.lock()
     }
 
-    /// The offset before which the group may read.
-    pub(super) fn readable_end(&self, settings: &ShareSettings) -> Offset {
-        match settings.read_committed {
+    /// The offsets that bound what the group may read.
+    pub(super) fn ends(&self, settings: &ShareSettings) -> LogEnds {
+        let readable = match settings.read_committed {
             true => self.replica.log().last_stable_offset(),
             false => self.replica.log().high_watermark(),
-        }
+        };
+        LogEnds { readable, delays: self.replica.delays_end() }
     }
 
     /// Applies a member's acknowledgements.
@@ -144,14 +167,14 @@ impl SharePartition {
         member: &str,
         acknowledgements: &[Acknowledgement],
         settings: &ShareSettings,
-        now: Monotonic,
+        now: Now,
     ) -> Result<Stored, ShareError> {
         let mut state = self.state();
         if let Some(closed) = &state.closed {
             return Err(closed.error());
         }
-        let acknowledge = |window: &mut ShareWindow| {
-            window.acknowledge(member, acknowledgements, rules(settings), now)
+        let acknowledge = |queue: &mut ShareQueue| {
+            queue.acknowledge(member, acknowledgements, rules(settings), now)
         };
         self.change(&mut state, settings, acknowledge).unwrap_or_else(|| Err(nothing_held()))?;
         // Even if nothing has changed: the records may be complete by a write that is still under way.
@@ -161,6 +184,11 @@ impl SharePartition {
     /// Tells when the window as it is now is durable.
     pub(super) fn once_stored(&self, state: &mut State) -> Stored {
         let (confirm, stored) = oneshot::channel();
+        if let Some(closed) = &state.closed {
+            // The receiver is still here.
+            let _ = confirm.send(Err(closed.error()));
+            return stored;
+        }
         if state.unconfirmed.len() >= PRUNE_FROM && state.coordinator_error.is_some() {
             state.unconfirmed.retain(|waiting| !waiting.is_closed());
         }
@@ -169,29 +197,54 @@ impl SharePartition {
         stored
     }
 
-    /// Lets `change` alter the window, and wakes whoever has work then. Returns none if there is no window.
+    /// Returns once the window and the sleepers as they are now are durable.
+    pub(super) async fn stored(&self) -> Result<(), ShareError> {
+        let stored = self.once_stored(&mut self.state());
+        stored.await.unwrap_or_else(|_| Err(Closed::Outdated.error()))
+    }
+
+    /// Lets `change` alter the window or the sleepers, and wakes whoever has work then. Returns none while it
+    /// is loading, and once it is closed.
     pub(super) fn change<T>(
         &self,
         state: &mut State,
         settings: &ShareSettings,
-        change: impl FnOnce(&mut ShareWindow) -> T,
+        change: impl FnOnce(&mut ShareQueue) -> T,
     ) -> Option<T> {
-        let window = state.window.as_mut().filter(|_| state.closed.is_none())?;
-        let (expiry, fetch_offset) = (window.next_expiry(), window.fetch_offset(rules(settings)));
-        let result = change(window);
-        if window.has_unwritten() {
+        let queue = state.queue.as_mut().filter(|_| state.closed.is_none())?;
+        let (rules, delays_end) = (rules(settings), self.replica.delays_end());
+        let (expiry, supply) = (queue.next_expiry(), queue.supply(delays_end, rules));
+        let (wake, scan) = (queue.sleepers.next_wake(rules), queue.scan_offset(delays_end, rules));
+        let is_outdated = queue.is_outdated(rules);
+        let result = change(queue);
+        queue.advance(rules, self.clock.wall());
+        if is_outdated {
+            // What was looked at above was judged by the new settings already.
+            self.wake_sleepers.notify_one();
+            self.wake_scanning.notify_one();
+        }
+        if queue.has_unwritten() {
             self.wake_storing.notify_one();
         }
-        if window.next_expiry() != expiry {
+        if queue.next_expiry() != expiry {
             self.wake_expiry.notify_one();
         }
-        let dead = window.totals().dead;
+        if queue.sleepers.next_wake(rules).is_some_and(|now| wake.is_none_or(|before| now < before))
+        {
+            self.wake_sleepers.notify_one();
+        }
+        if queue.sleepers.take_paging_hint() {
+            self.wake_paging.notify_one();
+        }
+        if queue.scan_offset(delays_end, rules).is_some_and(|now| scan != Some(now)) {
+            self.wake_scanning.notify_one();
+        }
+        let dead = queue.totals().dead;
         if std::mem::replace(&mut state.dead_announced, dead) != dead {
             self.wake_letters.notify_one();
         }
-        // Records were released, or the window has room again.
-        let offered = window.fetch_offset(rules(settings));
-        if offered.is_some_and(|now| fetch_offset.is_none_or(|before| now < before)) {
+        // Records were released or have woken, or there is room again.
+        if is_outdated || queue.supply(delays_end, rules).exceeds(supply) {
             state.wake_next_fetch();
         }
         Some(result)
@@ -252,5 +305,21 @@ pub(super) fn rules(settings: &ShareSettings) -> DeliveryRules {
         max_record_locks: settings.max_record_locks,
         allows_renewal: settings.allows_renewal,
         has_dead_letters: settings.dead_letters.is_some(),
+        backoff: settings.backoff,
+        orders_keys: settings.orders_keys,
+    }
+}
+
+/// What a coordinator's error means for the share partition; none if it will pass.
+pub(super) fn refusal(code: ErrorCode) -> Option<Closed> {
+    match code {
+        ErrorCode::FencedStateEpoch => Some(Closed::Outdated),
+        ErrorCode::FencedLeaderEpoch => Some(Closed::Failed(ErrorCode::NotLeaderOrFollower.into())),
+        ErrorCode::InvalidRequest | ErrorCode::GroupIdNotFound => {
+            let message = "The share group has no state for this partition. A member gets the partition \
+                           from its group's coordinator first, by ShareGroupHeartbeat.";
+            Some(Closed::Failed(ShareError::new(ErrorCode::UnknownTopicOrPartition, message)))
+        }
+        _ => None,
     }
 }

@@ -16,7 +16,9 @@ use super::session::ShareSession;
 use super::task::Task;
 use crate::metadata::share_settings::ShareSettings;
 use crate::replication::Partition;
-use crate::replication::share::{Acknowledgement, ShareError, ShareTotals, WindowCounts};
+use crate::replication::share::{
+    Acknowledgement, ShareError, ShareQueue, ShareTotals, WindowCounts,
+};
 use crate::types::share::SharePartitionKey;
 use crate::types::{
     ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicIdPartition, TopicPartition,
@@ -39,6 +41,11 @@ pub(crate) struct SharesOverview {
     pub renewed: u64,
     pub expired: u64,
     pub dead_letters: u64,
+    pub delayed: u64,
+    pub backed_off: u64,
+    pub lost: u64,
+    pub cancelled: u64,
+    pub bad_delays: u64,
 }
 
 #[derive(Default)]
@@ -46,6 +53,9 @@ struct Loaded {
     partitions: BTreeMap<SharePartitionKey, Arc<SharePartition>>,
     /// Of the share partitions that are gone.
     totals: ShareTotals,
+    bad_delays: u64,
+    /// The number of share partitions that were ever loaded.
+    loads: i64,
     tasks: JoinSet<()>,
     is_stopped: bool,
 }
@@ -54,8 +64,9 @@ impl Loaded {
     fn remove(&mut self, key: &SharePartitionKey) {
         if let Some(partition) = self.partitions.remove(key) {
             partition.close(Closed::Outdated);
-            let totals = partition.state().window.as_ref().map(|window| window.totals());
-            self.totals += totals.unwrap_or_default();
+            let state = partition.state();
+            self.totals += state.queue.as_ref().map(ShareQueue::totals).unwrap_or_default();
+            self.bad_delays += state.notices.unusable_count;
         }
     }
 }
@@ -119,34 +130,40 @@ impl SharePartitions {
     ) -> Result<Stored, ShareError> {
         let (_, leader_epoch) = self.led_replica(key)?;
         let partition = self.find(key).filter(|it| it.leader_epoch == leader_epoch);
-        let now = self.context.clock.monotonic();
+        let now = self.context.now();
         partition.ok_or_else(nothing_held)?.acknowledge(member, acknowledgements, settings, now)
     }
 
     pub fn overview(&self) -> SharesOverview {
         let sessions = self.sessions.lock().len();
         let loaded = self.loaded.lock();
-        let (mut totals, mut partitions) = (loaded.totals, Vec::new());
+        let (mut totals, mut bad_delays, mut partitions) =
+            (loaded.totals, loaded.bad_delays, Vec::new());
+        let now = self.context.clock.wall();
         for (key, partition) in &loaded.partitions {
-            if let Some(window) = &partition.state().window {
-                totals += window.totals();
+            let state = partition.state();
+            if let Some(queue) = &state.queue {
+                totals += queue.totals();
+                bad_delays += state.notices.unusable_count;
                 let name = partition.replica.topic_partition().clone();
-                partitions.push((Arc::clone(&key.group), name, window.counts()));
+                partitions.push((Arc::clone(&key.group), name, queue.counts(now)));
             }
         }
-        let ShareTotals { acquired, accepted, released, rejected, renewed, expired, dead: _ } =
-            totals;
-        let dead_letters = self.dead_letters.written();
         SharesOverview {
             sessions,
             partitions,
-            acquired,
-            accepted,
-            released,
-            rejected,
-            renewed,
-            expired,
-            dead_letters,
+            acquired: totals.acquired,
+            accepted: totals.accepted,
+            released: totals.released,
+            rejected: totals.rejected,
+            renewed: totals.renewed,
+            expired: totals.expired,
+            dead_letters: self.dead_letters.written(),
+            delayed: totals.delayed,
+            backed_off: totals.backed_off,
+            lost: totals.lost,
+            cancelled: totals.cancelled,
+            bad_delays,
         }
     }
 
@@ -175,7 +192,9 @@ impl SharePartitions {
             return Err(ShareError::new(ErrorCode::ReplicaNotAvailable, message));
         };
         loaded.remove(&key);
-        let partition = Arc::new(SharePartition::new(key.clone(), replica, leader_epoch));
+        loaded.loads += 1;
+        let clock = Arc::clone(&self.context.clock);
+        let partition = Arc::new(SharePartition::new(key.clone(), replica, leader_epoch, clock));
         let attachment = Attachment::new(&partition).ok_or(ErrorCode::UnknownServerError)?;
         loaded.partitions.insert(key, Arc::clone(&partition));
         while let Some(ended) = loaded.tasks.try_join_next() {
@@ -187,6 +206,7 @@ impl SharePartitions {
             context: Arc::clone(&self.context),
             dead_letters: Arc::clone(&self.dead_letters),
             partition: Arc::clone(&partition),
+            writer: loaded.loads,
         };
         let all = Arc::clone(self);
         loaded.tasks.spawn(async move {
@@ -207,8 +227,8 @@ impl SharePartitions {
         };
         let settings = self.settings(group);
         for partition in of_group {
-            partition.change(&mut partition.state(), &settings, |window| {
-                window.release_member(member, rules(&settings));
+            partition.change(&mut partition.state(), &settings, |queue| {
+                queue.release_member(member, rules(&settings), self.context.clock.wall());
             });
         }
     }

@@ -1,4 +1,4 @@
-//! The task of one share partition. It alone speaks to the share coordinator, one request after the other.
+//! The task of one share partition. It alone writes to the share coordinator, one request after the other.
 //!
 //! A write that fails is repeated until it succeeds or is fenced. So the window and the durable state never
 //! part, and the members keep their locks while a coordinator fails over.
@@ -12,9 +12,9 @@ use tokio::time::sleep;
 
 use super::context::ShareContext;
 use super::dead_letters::DeadLetters;
-use super::partition::{Closed, LetterTrouble, SharePartition, State, rules};
+use super::partition::{Closed, LetterTrouble, SharePartition, State, refusal, rules};
 use crate::metadata::share_settings::OffsetReset;
-use crate::replication::share::{ShareError, ShareWindow};
+use crate::replication::share::{ShareQueue, ShareWindow};
 use crate::replication::{Isolation, ListOffset, ListOffsetCaller};
 use crate::types::share::{StateEpoch, StoredShareState};
 use crate::types::{ErrorCode, Offset, TimestampMs};
@@ -33,6 +33,8 @@ pub(super) struct Task {
     pub context: Arc<ShareContext>,
     pub dead_letters: Arc<DeadLetters>,
     pub partition: Arc<SharePartition>,
+    /// Tells its writes from those of earlier tasks of the share partition.
+    pub writer: i64,
 }
 
 /// What the coordinator has, as far as this task knows.
@@ -40,11 +42,13 @@ pub(super) struct Task {
 struct Durable {
     state_epoch: StateEpoch,
     start_offset: Option<Offset>,
+    sleeper_writes: i64,
 }
 
 impl Durable {
     fn of(stored: &StoredShareState) -> Self {
-        Self { state_epoch: stored.state_epoch, start_offset: stored.start_offset }
+        let sleeper_writes = stored.sleepers.sequence.number;
+        Self { state_epoch: stored.state_epoch, start_offset: stored.start_offset, sleeper_writes }
     }
 }
 
@@ -56,6 +60,9 @@ impl Task {
             Err(closed) = self.store_changes(loading) => closed,
             closed = self.follow_log() => closed,
             never = self.expire_locks() => match never {},
+            never = self.context.keep_waking(&self.partition) => match never {},
+            closed = self.context.keep_paging(&self.partition) => closed,
+            never = self.context.keep_scanning(&self.partition) => match never {},
             never = self.write_dead_letters() => match never {},
         };
         self.partition.close(closed);
@@ -75,9 +82,9 @@ impl Task {
                 if let Some(closed) = &state.closed {
                     return Err(closed.clone());
                 }
-                let window = state.window.as_mut();
-                let write = window
-                    .and_then(|it| it.take_write(durable.state_epoch, partition.leader_epoch));
+                let queue = state.queue.as_mut();
+                let write =
+                    queue.and_then(|it| it.take_write(durable.state_epoch, partition.leader_epoch));
                 let read = (state.reads_done < state.reads_wanted).then_some(state.reads_wanted);
                 (write, std::mem::take(&mut state.unconfirmed), read)
             };
@@ -85,6 +92,12 @@ impl Task {
             if let Some(write) = write {
                 self.until_answered(|| context.state.write(&partition.key, &write)).await?;
                 durable.start_offset = Some(write.start_offset);
+                if let Some(sleepers) = &write.sleepers {
+                    durable.sleeper_writes = sleepers.sequence.number;
+                    let settings = context.settings(&partition.key.group);
+                    partition
+                        .change(&mut partition.state(), &settings, |it| it.sleepers.note_stored());
+                }
             }
             // The requests may have given up.
             unconfirmed.into_iter().for_each(|waiting| _ = waiting.send(Ok(())));
@@ -105,11 +118,9 @@ impl Task {
         let read = partition.state().reads_wanted;
         let stored = self.read().await?;
         let mut durable = Durable::of(&stored);
+        let rules = rules(&context.settings(&partition.key.group));
         let window = match stored.start_offset {
-            Some(start) => {
-                let settings = context.settings(&partition.key.group);
-                ShareWindow::restored(start, &stored.batches, rules(&settings))
-            }
+            Some(start) => ShareWindow::restored(start, &stored.batches, rules),
             None => {
                 // Stored before anything is delivered: the next leader's `latest` would skip records.
                 let mut window = ShareWindow::beginning_at(self.first_offset().await?);
@@ -120,8 +131,15 @@ impl Task {
                 window
             }
         };
-        partition.state().window = Some(window);
-        partition.wake_letters.notify_one();
+        let mut queue = ShareQueue::new(window, &stored.sleepers, self.writer, rules);
+        queue.advance(rules, context.clock.wall());
+        partition.state().state_epoch = stored.state_epoch;
+        partition.state().queue = Some(queue);
+        let SharePartition { wake_letters, wake_sleepers, wake_paging, wake_scanning, .. } =
+            &**partition;
+        [wake_letters, wake_sleepers, wake_paging, wake_scanning]
+            .iter()
+            .for_each(|it| it.notify_one());
         self.note_read(read);
         Ok(durable)
     }
@@ -189,7 +207,7 @@ impl Task {
                     }
                     Err(code) => refusal(code).map_or(Ok(()), Err)?,
                 }
-                if state.window.is_none() && state.sessions == 0 {
+                if state.queue.is_none() && state.sessions == 0 {
                     return Err(state.closed.insert(Closed::Outdated).clone());
                 }
                 if let (None, Some(error)) = (before, state.coordinator_error) {
@@ -205,12 +223,12 @@ impl Task {
         if state.sessions > 0 || !state.unconfirmed.is_empty() {
             return false;
         }
-        let Some(window) = &state.window else { return true };
+        let Some(queue) = &state.queue else { return true };
         let is_hopeless =
             |it: &LetterTrouble| self.context.clock.monotonic().since(it.since) > LETTER_PATIENCE;
-        let has_letters = window.dead_records().next().is_some()
+        let has_letters = queue.dead_records().next().is_some()
             && !state.letter_trouble.as_ref().is_some_and(is_hopeless);
-        !window.has_unwritten() && !window.has_locks() && !has_letters
+        !queue.has_unwritten() && !queue.has_locks() && !has_letters
     }
 
     /// Wakes a fetch when there are new records. Ends with the leader epoch.
@@ -227,12 +245,12 @@ impl Task {
     async fn expire_locks(&self) -> Infallible {
         let Task { context, partition, .. } = self;
         loop {
-            let due = partition.state().window.as_ref().and_then(ShareWindow::next_expiry);
-            let now = context.clock.monotonic();
+            let due = partition.state().queue.as_ref().and_then(ShareQueue::next_expiry);
+            let now = context.now();
             match due {
-                Some(due) if due <= now => {
+                Some(due) if due <= now.monotonic => {
                     let settings = context.settings(&partition.key.group);
-                    let expire = |it: &mut ShareWindow| it.expire_locks(now, rules(&settings));
+                    let expire = |it: &mut ShareQueue| it.expire_locks(rules(&settings), now);
                     if partition.change(&mut partition.state(), &settings, expire).is_none() {
                         // It is closed, and the task is about to end.
                         partition.wake_storing.notify_one();
@@ -241,7 +259,9 @@ impl Task {
                 }
                 Some(due) => {
                     let sooner = partition.wake_expiry.notified();
-                    tokio::time::timeout(due.since(now), sooner).await.unwrap_or_default();
+                    tokio::time::timeout(due.since(now.monotonic), sooner)
+                        .await
+                        .unwrap_or_default();
                 }
                 None => partition.wake_expiry.notified().await,
             }
@@ -280,19 +300,5 @@ impl Task {
         let since = before.map_or_else(|| self.context.clock.monotonic(), |before| before.since);
         state.letter_trouble = Some(LetterTrouble { since, reason });
         self.partition.wake_storing.notify_one();
-    }
-}
-
-/// What a coordinator's error means for the share partition; none if it will pass.
-fn refusal(code: ErrorCode) -> Option<Closed> {
-    match code {
-        ErrorCode::FencedStateEpoch => Some(Closed::Outdated),
-        ErrorCode::FencedLeaderEpoch => Some(Closed::Failed(ErrorCode::NotLeaderOrFollower.into())),
-        ErrorCode::InvalidRequest | ErrorCode::GroupIdNotFound => {
-            let message = "The share group has no state for this partition. A member gets the partition \
-                           from its group's coordinator first, by ShareGroupHeartbeat.";
-            Some(Closed::Failed(ShareError::new(ErrorCode::UnknownTopicOrPartition, message)))
-        }
-        _ => None,
     }
 }

@@ -294,12 +294,12 @@ impl BrokerParts<'_> {
             Arc::clone(&seams.offload),
             (config.num_partitions, config.default_replication_factor),
         );
-        let context = ShareContext {
-            replicas: Arc::clone(replicas),
-            state: Arc::clone(&state),
-            clock: Arc::clone(&seams.clock),
-            defaults: config.shares.defaults.clone(),
-        };
+        let context = ShareContext::new(
+            Arc::clone(replicas),
+            Arc::clone(&state),
+            (Arc::clone(&seams.clock), Arc::clone(&seams.offload)),
+            config.shares.defaults.clone(),
+        );
         let partitions = SharePartitions::new(context, dead_letters);
         coordinator.start();
         ShareServices { coordinator, state, partitions }

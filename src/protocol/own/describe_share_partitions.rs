@@ -1,6 +1,8 @@
 //! DescribeSharePartitions (key 10009), version 0: what a share group has in flight, as the leaders of
 //! its partitions see it. Kafka's APIs tell only the start offset and the lag.
 
+use bytes::Bytes;
+
 use crate::message;
 use crate::protocol::ApiKey;
 use crate::protocol::codec::Str;
@@ -52,6 +54,23 @@ message! {
         standstill: Option<Str> [0..];
         /// The members that hold records: at most 100, those with the lowest offsets.
         holders: Vec<SharePartitionHolder> [0..];
+        /// The records whose delay or back-off is not over. They are not part of `waiting`.
+        sleeping: i64 [0..] = -1;
+        /// With `ottla.share.order=key`: the keys with most records that wait for each other, at most 5.
+        hot_keys: Vec<HotKey> [0..];
+        /// Sentences about lost sleepers, and about delays that are unreadable or longer than the retention.
+        notices: Vec<Str> [0..];
+    }
+
+    /// A key whose records wait for each other.
+    pub struct HotKey {
+        /// Its first 256 bytes; null if they cannot be read, or the caller may not read the topic.
+        key: Option<Bytes> [0..];
+        records: i64 [0..];
+        /// The record for which the others wait.
+        first_offset: i64 [0..];
+        /// The end of that record's back-off; -1 if it has none.
+        due_ms: i64 [0..] = -1;
     }
 
     /// A member that holds records.

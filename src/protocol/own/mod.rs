@@ -10,12 +10,15 @@
 //! - [`describe_mirrors`]: how far the mirrors of other clusters are; [`alter_mirrors`]: starts, promotes, stops
 //! - [`verify_mirror`]: compares a mirrored partition with its source, on its leader
 //! - [`describe_share_partitions`]: what a share group has in flight
+//! - [`describe_sleepers`]: its records that wait for a time; [`alter_sleepers`]: wakes or cancels them
 
 pub mod alter_mirrors;
 pub mod alter_schemas;
+pub mod alter_sleepers;
 pub mod describe_activity;
 pub mod describe_mirrors;
 pub mod describe_share_partitions;
+pub mod describe_sleepers;
 pub mod describe_timeline;
 pub mod search_records;
 pub mod verify_logs;

@@ -164,8 +164,7 @@ impl ShareWindow {
             )));
         }
         if *kind == AcknowledgeType::Renew && !rules.allows_renewal {
-            // Kafka's words.
-            return Err(refusal("Renewing acquisition locks is not enabled for the group.".into()));
+            return Err(renewal_refused());
         }
         Ok(())
     }
@@ -192,6 +191,9 @@ impl ShareWindow {
         let used_up = self.runs_in(offsets.clone()).filter(|(_, run)| is_used_up(run));
         let dying: i64 = used_up.map(|(part, _)| part.end.since(part.start)).sum();
         self.totals.dead += dying.unsigned_abs();
+        if !rules.backoff.is_empty() {
+            self.released.push(offsets.clone());
+        }
         self.change(offsets, |run| {
             run.state = match is_used_up(run) {
                 true => dead(DeathCause::DeliveryLimit, rules),
@@ -223,6 +225,12 @@ impl ShareWindow {
             State::Available | State::Acknowledged | State::Archiving(_) | State::Archived => None,
         })
     }
+}
+
+pub(super) fn renewal_refused() -> ShareError {
+    // Kafka's words.
+    let message = "Renewing acquisition locks is not enabled for the group.";
+    ShareError::new(ErrorCode::InvalidRecordState, message)
 }
 
 fn dead(cause: DeathCause, rules: DeliveryRules) -> State {

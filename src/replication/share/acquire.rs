@@ -136,7 +136,7 @@ impl ShareWindow {
         self.next_expiry = Some(self.next_expiry.map_or(expires_at, |next| next.min(expires_at)));
     }
 
-    fn archive_available(&mut self, offsets: Range<Offset>) {
+    pub(super) fn archive_available(&mut self, offsets: Range<Offset>) {
         self.change(offsets, |run| {
             let is_available = run.state == State::Available;
             if is_available {
@@ -147,7 +147,10 @@ impl ShareWindow {
     }
 
     /// The available parts of `offsets`, with the number of their deliveries so far.
-    fn available_in(&self, offsets: Range<Offset>) -> impl Iterator<Item = (Range<Offset>, i16)> {
+    pub(super) fn available_in(
+        &self,
+        offsets: Range<Offset>,
+    ) -> impl Iterator<Item = (Range<Offset>, i16)> {
         let new = offsets.start.max(self.end)..offsets.end;
         let known = self.runs_in(offsets).filter(|(_, run)| run.state == State::Available);
         known
@@ -214,7 +217,7 @@ impl ShareWindow {
 /// How many of a batch's `size` records are delivered together, if they have failed often; none if they have
 /// not. One record may crash every worker, and must not take its neighbours along to the delivery limit.
 /// So, as in Kafka, they are delivered apart from others, in ever smaller numbers, and alone in the end.
-fn suspects_share(size: i64, deliveries: i16, rules: DeliveryRules) -> Option<i64> {
+pub(super) fn suspects_share(size: i64, deliveries: i16, rules: DeliveryRules) -> Option<i64> {
     let limit = i32::from(rules.delivery_count_limit);
     let (deliveries, suspect_from) = (i32::from(deliveries), ((limit + 1) / 2).max(2));
     match deliveries {

@@ -12,6 +12,7 @@ use super::AcknowledgeType::{Accept, Gap, Reject, Release, Renew};
 use super::AcquireMode::{BatchOptimized, RecordLimit};
 use super::*;
 use crate::types::share::{DeliveryState, StateBatch, StateEpoch};
+use crate::types::sleepers::Backoff;
 use crate::types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
 
 const RULES: DeliveryRules = DeliveryRules {
@@ -20,6 +21,8 @@ const RULES: DeliveryRules = DeliveryRules {
     max_record_locks: 100,
     allows_renewal: true,
     has_dead_letters: true,
+    backoff: Backoff::NONE,
+    orders_keys: false,
 };
 
 /// A window with its log.
@@ -137,7 +140,7 @@ fn acknowledgement_of_a_record_that_is_not_held_changes_nothing() {
     let both = [(0, 9, Accept), (10, 10, Accept)];
     assert_eq!(queue.acknowledge("a", &both), Err(ErrorCode::InvalidRecordState));
     assert_eq!(queue.acknowledge("b", &[(10, 20, Accept)]), Err(ErrorCode::InvalidRequest));
-    assert_eq!((queue.start(), queue.window.counts().in_flight), (0, 20));
+    assert_eq!((queue.start(), queue.window.in_flight()), (0, 20));
     for (kind, is_refused) in [(Accept, false), (Accept, false), (Renew, true), (Reject, true)] {
         assert_eq!(queue.acknowledge("a", &[(0, 9, kind)]).is_err(), is_refused, "{kind:?}");
     }
@@ -290,7 +293,7 @@ impl Model {
                 self.finished.retain(|_, is_stored| *is_stored);
             }
         }
-        assert_eq!(queue.window.counts().in_flight, self.locks.len() as i64);
+        assert_eq!(queue.window.in_flight(), self.locks.len() as i64);
     }
 
     fn store(&mut self, queue: &mut Queue) {

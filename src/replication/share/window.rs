@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::types::share::{DeliveryState, ShareStateWrite, StateBatch, StateEpoch};
+use crate::types::sleepers::Backoff;
 use crate::types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
 
 /// A group's settings, as far as the window follows them. They may change between any two calls.
@@ -18,6 +19,9 @@ pub struct DeliveryRules {
     pub max_record_locks: i64,
     pub allows_renewal: bool,
     pub has_dead_letters: bool,
+    pub backoff: Backoff,
+    /// True if the records of one key are delivered one after the other.
+    pub orders_keys: bool,
 }
 
 /// Kafka's error code, and a sentence for people.
@@ -58,6 +62,12 @@ pub struct ShareTotals {
     pub expired: u64,
     /// Rejected, or delivered too often.
     pub dead: u64,
+    /// These two have become sleepers.
+    pub delayed: u64,
+    pub backed_off: u64,
+    /// Sleepers whose records were gone.
+    pub lost: u64,
+    pub cancelled: u64,
 }
 
 impl AddAssign for ShareTotals {
@@ -69,6 +79,10 @@ impl AddAssign for ShareTotals {
         self.renewed += other.renewed;
         self.expired += other.expired;
         self.dead += other.dead;
+        self.delayed += other.delayed;
+        self.backed_off += other.backed_off;
+        self.lost += other.lost;
+        self.cancelled += other.cancelled;
     }
 }
 
@@ -118,7 +132,7 @@ impl Run {
     }
 }
 
-/// The state of one share partition.
+/// The offsets of one share partition from the first unfinished to the last delivered one.
 #[derive(Debug, Clone)]
 pub struct ShareWindow {
     /// Everything before it is complete.
@@ -131,7 +145,9 @@ pub struct ShareWindow {
     pub(super) first_available: Offset,
     /// No lock expires earlier. It may be earlier than every lock.
     pub(super) next_expiry: Option<Monotonic>,
-    has_unwritten: bool,
+    pub(super) has_unwritten: bool,
+    /// In a group with a back-off: what was released, and has yet to leave the window.
+    pub(super) released: Vec<Range<Offset>>,
     pub(super) totals: ShareTotals,
 }
 
@@ -145,6 +161,7 @@ impl ShareWindow {
             first_available: start,
             next_expiry: None,
             has_unwritten: true,
+            released: Vec::new(),
             totals: ShareTotals::default(),
         }
     }
@@ -209,7 +226,24 @@ impl ShareWindow {
             start_offset: self.start,
             delivery_complete_count: i32::try_from(complete).unwrap_or(i32::MAX),
             batches,
+            sleepers: None,
         })
+    }
+
+    /// The member that holds the record at the start.
+    pub fn first_holder(&self) -> Option<&str> {
+        let State::Acquired { member, .. } = &self.runs.values().next()?.state else { return None };
+        Some(member)
+    }
+
+    /// The number of records that members hold.
+    pub(super) fn in_flight(&self) -> i64 {
+        self.count(|run| matches!(run.state, State::Acquired { .. }))
+    }
+
+    /// The offset up to which the window may grow now.
+    pub(super) fn full_at(&self, rules: DeliveryRules) -> Offset {
+        Offset(self.start.0.saturating_add(rules.max_record_locks)).max(self.end)
     }
 
     /// The number of offsets in the runs that `counts`.

@@ -47,6 +47,12 @@ impl Handler for DescribeSharePartitions {
                 });
                 described.holders.truncate(MAX_HOLDERS - holders);
                 holders += described.holders.len();
+                // A key is a part of its record.
+                if rights.as_ref().is_some_and(|it| {
+                    !described.hot_keys.is_empty() && !it.topic(Operation::Read, &name.topic)
+                }) {
+                    described.hot_keys.iter_mut().for_each(|hot| hot.key = None);
+                }
                 (described.topic, described.partition) = (requested.topic, requested.partition);
                 partitions.push(described);
                 tokio::task::consume_budget().await;
