@@ -41,6 +41,7 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
         "console-producer" => &[
             "echo hello | ottla console-producer --topic orders",
             "ottla console-producer --topic orders --property parse.key=true --property key.separator=:",
+            "echo 'ottla.delay.ms:60000;later' | ottla console-producer --topic orders --property parse.headers=true --property 'headers.delimiter=;'",
         ],
         "console-consumer" => &[
             "ottla console-consumer --topic orders --from-beginning",
@@ -58,8 +59,9 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla console-share-consumer --topic orders --release --formatter-property print.delivery=true",
         ],
         "share-groups" => &[
-            "ottla share-groups --list",
             "ottla share-groups --describe --group workers --queue",
+            "ottla share-groups --describe --group workers --sleepers",
+            "ottla share-groups --cancel --group workers --topic orders --search order-17 --execute",
             "ottla share-groups --group workers --topic orders --reset-offsets --to-earliest --execute",
         ],
         "producer-perf-test" => &[

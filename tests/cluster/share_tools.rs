@@ -11,6 +11,7 @@ use ottla::client::shares::consumer::Acknowledgement::{self, Accept, Release, Re
 use ottla::client::shares::consumer::{Delivery, Outcomes, ShareConsumer, ShareOptions};
 use ottla::types::random::SystemRandom;
 use ottla::types::{ErrorCode, TopicName};
+use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use tokio::runtime::Runtime;
 
@@ -203,5 +204,66 @@ fn commands_read_describe_reset_and_delete_a_share_group() {
     ] {
         let (was_ok, text) = run(&cluster, &format!("share-groups {flags}"));
         assert!(was_ok == is_ok && text.contains(says), "{flags}: {text}");
+    }
+}
+
+#[test]
+fn commands_show_wake_and_cancel_sleepers() {
+    let (mut cluster, runtime) = (start(), Runtime::new().unwrap());
+    let producer: BaseProducer = cluster.client().create().unwrap();
+    let send = |partition: i32, value: &str, delay_ms: &str| {
+        let header = Header { key: "ottla.delay.ms", value: Some(delay_ms) };
+        let record = BaseRecord::<(), _>::to(TOPIC).partition(partition).payload(value);
+        let record = record.headers(OwnedHeaders::new().insert(header));
+        producer.send(record).map_err(|(error, _)| error).unwrap();
+    };
+    for partition in 0..PARTITIONS {
+        for value in ["red", "green", "blue"] {
+            send(partition, value, "7200000");
+        }
+    }
+    send(0, "now", "0");
+    producer.flush(PATIENCE).unwrap();
+    let consumer = join(&runtime, &cluster, "worker");
+    let take = |count: usize| {
+        let all = runtime.block_on(receive(&consumer, count));
+        runtime.block_on(settle(&consumer, &all, Accept));
+        values(&all).into_iter().collect::<Vec<_>>()
+    };
+    let says = |cluster: &Cluster, flags: &str, is_ok: bool, says: &str| {
+        let (was_ok, text) = run(cluster, &format!("share-groups --group workers {flags}"));
+        assert!(was_ok == is_ok && text.contains(says), "{flags}: {text}");
+    };
+    assert_eq!(take(1), ["now"]);
+    for (flags, is_ok, text) in [
+        ("--describe --sleepers --max-sleepers 2", true, "(all) - 0 0 0 9 0 0 0 "),
+        (
+            "--describe --sleepers --topic jobs:0 --offset 1",
+            true,
+            "sleeps in group 'workers' until",
+        ),
+        ("--describe --sleepers --topic jobs:0 --offset 4", true, "does not exist"),
+        ("--describe --sleepers --topic jobs:7", false, "does not read a partition jobs-7"),
+        ("--wake --topic jobs:0 --offset 3", false, "does not sleep in"),
+        ("--wake --topic jobs:0 --offset 1", true, "Woke offset 1 of jobs-0"),
+    ] {
+        says(&cluster, flags, is_ok, text);
+    }
+    // Its offset lies below the one that the consumer got before.
+    assert_eq!(take(1), ["green"]);
+    runtime.block_on(consumer.close());
+
+    // One leader is gone, and the commands follow its partition.
+    cluster.kill(1);
+    for (flags, text) in [
+        ("--cancel --topic jobs --search RED", "Would cancel 3 sleepers."),
+        ("--cancel --topic jobs --search RED --match-case --execute", "Cancelled 0 sleepers."),
+        ("--cancel --topic jobs --search RED --execute", "Cancelled 3 sleepers."),
+        ("--wake --topic jobs:1 --all-sleepers --execute", "Woke 2 sleepers."),
+        ("--wake --topic jobs --all-sleepers", "Would wake 3 sleepers."),
+        ("--describe --sleepers", "(all) - 2 0 0 3 0 0 0 "),
+        ("--reset-offsets --all-topics --to-current --dry-run", "wait for their key: 5."),
+    ] {
+        says(&cluster, flags, true, text);
     }
 }

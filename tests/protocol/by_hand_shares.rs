@@ -9,7 +9,9 @@ use ottla::protocol::messages::read_share_group_state_summary::*;
 use ottla::protocol::messages::share_acknowledge::*;
 use ottla::protocol::messages::share_fetch::*;
 use ottla::protocol::messages::write_share_group_state::*;
+use ottla::protocol::own::alter_sleepers::*;
 use ottla::protocol::own::describe_share_partitions::*;
+use ottla::protocol::own::describe_sleepers::*;
 use ottla::protocol::{Message, Writer};
 
 use crate::by_hand::{same, topic_id};
@@ -180,6 +182,7 @@ fn write_share_group_state_v1_matches_bytes_written_by_hand() {
         start_offset: 5,
         delivery_complete_count: 4,
         state_batches: vec![batch],
+        ..Default::default()
     }];
     let topics = vec![WriteStateTopic { topic_id: topic_id(), partitions }];
     #[rustfmt::skip]
@@ -226,6 +229,7 @@ fn read_share_group_state_summary_v1_matches_bytes_written_by_hand() {
         leader_epoch: 8,
         start_offset: 5,
         delivery_complete_count: 4,
+        ..Default::default()
     }];
     let results = vec![ReadStateSummaryTopicResult { topic_id: topic_id(), partitions }];
     #[rustfmt::skip]
@@ -249,8 +253,7 @@ fn describe_share_group_offsets_v1_matches_bytes_written_by_hand() {
         start_offset: 5,
         leader_epoch: 8,
         lag: 9,
-        error_code: 0,
-        error_message: None,
+        ..Default::default()
     }];
     let groups = vec![DescribeShareGroupOffsetsResponseGroup {
         group_id: "g".into(),
@@ -282,7 +285,7 @@ fn describe_share_group_offsets_v1_matches_bytes_written_by_hand() {
 #[test]
 fn describe_share_partitions_v0_matches_bytes_written_by_hand() {
     let partitions =
-        vec![RequestedSharePartition { topic: "t".into(), partition: 3, start_offset: 5 }];
+        vec![RequestedSharePartition { topic: "t".into(), partition: 3, start_offset: 5, lag: 0 }];
     #[rustfmt::skip]
     same(DescribeSharePartitionsRequest { group_id: "g".into(), partitions }, 0, &[
         2, b'g',                            // group
@@ -311,6 +314,14 @@ fn describe_share_partitions_v0_matches_bytes_written_by_hand() {
             delivery_count: 2,
             lock_expires_in_ms: 500,
         }],
+        sleeping: 7,
+        hot_keys: vec![HotKey {
+            key: Some(Bytes::from_static(b"k")),
+            records: 3,
+            first_offset: 2,
+            due_ms: 9,
+        }],
+        notices: vec!["n".into()],
     }];
     #[rustfmt::skip]
     same(DescribeSharePartitionsResponse { partitions, ..Default::default() }, 0, &[
@@ -329,7 +340,94 @@ fn describe_share_partitions_v0_matches_bytes_written_by_hand() {
         0, 0, 0, 0, 0, 0, 0, 4,             // its records
         0, 0, 0, 0, 0, 0, 0, 5,             // its first offset
         0, 2,                               // its delivery count
-        0, 0, 0, 0, 0, 0, 1, 0xf4,          // its first lock
-        0, 0, 0,                            // no tags
+        0, 0, 0, 0, 0, 0, 1, 0xf4, 0,       // its first lock, no tags
+        0, 0, 0, 0, 0, 0, 0, 7,             // sleeping
+        2, 2, b'k',                         // one hot key
+        0, 0, 0, 0, 0, 0, 0, 3,             // its records
+        0, 0, 0, 0, 0, 0, 0, 2,             // its first offset
+        0, 0, 0, 0, 0, 0, 0, 9, 0,          // its due time, no tags
+        2, 2, b'n',                         // one notice
+        0, 0,                               // no tags
+    ]);
+}
+
+#[test]
+fn describe_sleepers_v0_matches_bytes_written_by_hand() {
+    let request = DescribeSleepersRequest {
+        group_id: "g".into(),
+        topic: "t".into(),
+        partition: 3,
+        offsets: None,
+        max_sleepers: 20,
+        after_due_ms: 9,
+        after_offset: 5,
+    };
+    #[rustfmt::skip]
+    same(request, 0, &[
+        2, b'g', 2, b't', 0, 0, 0, 3,       // group, topic, partition
+        0, 0, 0, 0, 20,                     // no offsets, the most sleepers
+        0, 0, 0, 0, 0, 0, 0, 9,             // after this due time
+        0, 0, 0, 0, 0, 0, 0, 5, 0,          // and this offset, no tags
+    ]);
+
+    let response = DescribeSleepersResponse {
+        now_ms: 1,
+        counts: vec![2],
+        first_due_ms: 3,
+        last_due_ms: 4,
+        unread_offset: 5,
+        lost: 6,
+        notices: vec!["n".into()],
+        sleepers: vec![DescribedSleeper {
+            offset: 7,
+            due_ms: 8,
+            delivery_count: 9,
+            holds_key: true,
+        }],
+        ..Default::default()
+    };
+    #[rustfmt::skip]
+    same(response, 0, &[
+        0, 0, 0, 0, 0, 0, 0,                // throttle time, no error
+        0, 0, 0, 0, 0, 0, 0, 1,             // now
+        2, 0, 0, 0, 0, 0, 0, 0, 2,          // one count
+        0, 0, 0, 0, 0, 0, 0, 3,             // first due time
+        0, 0, 0, 0, 0, 0, 0, 4,             // last due time
+        0, 0, 0, 0, 0, 0, 0, 5,             // unread offset
+        0, 0, 0, 0, 0, 0, 0, 6,             // lost
+        2, 2, b'n',                         // one notice
+        2, 0, 0, 0, 0, 0, 0, 0, 7,          // one sleeper
+        0, 0, 0, 0, 0, 0, 0, 8,             // its due time
+        0, 9, 1,                            // its delivery count, it holds its key
+        0, 0,                               // no tags
+    ]);
+}
+
+#[test]
+fn alter_sleepers_v0_matches_bytes_written_by_hand() {
+    let request = AlterSleepersRequest {
+        group_id: "g".into(),
+        topic: "t".into(),
+        partition: 3,
+        action: CANCEL,
+        offsets: Some(vec![5]),
+    };
+    #[rustfmt::skip]
+    same(request, 0, &[
+        2, b'g', 2, b't', 0, 0, 0, 3, 1,    // group, topic, partition, cancel
+        2, 0, 0, 0, 0, 0, 0, 0, 5, 0,       // one offset, no tags
+    ]);
+
+    let response = AlterSleepersResponse {
+        altered: 2,
+        has_more: true,
+        unread_offset: 5,
+        ..Default::default()
+    };
+    #[rustfmt::skip]
+    same(response, 0, &[
+        0, 0, 0, 0, 0, 0, 0,                // throttle time, no error
+        0, 0, 0, 0, 0, 0, 0, 2, 1,          // altered, has more
+        0, 0, 0, 0, 0, 0, 0, 5, 0,          // unread offset, no tags
     ]);
 }

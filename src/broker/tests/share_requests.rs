@@ -84,6 +84,16 @@ fn of_tools(table: &mut impl Table) {
             ..Default::default()
         }],
     });
+    table.row(refused, |_| own::describe_sleepers::DescribeSleepersRequest {
+        group_id: GROUP.into(),
+        topic: "t".into(),
+        ..Default::default()
+    });
+    table.row(refused, |_| own::alter_sleepers::AlterSleepersRequest {
+        group_id: GROUP.into(),
+        topic: "t".into(),
+        ..Default::default()
+    });
 }
 
 fn of_brokers(table: &mut impl Table, topic_id: Uuid) {

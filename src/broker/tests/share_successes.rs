@@ -33,6 +33,20 @@ impl Round<'_> {
         })
         .await;
         self.accept_first_record(&group_id, topic_id).await;
+        self.call(own::describe_sleepers::DescribeSleepersRequest {
+            group_id: group_id.clone(),
+            topic: topic_name.clone(),
+            offsets: Some(vec![0]),
+            ..Default::default()
+        })
+        .await;
+        self.call(own::alter_sleepers::AlterSleepersRequest {
+            group_id: group_id.clone(),
+            topic: topic_name.clone(),
+            offsets: Some(vec![0]),
+            ..Default::default()
+        })
+        .await;
         let groups = vec![describe_share_group_offsets::DescribeShareGroupOffsetsRequestGroup {
             group_id: group_id.clone(),
             topics: Some(vec![

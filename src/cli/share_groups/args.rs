@@ -8,13 +8,15 @@ use clap::Args;
 use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
 use crate::cli::consumer_groups::list;
 use crate::cli::consumer_groups::reset::scenario::Scenario;
+use crate::cli::share_groups::sleepers::args::{Shown, SleeperArgs, Wanted};
+use crate::client::shares::sleepers::SleeperAction;
 use crate::types::datetime::parse_datetime;
 use crate::types::{Offset, TimestampMs};
 
 /// Kafka's names of the states of share groups.
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
-/// List, describe, reset and delete share groups and their offsets
+/// List, describe, reset and delete share groups and their offsets; wake or cancel delayed records
 #[derive(Debug, Clone, Args)]
 pub struct ShareGroupsArgs {
     #[command(flatten)]
@@ -37,6 +39,12 @@ pub struct ShareGroupsArgs {
     /// Let a group that has no members forget the topics in --topic
     #[arg(long)]
     delete_offsets: bool,
+    /// Make sleepers of --topic due now: one with --offset, those that --search finds, or --all-sleepers
+    #[arg(long)]
+    wake: bool,
+    /// Never deliver sleepers of --topic to the group; they are chosen as for --wake
+    #[arg(long)]
+    cancel: bool,
 
     /// The group; may be given several times
     #[arg(long)]
@@ -44,7 +52,7 @@ pub struct ShareGroupsArgs {
     /// All share groups
     #[arg(long)]
     pub(super) all_groups: bool,
-    /// A topic, or for a reset TOPIC:PARTITION,PARTITION; may be given several times
+    /// A topic, or TOPIC:PARTITION,PARTITION; for offsets it may be given several times
     #[arg(long, value_name = "TOPIC[:PARTITIONS]")]
     pub(super) topic: Vec<String>,
     /// All topics that the group has offsets of
@@ -63,14 +71,20 @@ pub struct ShareGroupsArgs {
     /// Show what waits, who holds what, what is dead, and why a partition stands still, with --describe
     #[arg(long)]
     queue: bool,
+    /// Show the records that wait for a delay or a back-off, and until when, with --describe
+    #[arg(long)]
+    sleepers: bool,
     /// Show more, with --describe
     #[arg(long)]
     pub(super) verbose: bool,
 
-    /// Only show what would be reset
+    #[command(flatten)]
+    chosen: SleeperArgs,
+
+    /// Only show what would be reset, woken or cancelled
     #[arg(long)]
     dry_run: bool,
-    /// Reset
+    /// Do it: reset, or wake or cancel more than one named record
     #[arg(long)]
     pub(super) execute: bool,
     /// Print the new offsets as CSV, for --from-file
@@ -101,12 +115,13 @@ pub struct ShareGroupsArgs {
 }
 
 /// What `--describe` shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum View {
     Offsets,
     Members,
     State,
     Queue,
+    Sleepers(Shown),
 }
 
 /// The tool's action. All checks of the flags have passed.
@@ -118,17 +133,25 @@ pub(super) enum Action {
     Delete,
     ResetOffsets(String, Scenario),
     DeleteOffsets(String),
+    AlterSleepers(String, Wanted),
 }
 
 impl ShareGroupsArgs {
     /// The one action that the flags ask for.
     pub(super) fn action(&self) -> anyhow::Result<Action> {
-        let given =
-            [self.list, self.describe, self.delete, self.reset_offsets, self.delete_offsets];
+        let given = [
+            self.list,
+            self.describe,
+            self.delete,
+            self.reset_offsets,
+            self.delete_offsets,
+            self.wake,
+            self.cancel,
+        ];
         if given.into_iter().filter(|given| *given).count() != 1 {
             bail!(
                 "Command must include exactly one action: --list, --describe, --delete, \
-                 --reset-offsets, --delete-offsets."
+                 --reset-offsets, --delete-offsets, --wake, --cancel."
             );
         }
         self.check_companions()?;
@@ -147,6 +170,9 @@ impl ShareGroupsArgs {
         if self.reset_offsets {
             return Ok(Action::ResetOffsets(group.clone(), self.reset_scenario()?));
         }
+        if self.wake || self.cancel {
+            return Ok(Action::AlterSleepers(group.clone(), self.sleeper_change()?));
+        }
         if self.topic.is_empty() {
             bail!("--delete-offsets takes the following options: --group, --topic");
         }
@@ -160,7 +186,12 @@ impl ShareGroupsArgs {
     fn check_companions(&self) -> anyhow::Result<()> {
         let describe = (self.describe, "--describe");
         let reset = (self.reset_offsets, "--reset-offsets");
-        let of_topics = self.reset_offsets || self.delete_offsets;
+        let (shows_sleepers, alters) = (self.describe && self.sleepers, self.wake || self.cancel);
+        let change = (self.reset_offsets || alters, "--reset-offsets, --wake and --cancel");
+        let of_topics = (
+            self.reset_offsets || self.delete_offsets || shows_sleepers || alters,
+            "--reset-offsets, --delete-offsets, --describe --sleepers, --wake and --cancel",
+        );
         let flags = [
             ("group", !self.group.is_empty(), (!self.list, "other actions than --list")),
             (
@@ -168,19 +199,21 @@ impl ShareGroupsArgs {
                 self.all_groups,
                 (self.describe || self.delete, "--describe and --delete"),
             ),
-            ("topic", !self.topic.is_empty(), (of_topics, "--reset-offsets and --delete-offsets")),
+            ("topic", !self.topic.is_empty(), of_topics),
             ("state", self.state.is_some(), (self.list || self.describe, "--list and --describe")),
             ("offsets", self.offsets, describe),
             ("members", self.members, describe),
             ("queue", self.queue, describe),
+            ("sleepers", self.sleepers, describe),
             ("verbose", self.verbose, describe),
             ("all-topics", self.all_topics, reset),
-            ("dry-run", self.dry_run, reset),
-            ("execute", self.execute, reset),
+            ("dry-run", self.dry_run, change),
+            ("execute", self.execute, change),
             ("export", self.export, reset),
         ];
         let scenarios = self.scenarios().into_iter().map(|(flag, _)| (flag, true, reset));
-        for (flag, is_given, (fits, actions)) in flags.into_iter().chain(scenarios) {
+        let chosen = self.chosen.companions(shows_sleepers, alters);
+        for (flag, is_given, (fits, actions)) in flags.into_iter().chain(scenarios).chain(chosen) {
             if is_given && !fits {
                 bail!("--{flag} goes only with {actions}");
             }
@@ -189,16 +222,30 @@ impl ShareGroupsArgs {
     }
 
     fn view(&self) -> anyhow::Result<View> {
-        match (self.offsets, self.members, self.queue, self.state.as_deref()) {
-            (_, false, false, None) => Ok(View::Offsets),
-            (false, true, false, None) => Ok(View::Members),
-            (false, false, true, None) => Ok(View::Queue),
-            (false, false, false, Some("")) => Ok(View::State),
-            (false, false, false, Some(_)) => bail!("--describe does not take a value for --state"),
-            _ => bail!(
-                "--describe takes at most one of these options: --members, --offsets, --queue, --state"
-            ),
+        let given = [self.offsets, self.members, self.queue, self.sleepers, self.state.is_some()];
+        if given.into_iter().filter(|given| *given).count() > 1 {
+            bail!(
+                "--describe takes at most one of these options: --members, --offsets, --queue, \
+                 --sleepers, --state"
+            );
         }
+        Ok(match self.state.as_deref() {
+            Some("") => View::State,
+            Some(_) => bail!("--describe does not take a value for --state"),
+            None if self.members => View::Members,
+            None if self.queue => View::Queue,
+            None if self.sleepers => View::Sleepers(self.chosen.shown(&self.topic)?),
+            None => View::Offsets,
+        })
+    }
+
+    fn sleeper_change(&self) -> anyhow::Result<Wanted> {
+        if self.dry_run && self.execute {
+            bail!("--execute and --dry-run do not go together");
+        }
+        let action = if self.wake { SleeperAction::Wake } else { SleeperAction::Cancel };
+        let executes = (self.execute || self.dry_run).then_some(self.execute);
+        self.chosen.wanted(action, &self.topic, executes)
     }
 
     /// The reset scenarios that the flags name, each with its flag.
@@ -270,6 +317,10 @@ mod tests {
             ("--describe --all-groups --members", Action::Describe(View::Members)),
             ("--describe --group g --state", Action::Describe(View::State)),
             ("--describe --group g --queue", Action::Describe(View::Queue)),
+            (
+                "--describe --all-groups --sleepers",
+                Action::Describe(View::Sleepers(Shown::Sums(None, 20))),
+            ),
             ("--delete --group g --group h", Action::Delete),
             ("--delete-offsets --group g --topic t", Action::DeleteOffsets("g".to_owned())),
             (
@@ -282,6 +333,26 @@ mod tests {
             ),
         ] {
             assert_eq!(action(line).unwrap(), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn only_one_named_sleeper_is_altered_without_execute() {
+        for (flags, executes) in [
+            ("--offset 5", true),
+            ("--offset 5 --dry-run", false),
+            ("--all-sleepers", false),
+            ("--search a --in key", false),
+            ("--json-path a.b --execute", true),
+        ] {
+            let line = format!("--cancel --group g --topic t:0 {flags}");
+            let Action::AlterSleepers(_, wanted) = action(&line).unwrap() else { panic!("{line}") };
+            let change = wanted.change;
+            assert_eq!(
+                (change.action, change.executes),
+                (SleeperAction::Cancel, executes),
+                "{line}"
+            );
         }
     }
 
@@ -303,6 +374,22 @@ mod tests {
             ("--reset-offsets --group g --all-topics --to-latest", "--execute and --dry-run"),
             ("--reset-offsets --group g --to-latest --execute", "--all-topics, --from-file"),
             ("--reset-offsets --group g --all-topics --execute", "--to-earliest"),
+            ("--describe --group g --sleepers --queue", "at most one"),
+            ("--describe --group g --topic t", "--describe --sleepers"),
+            ("--describe --group g --offset 1", "--offset goes only"),
+            ("--describe --group g --sleepers --offset 1", "--topic TOPIC:0"),
+            ("--describe --group g --sleepers --topic t --topic u", "only one --topic"),
+            ("--describe --group g --sleepers --search a", "only with --wake and --cancel"),
+            ("--describe --group g --sleepers --max-sleepers 1001", "0..=1000"),
+            ("--wake --cancel --group g --topic t --all-sleepers", "exactly one action"),
+            ("--wake --all-groups --topic t --all-sleepers", "--all-groups goes only"),
+            ("--wake --group g --all-sleepers", "--group, --topic"),
+            ("--wake --group g --topic t", "exactly one of: --offset"),
+            ("--wake --group g --topic t:0 --offset -1", "negative"),
+            ("--cancel --group g --topic t:0,1 --offset 1", "--topic t:0"),
+            ("--cancel --group g --topic t --search a --all-sleepers", "exactly one of: --offset"),
+            ("--cancel --group g --topic t --all-sleepers --in key", "--search"),
+            ("--cancel --group g --topic t --all-sleepers --execute --dry-run", "not go together"),
         ] {
             let error = action(line).unwrap_err().to_string();
             assert!(error.contains(says), "{line}: {error}");

@@ -14,7 +14,7 @@ use crate::cli::kafka_name;
 use crate::cli::share_groups::args::ShareGroupsArgs;
 use crate::cli::table::Table;
 use crate::client::groups::PerGroup;
-use crate::client::shares::admin::ShareOffsets;
+use crate::client::shares::admin::{ShareOffset, ShareOffsets};
 use crate::client::{ClientFailure, Cluster};
 use crate::types::text::printable;
 use crate::types::{ErrorCode, Offset, TopicName, TopicPartition};
@@ -46,8 +46,9 @@ pub(super) async fn reset_offsets(
         bail!("the start offset of {partition} is not known; leave it out, or name another offset");
     }
     let current: BTreeMap<TopicPartition, Offset> =
-        known.into_iter().filter_map(|(it, offset)| Some((it, offset.start_offset?))).collect();
+        known.iter().filter_map(|(it, offset)| Some((it.clone(), offset.start_offset?))).collect();
     let offsets = reset::new_offsets(cluster, scenario, &partitions, &current, file).await?;
+    warn_of_sleepers(offsets.keys().filter_map(|it| known.get(it)), args.execute);
     if args.execute {
         let altered = cluster.alter_share_offsets(&group, &offsets).await;
         let altered =
@@ -60,6 +61,18 @@ pub(super) async fn reset_offsets(
     let text = if args.export { csv::write(&plan, true) + "\n" } else { reset::table(&plan) };
     std::io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// The start offsets have passed the records that left the window, so even `--to-current` skips them.
+fn warn_of_sleepers<'a>(reset: impl Iterator<Item = &'a ShareOffset>, executes: bool) {
+    let count: i64 = reset.map(|it| it.sleeping + it.due).sum();
+    if count > 0 {
+        eprintln!(
+            "WARN the reset {} the records that sleep or wait for their key: {count}. Those before the \
+             new offsets are never delivered; 'ottla share-groups --describe --sleepers' shows what sleeps",
+            if executes { "drops" } else { "would drop" }
+        );
+    }
 }
 
 /// Fails if the group has members. One that does not exist has none.

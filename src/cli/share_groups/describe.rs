@@ -115,6 +115,7 @@ mod tests {
             start_offset: Some(Offset(4)),
             leader_epoch: Some(LeaderEpoch(2)),
             lag: Some(6),
+            ..ShareOffset::default()
         };
         let all = ShareOffsets::from([
             (TopicPartition::new("jobs", 0), known),

@@ -4,11 +4,14 @@
 //! - [`args`]: the flags and their valid combinations
 //! - [`describe`]: Kafka's tables; [`queue`]: a group as a queue
 //! - [`change`]: resets and deletes
+//! - [`sleepers`]: records that wait for a time; [`times`]: times as text
 
 mod args;
 mod change;
 mod describe;
 mod queue;
+mod sleepers;
+mod times;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -51,12 +54,15 @@ async fn act(
 ) -> anyhow::Result<ExitCode> {
     match action {
         Action::List(states) => list_groups(cluster, states.as_deref()).await,
-        Action::Describe(view) => describe_groups(cluster, args, view).await,
+        Action::Describe(view) => describe_groups(cluster, args, &view).await,
         Action::Delete => change::delete(cluster, &named_groups(cluster, args).await?).await,
         Action::ResetOffsets(group, scenario) => {
             change::reset_offsets(cluster, args, group, &scenario).await
         }
         Action::DeleteOffsets(group) => change::delete_offsets(cluster, &group, &args.topic).await,
+        Action::AlterSleepers(group, wanted) => {
+            sleepers::alter::run(cluster, &group, &wanted).await
+        }
     }
 }
 
@@ -84,15 +90,24 @@ async fn list_groups(cluster: &Cluster, states: Option<&[String]>) -> anyhow::Re
 async fn describe_groups(
     cluster: &Cluster,
     args: &ShareGroupsArgs,
-    view: View,
+    view: &View,
 ) -> anyhow::Result<ExitCode> {
     let groups = named_groups(cluster, args).await?;
     let mut is_whole = true;
     for (id, described) in cluster.describe_share_groups(&groups).await? {
         let failure = match async { text_of(cluster, &described?, view, args.verbose).await }.await
         {
-            Ok(text) => {
+            Ok((text, is_complete)) => {
                 std::io::stdout().write_all(text.as_bytes())?;
+                is_whole &= is_complete;
+                continue;
+            }
+            // Not every group reads the topic that is named.
+            Err(failure)
+                if args.all_groups
+                    && !args.topic.is_empty()
+                    && failure.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
+            {
                 continue;
             }
             Err(failure) => failure,
@@ -110,22 +125,25 @@ async fn describe_groups(
     Ok(exit_code(is_whole))
 }
 
+/// Returns the text, and false if a part of it is missing.
 async fn text_of(
     cluster: &Cluster,
     group: &ShareGroupDescription,
-    view: View,
+    view: &View,
     is_verbose: bool,
-) -> Result<String, ClientFailure> {
+) -> Result<(String, bool), ClientFailure> {
     let id = &group.group_id;
-    if group.state == "Empty" && view != View::Offsets {
+    if group.state == "Empty" && !matches!(view, View::Offsets | View::Sleepers(_)) {
         eprintln!("\nShare group '{}' has no active members.", printable(id));
     }
-    Ok(match view {
+    let text = match view {
         View::Offsets => describe::offsets(id, &cluster.share_offsets(id).await?, is_verbose),
         View::Members => describe::members(group, is_verbose),
         View::State => describe::state(group, is_verbose),
         View::Queue => {
             queue::text(&cluster.queue_overview(id).await?, cluster.clock().wall(), is_verbose)
         }
-    })
+        View::Sleepers(shown) => return sleepers::describe::text(cluster, id, shown).await,
+    };
+    Ok((text, true))
 }

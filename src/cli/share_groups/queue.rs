@@ -1,9 +1,9 @@
-//! `--describe --queue`: what waits, who holds what, what is dead, and why a partition stands still.
-
-use std::time::Duration;
+//! `--describe --queue`: what waits or sleeps, who holds what, what is dead, and why a partition stands
+//! still.
 
 use crate::cli::consumer_groups::describe::or_missing;
 use crate::cli::share_groups::describe::table;
+use crate::cli::share_groups::times::{between, span};
 use crate::client::shares::overview::QueueOverview;
 use crate::types::TimestampMs;
 use crate::types::text::printable;
@@ -14,12 +14,14 @@ pub(super) fn text(queue: &QueueOverview, now: TimestampMs, is_verbose: bool) ->
         return format!("\nShare group '{group}' has no offset information.\n");
     }
     let mut text = partitions(queue, now, is_verbose) + &holders(queue, is_verbose);
-    let standstills = queue.partitions.iter().filter_map(|it| {
-        Some(format!("{}: {}\n", it.partition, printable(it.standstill.as_deref()?)))
-    });
-    let standstills: String = standstills.collect();
-    if !standstills.is_empty() {
-        text += &format!("\n{standstills}");
+    text += &hot_keys(queue, now);
+    let mut notes = Vec::new();
+    for it in &queue.partitions {
+        let all = it.standstill.iter().chain(&it.notices);
+        notes.extend(all.map(|note| format!("{}: {}\n", it.partition, printable(note))));
+    }
+    if !notes.is_empty() {
+        text += &format!("\n{}", notes.concat());
     }
     match &queue.dead_letters {
         Some(letters) => {
@@ -50,10 +52,11 @@ fn partitions(queue: &QueueOverview, now: TimestampMs, is_verbose: bool) -> Stri
         ("WAITING", 10),
         ("IN-FLIGHT", 10),
         ("RETRYING", 9),
+        ("SLEEPING", 9),
         ("DEAD", 7),
+        ("LOST", 5),
         ("OLDEST", 0),
     ];
-    let age = |at: TimestampMs| u64::try_from(now.0.saturating_sub(at.0)).unwrap_or(0);
     let rows = queue.partitions.iter().map(|it| {
         [
             queue.group.group_id.clone(),
@@ -63,8 +66,10 @@ fn partitions(queue: &QueueOverview, now: TimestampMs, is_verbose: bool) -> Stri
             or_missing(it.waiting),
             or_missing(it.in_flight),
             or_missing(it.retrying),
+            or_missing(it.sleeping),
             or_missing(it.dead),
-            or_missing(it.oldest.map(|at| span(Duration::from_millis(age(at))))),
+            or_missing(it.lost),
+            or_missing(it.oldest.map(|at| between(at, now))),
         ]
     });
     table(columns, rows, if is_verbose { &[] } else { &["START-OFFSET"] })
@@ -102,28 +107,57 @@ fn holders(queue: &QueueOverview, is_verbose: bool) -> String {
     table(columns, rows, if is_verbose { &[] } else { &["CONSUMER-ID"] })
 }
 
-/// A time in one word, so that scripts can split the columns at spaces.
-fn span(time: Duration) -> String {
-    match time.as_secs() {
-        0 => format!("{}ms", time.as_millis()),
-        seconds @ 1..120 => format!("{seconds}s"),
-        seconds @ 120..7_200 => format!("{}min", seconds / 60),
-        seconds @ 7_200..172_800 => format!("{}h", seconds / 3_600),
-        seconds => format!("{}d", seconds / 86_400),
+fn hot_keys(queue: &QueueOverview, now: TimestampMs) -> String {
+    let columns = [
+        ("PARTITION", 15),
+        ("RECORDS", 8),
+        ("FIRST-OFFSET", 13),
+        ("BACK-OFF-ENDS-IN", 17),
+        ("HOT-KEY", 0),
+    ];
+    let mut rows = Vec::new();
+    for partition in &queue.partitions {
+        rows.extend(partition.hot_keys.iter().map(|hot| {
+            [
+                partition.partition.to_string(),
+                hot.records.to_string(),
+                hot.first_offset.to_string(),
+                or_missing(hot.due.map(|due| between(now, due))),
+                or_missing(hot.key.as_deref().map(key_text)),
+            ]
+        }));
     }
+    if rows.is_empty() {
+        return String::new();
+    }
+    table(columns, rows, &[])
+}
+
+/// Producers choose keys. So a key stays in its line, and in quotes it cannot pass for anything else.
+fn key_text(key: &[u8]) -> String {
+    let mut text = String::from('"');
+    for chunk in key.utf8_chunks() {
+        text.extend(chunk.valid().escape_debug());
+        text.extend(chunk.invalid().escape_ascii().map(char::from));
+    }
+    text + "\""
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use bytes::Bytes;
+
     use super::*;
     use crate::client::groups::Coordinator;
     use crate::client::shares::admin::ShareGroupDescription;
-    use crate::client::shares::overview::{DeadLetterTopic, Holder, QueuePartition};
+    use crate::client::shares::overview::{DeadLetterTopic, Holder, HotKey, QueuePartition};
     use crate::net::transport::HostPort;
     use crate::types::{NodeId, Offset, TopicPartition};
 
     #[test]
-    fn queue_shows_its_holders_its_standstills_and_its_dead_letters() {
+    fn queue_shows_its_holders_hot_keys_notices_and_dead_letters() {
         let holder = Holder {
             member_id: "m".to_owned(),
             client_id: Some("worker\x1b[2J".to_owned()),
@@ -144,6 +178,15 @@ mod tests {
             oldest: Some(TimestampMs(0)),
             standstill: Some("All\nlocks are taken.".to_owned()),
             holders: vec![holder],
+            sleeping: Some(5),
+            lost: Some(2),
+            hot_keys: vec![HotKey {
+                key: Some(Bytes::from_static(b"gr\xc3\xbcn\n\x1b[2J\xff")),
+                records: 6,
+                first_offset: Offset(2),
+                due: Some(TimestampMs(189_000)),
+            }],
+            notices: vec!["Two are lost.".to_owned()],
         };
         let group = ShareGroupDescription {
             group_id: "g".to_owned(),
@@ -156,19 +199,27 @@ mod tests {
         };
         let letters =
             DeadLetterTopic { topic: "dlq.g".into(), copies_record: false, records: Some(1) };
-        let queue =
-            QueueOverview { group, partitions: vec![partition], dead_letters: Some(letters) };
+        let queue = QueueOverview {
+            group,
+            partitions: vec![partition],
+            dead_letters: Some(letters),
+            backoff_ms: Vec::new(),
+            orders_keys: true,
+        };
         let text = text(&queue, TimestampMs(180_000), false);
         let lines = text.lines().filter(|line| !line.is_empty());
         let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
         assert_eq!(
             lines.map(words).collect::<Vec<_>>(),
             [
-                "GROUP TOPIC PARTITION WAITING IN-FLIGHT RETRYING DEAD OLDEST",
-                "g jobs 0 7 3 - 1 3min",
+                "GROUP TOPIC PARTITION WAITING IN-FLIGHT RETRYING SLEEPING DEAD LOST OLDEST",
+                "g jobs 0 7 3 - 5 1 2 3min",
                 "HELD-BY HOST PARTITION RECORDS FIRST-OFFSET DELIVERY LOCK-ENDS-IN",
                 "worker\u{fffd}[2J /10.0.0.7 jobs-0 3 4 2 12s",
+                "PARTITION RECORDS FIRST-OFFSET BACK-OFF-ENDS-IN HOT-KEY",
+                r#"jobs-0 6 2 9s "grün\n\u{1b}[2J\xff""#,
                 "jobs-0: All\u{fffd}locks are taken.",
+                "jobs-0: Two are lost.",
                 "Dead letters in topic dlq.g: 1; 'ottla dlq list --group g' shows this group's.",
             ]
         );

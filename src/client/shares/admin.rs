@@ -61,8 +61,14 @@ pub struct ShareOffset {
     /// Everything before it is complete. None until a member has fetched, or while its coordinator is away.
     pub start_offset: Option<Offset>,
     pub leader_epoch: Option<LeaderEpoch>,
-    /// The offsets from the start offset on that are not complete.
+    /// The offsets from the start offset on that are not complete, and `due`.
     pub lag: Option<i64>,
+    /// The records whose delay or back-off is not over. This and the next two are 0 with Kafka.
+    pub sleeping: i64,
+    /// The records that have left the window, and wait only for a member or for their key.
+    pub due: i64,
+    /// The sleepers whose records were gone when they woke.
+    pub lost: i64,
 }
 
 pub type ShareOffsets = BTreeMap<TopicPartition, ShareOffset>;
@@ -229,6 +235,9 @@ fn offsets(group: &DescribeShareGroupOffsetsResponseGroup) -> Result<ShareOffset
                     start_offset: Some(Offset(one.start_offset)),
                     leader_epoch: (one.leader_epoch >= 0).then_some(LeaderEpoch(one.leader_epoch)),
                     lag: (one.lag >= 0).then_some(one.lag),
+                    sleeping: one.sleeping,
+                    due: one.due_sleepers,
+                    lost: one.lost_sleepers,
                 },
                 false => ShareOffset::default(),
             };

@@ -3,7 +3,9 @@
 //! - [`admin`]: lists and describes share groups; reads, sets and deletes their start offsets
 //! - [`consumer`]: a member
 //! - [`overview`]: a share group as a queue
+//! - [`sleepers`]: its records that wait for a time; wakes or cancels them
 
 pub mod admin;
 pub mod consumer;
 pub mod overview;
+pub mod sleepers;

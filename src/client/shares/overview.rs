@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::client::cluster::Cluster;
 use crate::client::configs::{Resource, ResourceType};
 use crate::client::error::ClientFailure;
@@ -19,6 +21,8 @@ use crate::types::{NodeId, Offset, TimestampMs, TopicName, TopicPartition};
 /// The time that a leader has to answer. One that is away must not hide the others.
 const PATIENCE: Duration = Duration::from_secs(3);
 
+type Configs = BTreeMap<String, String>;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueueOverview {
     pub group: ShareGroupDescription,
@@ -26,6 +30,10 @@ pub struct QueueOverview {
     pub partitions: Vec<QueuePartition>,
     /// None if the group has no such topic, or this client may not read the group's configs.
     pub dead_letters: Option<DeadLetterTopic>,
+    /// The pauses of `ottla.share.backoff.ms`. This and the next are unset if the configs may not be read.
+    pub backoff_ms: Vec<u32>,
+    /// True with `ottla.share.order=key`.
+    pub orders_keys: bool,
 }
 
 /// One partition of a queue. None stands for what is not known.
@@ -48,6 +56,26 @@ pub struct QueuePartition {
     /// Why nothing is delivered although records wait.
     pub standstill: Option<String>,
     pub holders: Vec<Holder>,
+    /// The records whose delay or back-off is not over. They are not part of the lag.
+    pub sleeping: Option<i64>,
+    /// The sleepers whose records were gone when they woke, since the offsets were last set.
+    pub lost: Option<i64>,
+    /// With `ottla.share.order=key`: the keys with most records that wait for each other.
+    pub hot_keys: Vec<HotKey>,
+    /// Sentences about lost sleepers, and about delays that are unreadable or longer than the retention.
+    pub notices: Vec<String>,
+}
+
+/// A key whose records wait for each other.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HotKey {
+    /// Its first 256 bytes. None if they cannot be read, or this client may not read the topic.
+    pub key: Option<Bytes>,
+    pub records: i64,
+    /// The record for which the others wait.
+    pub first_offset: Offset,
+    /// The end of that record's back-off.
+    pub due: Option<TimestampMs>,
 }
 
 /// A member that holds records of a partition.
@@ -82,8 +110,13 @@ impl Cluster {
         let known = offsets.into_iter().map(|(it, at)| (it.clone(), QueuePartition::new(it, at)));
         let mut partitions: BTreeMap<TopicPartition, QueuePartition> = known.collect();
         self.add_from_leaders(&group, &mut partitions).await?;
-        let dead_letters = self.dead_letter_topic(group_id).await.unwrap_or_default();
-        Ok(QueueOverview { group, partitions: partitions.into_values().collect(), dead_letters })
+        let configs = self.group_configs(group_id).await.unwrap_or_default();
+        let pauses = value(&configs, "ottla.share.backoff.ms").split(',');
+        let backoff_ms = pauses.filter_map(|pause| pause.trim().parse().ok()).collect();
+        let orders_keys = value(&configs, "ottla.share.order").eq_ignore_ascii_case("key");
+        let dead_letters = self.letters_named_in(&configs).await;
+        let partitions = partitions.into_values().collect();
+        Ok(QueueOverview { group, partitions, dead_letters, backoff_ms, orders_keys })
     }
 
     /// The dead-letter topic that a group's configs name.
@@ -91,20 +124,24 @@ impl Cluster {
         &self,
         group: &str,
     ) -> Result<Option<DeadLetterTopic>, ClientFailure> {
+        Ok(self.letters_named_in(&self.group_configs(group).await?).await)
+    }
+
+    async fn group_configs(&self, group: &str) -> Result<Configs, ClientFailure> {
         let resource = Resource { resource_type: ResourceType::Group, name: group.to_owned() };
-        let configs = self.describe_config(&resource).await?;
-        let value = |key: &str| {
-            let config = configs.iter().find(|config| config.name == key);
-            config.and_then(|config| config.value.as_deref()).unwrap_or_default().trim()
-        };
-        let topic = TopicName::new(value("errors.deadletterqueue.topic.name"));
+        let configs = self.describe_config(&resource).await?.into_iter();
+        Ok(configs.filter_map(|config| Some((config.name, config.value?))).collect())
+    }
+
+    async fn letters_named_in(&self, configs: &Configs) -> Option<DeadLetterTopic> {
+        let topic = TopicName::new(value(configs, "errors.deadletterqueue.topic.name"));
         if topic.is_empty() {
-            return Ok(None);
+            return None;
         }
-        let copies_record =
-            value("errors.deadletterqueue.copy.record.enable").eq_ignore_ascii_case("true");
+        let copies_record = value(configs, "errors.deadletterqueue.copy.record.enable")
+            .eq_ignore_ascii_case("true");
         let records = self.count_offsets(&topic).await;
-        Ok(Some(DeadLetterTopic { topic, copies_record, records }))
+        Some(DeadLetterTopic { topic, copies_record, records })
     }
 
     async fn count_offsets(&self, topic: &TopicName) -> Option<i64> {
@@ -179,7 +216,8 @@ impl Cluster {
 }
 
 impl QueuePartition {
-    fn new(partition: TopicPartition, offset: ShareOffset) -> Self {
+    /// A partition as far as the group's coordinator knows it.
+    pub fn new(partition: TopicPartition, offset: ShareOffset) -> Self {
         Self {
             partition,
             start_offset: offset.start_offset,
@@ -191,6 +229,10 @@ impl QueuePartition {
             oldest: None,
             standstill: None,
             holders: Vec::new(),
+            sleeping: offset.start_offset.map(|_| offset.sleeping),
+            lost: offset.start_offset.map(|_| offset.lost),
+            hot_keys: Vec::new(),
+            notices: Vec::new(),
         }
     }
 
@@ -199,6 +241,7 @@ impl QueuePartition {
             topic: self.partition.topic.as_str().into(),
             partition: self.partition.partition.0,
             start_offset: self.start_offset.unwrap_or(Offset::UNKNOWN).0,
+            lag: self.lag.unwrap_or(0),
         }
     }
 
@@ -218,7 +261,22 @@ impl QueuePartition {
         self.oldest = known(described.oldest_timestamp).map(TimestampMs);
         self.standstill = described.standstill.as_deref().map(str::to_owned);
         self.holders = described.holders.iter().map(|it| holder(it, members)).collect();
+        self.sleeping = known(described.sleeping).or(self.sleeping);
+        let hot_keys = described.hot_keys.iter().map(|it| HotKey {
+            // A slice would keep the whole response.
+            key: it.key.as_deref().map(Bytes::copy_from_slice),
+            records: it.records,
+            first_offset: Offset(it.first_offset),
+            due: known(it.due_ms).map(TimestampMs),
+        });
+        self.hot_keys = hot_keys.collect();
+        self.notices = described.notices.iter().map(ToString::to_string).collect();
     }
+}
+
+/// Empty for a config that is not set.
+fn value<'a>(configs: &'a Configs, key: &str) -> &'a str {
+    configs.get(key).map_or("", |value| value.trim())
 }
 
 fn holder(holder: &SharePartitionHolder, members: &[ShareMember]) -> Holder {

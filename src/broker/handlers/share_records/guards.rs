@@ -1,17 +1,19 @@
 //! The rights that members of share groups need. The handlers ask for each topic: a session goes on with
 //! partitions that its requests do not name.
 
-use crate::broker::handlers::guards::{GROUP_DENIED, Guarded, Needs, Verdict};
+use crate::broker::handlers::guards::{GROUP_DENIED, Guarded, Needs, TOPIC_DENIED, Verdict};
 use crate::broker::security::Rights;
 use crate::protocol::Str;
 use crate::protocol::messages::share_acknowledge::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse,
 };
 use crate::protocol::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
+use crate::protocol::own::alter_sleepers::{AlterSleepersRequest, AlterSleepersResponse};
 use crate::protocol::own::describe_share_partitions::{
     DescribeSharePartitionsRequest, DescribeSharePartitionsResponse,
 };
-use crate::security::acl::Operation::{Describe, Read};
+use crate::protocol::own::describe_sleepers::{DescribeSleepersRequest, DescribeSleepersResponse};
+use crate::security::acl::Operation::{self, Describe, Read};
 use crate::security::acl::ResourceType::{Group, Topic};
 
 /// The handler refuses a request without a group.
@@ -45,6 +47,35 @@ impl Guarded for DescribeSharePartitionsRequest {
         Verdict::of(rights.group(Describe, &self.group_id), || DescribeSharePartitionsResponse {
             error_code: GROUP_DENIED,
             ..Default::default()
+        })
+    }
+}
+
+/// The error for a client that may not do `operation` with both a group and a topic.
+fn denial(rights: &Rights, operation: Operation, group: &str, topic: &str) -> Option<i16> {
+    if !rights.group(operation, group) {
+        return Some(GROUP_DENIED);
+    }
+    (!rights.topic(operation, topic)).then_some(TOPIC_DENIED)
+}
+
+impl Guarded for DescribeSleepersRequest {
+    const NEEDS: Needs = &[&[(Describe, Group)], &[(Describe, Topic)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
+        denial(rights, Describe, &self.group_id, &self.topic).map_or(Verdict::Pass, |error_code| {
+            Verdict::Refuse(DescribeSleepersResponse { error_code, ..Default::default() })
+        })
+    }
+}
+
+/// As for a reset of the group's offsets, which can skip or repeat the same records.
+impl Guarded for AlterSleepersRequest {
+    const NEEDS: Needs = &[&[(Read, Group)], &[(Read, Topic)]];
+
+    fn guard(&mut self, _: i16, rights: &Rights) -> Verdict<Self::Response> {
+        denial(rights, Read, &self.group_id, &self.topic).map_or(Verdict::Pass, |error_code| {
+            Verdict::Refuse(AlterSleepersResponse { error_code, ..Default::default() })
         })
     }
 }

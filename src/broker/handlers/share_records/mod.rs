@@ -4,6 +4,7 @@
 //! - `share_acknowledge`: acknowledgements without a fetch; `acknowledgements`: what both APIs do with them
 //! - `member`: checks who sends a request, and tells it of new leaders
 //! - `describe_share_partitions`: Ottla's own view of what is in flight
+//! - `sleepers`: Ottla's own requests about records that wait for a time
 //! - `guards`: the rights that each API needs
 
 mod acknowledgements;
@@ -12,6 +13,7 @@ mod guards;
 mod member;
 mod share_acknowledge;
 mod share_fetch;
+mod sleepers;
 
 use std::sync::Arc;
 
@@ -22,6 +24,7 @@ use crate::broker::handlers::parts::{BrokerWork, Parts};
 use describe_share_partitions::DescribeSharePartitions;
 use share_acknowledge::ShareAcknowledge;
 use share_fetch::ShareFetchHandler;
+use sleepers::{AlterSleepers, DescribeSleepers};
 
 /// Returns the rows that only brokers serve.
 pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
@@ -35,6 +38,8 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         }),
         DispatchRow::new(ShareAcknowledge { partitions: partitions(), metadata: parts.metadata() }),
         DispatchRow::new(DescribeSharePartitions { partitions: partitions() }),
+        DispatchRow::new(DescribeSleepers { partitions: partitions() }),
+        DispatchRow::new(AlterSleepers { partitions: partitions() }),
     ];
     while_leading(work.lifecycle, rows)
 }
