@@ -1,11 +1,17 @@
 """librdkafka's share consumer, through confluent-kafka: both ways to acknowledge and to commit, locks that
-expire, and several workers on the same partitions."""
+expire, several workers on the same partitions, delays, back-off and the order of keys."""
+
+import time
 
 from confluent_kafka import AcknowledgeType, KafkaError, Producer, ShareConsumer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
+from kafka import KafkaProducer
+from kafka.errors import InvalidRecordError
 
 from expected import BOOTSTRAP, CODECS, COUNT, TOPIC_CONFIG, check, new_name, record
 from waiting import all_at_once, until
+
+OWN_SETTINGS = ["backoff_ms", "order"]
 
 admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
 
@@ -13,7 +19,8 @@ admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
 def new_queue(prefix: str, partitions: int = 1, **settings) -> str:
     """A topic, and a share group of the same name that begins at its earliest record."""
     name = new_name(prefix)
-    entries = [ConfigEntry("share." + key.replace("_", "."), str(value), incremental_operation=AlterConfigOpType.SET)
+    entries = [ConfigEntry(("ottla.share." if key in OWN_SETTINGS else "share.") + key.replace("_", "."), str(value),
+                           incremental_operation=AlterConfigOpType.SET)
                for key, value in {"auto_offset_reset": "earliest", **settings}.items()]
     for future in admin.incremental_alter_configs([ConfigResource(ResourceType.GROUP, name, incremental_configs=entries)]).values():
         future.result(30)
@@ -22,11 +29,15 @@ def new_queue(prefix: str, partitions: int = 1, **settings) -> str:
     return name
 
 
-def send(queue: str, numbers, partitions: int = 1, codec: str = "none") -> None:
-    producer = Producer({"bootstrap.servers": BOOTSTRAP, "compression.type": codec, "enable.idempotence": True, "linger.ms": 1000})
+def now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+def send(queue: str, numbers, partitions: int = 1, codec: str = "none", make=record, idempotent: bool = True) -> None:
+    producer = Producer({"bootstrap.servers": BOOTSTRAP, "compression.type": codec, "enable.idempotence": idempotent, "linger.ms": 1000})
     failures = []
     for number in numbers:
-        producer.produce(queue, partition=number % partitions, **record(number),
+        producer.produce(queue, partition=number % partitions, **make(number),
                          on_delivery=lambda error, _: failures.append(error) if error else None)
     assert producer.flush(60) == 0 and not failures, failures
 
@@ -132,6 +143,87 @@ def more_workers_than_partitions_all_get_records() -> None:
         consumer.close()
 
 
+def delayed_records_of_every_codec_come_when_due() -> None:
+    queue, sent, dues = new_queue("delays"), [], {}
+
+    def delayed(number: int) -> dict:
+        """Of five records, one is for tomorrow, three are due soon, the last of them first, and one has no delay."""
+        now, delay = now_ms(), [86_400_000, 1200, 800, 800, 0][number % 5]
+        header = ("ottla.deliver.at", b"%d" % (now + delay)) if number % 2 else ("ottla.delay.ms", b"%d" % delay)
+        sent.append({"key": b"%d" % number, "value": b"packs well " * 20, "headers": [header] if delay else None, "timestamp": now})
+        dues[number] = now + delay
+        return sent[-1]
+
+    def accept_if_due(message) -> AcknowledgeType:
+        came = {"key": message.key(), "value": message.value(), "headers": message.headers(), "timestamp": message.timestamp()[1]}
+        assert came == sent[message.offset()], f"{came} at offset {message.offset()}"
+        assert now_ms() >= dues[message.offset()], f"offset {message.offset()} came {dues[message.offset()] - now_ms()} ms early"
+        return AcknowledgeType.ACCEPT
+
+    def come_below_earlier_ones() -> bool:
+        first = len(sent)
+        for codec in CODECS:
+            # An idempotent producer waits half a second for its id, and the delays would pass meanwhile.
+            send(queue, range(len(sent), len(sent) + 5), codec=codec, make=delayed, idempotent=False)
+        expected = [(number, 1) for number in range(first, len(sent)) if number % 5]
+        seen = work(consumer, len(expected), accept_if_due)
+        assert sorted(seen) == expected, seen
+        return seen != expected
+
+    with worker(queue, "explicit") as consumer:
+        # On a busy machine all may be due before the first fetch.
+        until("a record below an offset that has come", come_below_earlier_ones)
+
+
+def bad_delay_is_refused() -> None:
+    queue, errors = new_queue("bad-delay"), []
+    producer = Producer({"bootstrap.servers": BOOTSTRAP})
+    producer.produce(queue, b"value", headers={"ottla.delay.ms": "soon"}, on_delivery=lambda error, _: errors.append(error and error.code()))
+    assert producer.flush(60) == 0 and errors == [KafkaError.INVALID_RECORD], errors
+    # confluent-kafka hands on the code alone, kafka-python the broker's sentence.
+    telling = KafkaProducer(bootstrap_servers=BOOTSTRAP, enable_idempotence=False)
+    try:
+        telling.send(queue, b"value", headers=[("ottla.deliver.at", b"%d" % (now_ms() // 1000))]).get(30)
+        raise AssertionError("a time in seconds was taken")
+    except InvalidRecordError as refusal:
+        assert "ottla.deliver.at" in str(refusal) and "1970" in str(refusal), refusal
+    finally:
+        telling.close()
+
+
+def released_record_comes_after_growing_pauses() -> None:
+    queue, times = new_queue("back-off", backoff_ms="200,900"), []
+    send(queue, [0])
+
+    def release_thrice(_) -> AcknowledgeType:
+        times.append(now_ms())
+        return AcknowledgeType.RELEASE if len(times) <= 3 else AcknowledgeType.ACCEPT
+
+    with worker(queue, "explicit") as consumer:
+        assert work(consumer, 4, release_thrice) == [(0, 1), (0, 2), (0, 3), (0, 4)]
+    pauses = [later - earlier for earlier, later in zip(times, times[1:])]
+    assert all(pause >= least for pause, least in zip(pauses, [200, 900, 900])), pauses
+
+
+def held_key_waits_while_others_go_on() -> None:
+    queue = new_queue("order", order="key", backoff_ms=300)
+
+    def keyed(number: int) -> dict:
+        return {"key": [b"even", b"odd"][number % 2], "value": b"value"}
+
+    send(queue, [0], make=keyed)
+    with worker(queue, "explicit") as first:
+        held = until("the record", lambda: poll(first))[0]
+        send(queue, range(1, 5), make=keyed)
+        with worker(queue, "explicit") as second:
+            seen = [work(second, 1) for _ in range(2)]
+            first.acknowledge(held, AcknowledgeType.RELEASE)
+            commit(first)
+            seen += [work(second, 1) for _ in range(3)]
+    assert seen == [[(1, 1)], [(3, 1)], [(0, 2)], [(2, 1)], [(4, 1)]], seen
+
+
 all_at_once([(scenario.__name__, scenario) for scenario in [
     records_of_every_codec_come_once, released_record_comes_again_up_to_the_limit, callback_names_what_was_committed,
-    expired_lock_passes_the_record_on, more_workers_than_partitions_all_get_records]])
+    expired_lock_passes_the_record_on, more_workers_than_partitions_all_get_records, delayed_records_of_every_codec_come_when_due,
+    bad_delay_is_refused, released_record_comes_after_growing_pauses, held_key_waits_while_others_go_on]])

@@ -148,6 +148,23 @@ func (c *cluster) cpuSeconds() (all, compilers float64) {
 	return all, compilers
 }
 
+// A node's resident memory without the files that it has mapped. Only Linux tells.
+func (c *cluster) anonymousMegabytes(id int32) float64 {
+	_, rest, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", c.nodes[id].Process.Pid)))), "RssAnon:")
+	return float64(must(strconv.Atoi(strings.Fields(rest)[0]))) * 1024 / 1e6
+}
+
+// The size of a topic's logs on one node.
+func (c *cluster) logMegabytes(id int32, topic string) (sum float64) {
+	for _, segment := range must(filepath.Glob(filepath.Join(c.file(id, "data"), topic+"-*", "*.log"))) {
+		// It may have been pruned just now.
+		if file, err := os.Stat(segment); err == nil {
+			sum += float64(file.Size()) / 1e6
+		}
+	}
+	return sum
+}
+
 // Only Linux tells, in hundredths of a second.
 func cpuSeconds(folder string) float64 {
 	stat := string(must(os.ReadFile(folder + "/stat")))

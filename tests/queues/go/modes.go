@@ -15,21 +15,23 @@ import (
 // The cases mostly wait, so they run beside each other, each on a queue of its own.
 func modes([]string) {
 	var running sync.WaitGroup
-	for name, run := range map[string]func(*queue){
-		"implicit": nextPollAcceptsWhatWasPolled,
-		"explicit": onlyReleasedRecordsComeAgain,
-		"strict":   strictLimitSplitsABatch,
-		"renew":    renewedLockOutlastsItsDuration,
-		"close":    closingReleasesWhatIsHeld,
-	} {
-		settings := map[string]string{}
-		if name == "renew" {
-			settings["share.record.lock.duration.ms"] = fmt.Sprint(shortLock.Milliseconds())
-		}
+	start := func(name string, run func(*queue), settings map[string]string, producing ...kgo.Opt) {
 		running.Go(func() {
-			run(newQueue(strings.Split(os.Getenv("BOOTSTRAP"), ","), fmt.Sprintf("franz-%s-%d", name, os.Getpid()), 1, settings))
+			run(newQueue(strings.Split(os.Getenv("BOOTSTRAP"), ","), fmt.Sprintf("franz-%s-%d", name, os.Getpid()), 1, settings, producing...))
 		})
 	}
+	start("implicit", nextPollAcceptsWhatWasPolled, nil)
+	start("explicit", onlyReleasedRecordsComeAgain, nil)
+	start("strict", strictLimitSplitsABatch, nil)
+	start("renew", renewedLockOutlastsItsDuration, map[string]string{"share.record.lock.duration.ms": fmt.Sprint(shortLock.Milliseconds())})
+	start("close", closingReleasesWhatIsHeld, nil)
+	for name, codec := range codecs {
+		start("delay-"+name, delayedRecordsComeWhenDue, nil, kgo.ProducerBatchCompression(codec), kgo.ManualFlushing())
+	}
+	start("bad-delay", badDelayIsRefused, nil)
+	start("back-off", releasedRecordComesAfterGrowingPauses, map[string]string{"ottla.share.backoff.ms": "200,600"})
+	start("held-key", heldKeyWaitsWhileOthersGoOn, map[string]string{"ottla.share.order": "key", "ottla.share.backoff.ms": "300"})
+	start("many-keys", busyWorkersKeepTheOrderOfKeys, map[string]string{"ottla.share.order": "key"})
 	running.Wait()
 }
 
@@ -61,7 +63,7 @@ func (q *queue) expect(worker *kgo.Client, verdict func(*kgo.Record), expected .
 			verdict(record)
 		})
 	}
-	if slices.Sort(found); !slices.Equal(found, expected) {
+	if slices.Sort(found); !slices.Equal(found, slices.Sorted(slices.Values(expected))) {
 		fail("%s: expected %v, found %v", q.group, expected, found)
 	}
 }

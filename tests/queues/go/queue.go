@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +16,9 @@ import (
 
 const recordBytes = 100
 
+var codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+
 // A topic with three replicas, and the share group that works on it.
 type queue struct {
 	client       *kgo.Client
@@ -23,11 +27,11 @@ type queue struct {
 	partitions   int32
 }
 
-func newQueue(brokers []string, name string, partitions int32, groupSettings map[string]string) *queue {
+func newQueue(brokers []string, name string, partitions int32, groupSettings map[string]string, producing ...kgo.Opt) *queue {
 	// Batches as Java's producer makes them.
-	client := must(kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(250*time.Millisecond),
-		kgo.UnknownTopicRetries(-1)))
+	client := must(kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchMaxBytes(16 << 10), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(250 * time.Millisecond),
+		kgo.UnknownTopicRetries(-1)}, producing...)...))
 	q := &queue{client: client, brokers: brokers, topic: name, partitions: partitions}
 	q.useGroup(name, groupSettings)
 	// After the settings: a broker that knows the topic knows them too.
@@ -65,21 +69,51 @@ func (q *queue) useGroup(group string, settings map[string]string) {
 
 func newWorker(brokers []string, topic, group string, options ...kgo.Opt) *kgo.Client {
 	// A fetch waits as long as Java's does.
-	return must(kgo.NewClient(append(options, kgo.SeedBrokers(brokers...), kgo.ShareGroup(group), kgo.ConsumeTopics(topic),
-		kgo.FetchMaxWait(500*time.Millisecond), kgo.MetadataMinAge(250*time.Millisecond))...))
+	return must(kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(brokers...), kgo.ShareGroup(group), kgo.ConsumeTopics(topic),
+		kgo.FetchMaxWait(500 * time.Millisecond), kgo.MetadataMinAge(250 * time.Millisecond)}, options...)...))
 }
 
 func (q *queue) worker(options ...kgo.Opt) *kgo.Client {
 	return newWorker(q.brokers, q.topic, q.group, options...)
 }
 
-// Sends the records with these numbers in the background. A value begins with its number.
+// Its value begins with its number.
+func (q *queue) record(number int) *kgo.Record {
+	value := make([]byte, recordBytes)
+	binary.BigEndian.PutUint64(value, uint64(number))
+	return &kgo.Record{Topic: q.topic, Partition: int32(number) % q.partitions, Value: value}
+}
+
+// A record that is due after the delay, counted in whole milliseconds from now. The two headers take turns.
+func (q *queue) delayed(number int, delay time.Duration) (record *kgo.Record, due time.Time) {
+	record = q.record(number)
+	record.Timestamp = time.UnixMilli(time.Now().UnixMilli())
+	due = record.Timestamp.Add(delay.Truncate(time.Millisecond))
+	record.Headers = []kgo.RecordHeader{{Key: "ottla.delay.ms", Value: strconv.AppendInt(nil, delay.Milliseconds(), 10)}}
+	if number%2 == 1 {
+		record.Headers[0] = kgo.RecordHeader{Key: "ottla.deliver.at", Value: strconv.AppendInt(nil, due.UnixMilli(), 10)}
+	}
+	return record, due
+}
+
+// Sends it in the background.
+func (q *queue) produce(record *kgo.Record) {
+	q.client.Produce(background, record, func(_ *kgo.Record, err error) { check(err) })
+}
+
+// Sends the records with these numbers in the background.
 func (q *queue) send(first, end int) {
 	for number := first; number < end; number++ {
-		value := make([]byte, recordBytes)
-		binary.BigEndian.PutUint64(value, uint64(number))
-		record := &kgo.Record{Topic: q.topic, Partition: int32(number) % q.partitions, Value: value}
-		q.client.Produce(background, record, func(_ *kgo.Record, err error) { check(err) })
+		q.produce(q.record(number))
+	}
+}
+
+// The same with so many keys, which take turns.
+func (q *queue) sendKeyed(first, end, keys int) {
+	for number := first; number < end; number++ {
+		record := q.record(number)
+		record.Key, record.Partition = fmt.Appendf(nil, "key-%d", number%keys), int32(number%keys)%q.partitions
+		q.produce(record)
 	}
 }
 
@@ -148,6 +182,28 @@ func (q *queue) shareCoordinator(partition int32) (int32, error) {
 		return 0, err
 	}
 	return q.coordinator(2, fmt.Sprintf("%s:%s:%d", q.group, base64.RawURLEncoding.EncodeToString(topic.TopicID[:]), partition))
+}
+
+func (q *queue) controller(int32) (int32, error) {
+	describe := kmsg.NewPtrDescribeQuorumRequest()
+	describe.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	answer, err := describe.RequestWith(background, q.client)
+	if err != nil {
+		return 0, err
+	}
+	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
+		return 0, fmt.Errorf("the quorum is %+v", answer)
+	}
+	return answer.Topics[0].Partitions[0].LeaderID, kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
+}
+
+// Waits until one of the four above names a node for the first partition.
+func nodeOf(role string, find func(partition int32) (int32, error)) (id int32) {
+	until("the "+role, func() (err error) {
+		id, err = find(0)
+		return err
+	})
+	return id
 }
 
 func (q *queue) coordinator(kind int8, key string) (int32, error) {
