@@ -1,10 +1,12 @@
-//! Share groups: the lag where this broker keeps the state, and the records in flight where it leads.
+//! Share groups: the lag and the sleepers where this broker keeps the state, and the records in flight
+//! where it leads.
 
 use std::fmt;
 
 use super::families::{
-    SHARE_DEAD_LETTERS, SHARE_DELIVERIES, SHARE_IN_FLIGHT, SHARE_LAG, SHARE_OUTCOMES,
-    SHARE_RETRYING, SHARE_SESSIONS,
+    SHARE_BAD_DELAYS, SHARE_DEAD_LETTERS, SHARE_DELIVERIES, SHARE_DROPPED_SLEEPERS,
+    SHARE_IN_FLIGHT, SHARE_LAG, SHARE_LOST, SHARE_OUTCOMES, SHARE_RETRYING, SHARE_SESSIONS,
+    SHARE_SLEEPERS, SHARE_SLEEPING,
 };
 use super::page::{Page, Value};
 use crate::broker::background::group_lag::share_progress;
@@ -18,13 +20,23 @@ pub(super) fn write_metrics(
     broker: Option<(&ShareServices, &GroupCoordinator)>,
     image: &Image,
 ) -> fmt::Result {
+    let kept = broker.map(|(shares, _)| share_progress(&shares.coordinator, image));
+    let kept = kept.unwrap_or_default();
     let mut lags = page.family(&SHARE_LAG)?;
-    if let Some((shares, groups)) = broker {
-        for progress in share_progress(&shares.coordinator, image) {
-            if let Some(end) = groups.known_end(&progress.partition) {
-                lags.gauge(&labels(&progress.group, &progress.partition), progress.lag(end))?;
-            }
+    for progress in &kept {
+        if let Some(end) = broker.and_then(|(_, groups)| groups.known_end(&progress.partition)) {
+            lags.gauge(&labels(&progress.group, &progress.partition), progress.lag(end))?;
         }
+    }
+    // Groups without delays and back-off get no further series.
+    let mut sleeping = page.family(&SHARE_SLEEPING)?;
+    for progress in kept.iter().filter(|it| it.sleepers.sleeping > 0) {
+        sleeping
+            .gauge(&labels(&progress.group, &progress.partition), progress.sleepers.sleeping)?;
+    }
+    let mut lost = page.family(&SHARE_LOST)?;
+    for progress in kept.iter().filter(|it| it.sleepers.lost > 0) {
+        lost.gauge(&labels(&progress.group, &progress.partition), progress.sleepers.lost)?;
     }
     let overview = broker.map(|(shares, _)| shares.partitions.overview()).unwrap_or_default();
     let mut in_flight = page.family(&SHARE_IN_FLIGHT)?;
@@ -47,7 +59,17 @@ pub(super) fn write_metrics(
     ] {
         outcomes.counter(&[Value::Text(outcome)], count)?;
     }
-    page.counter(&SHARE_DEAD_LETTERS, overview.dead_letters)
+    page.counter(&SHARE_DEAD_LETTERS, overview.dead_letters)?;
+    for (family, causes) in [
+        (&SHARE_SLEEPERS, [("delay", overview.delayed), ("backoff", overview.backed_off)]),
+        (&SHARE_DROPPED_SLEEPERS, [("lost", overview.lost), ("cancelled", overview.cancelled)]),
+    ] {
+        let mut samples = page.family(family)?;
+        for (cause, count) in causes {
+            samples.counter(&[Value::Text(cause)], count)?;
+        }
+    }
+    page.counter(&SHARE_BAD_DELAYS, overview.bad_delays)
 }
 
 fn labels<'a>(group: &'a str, partition: &'a TopicPartition) -> [Value<'a>; 3] {
