@@ -77,12 +77,14 @@ assets![
     "session.js",
     "shell.js",
     "signin.js",
+    "sleepers.js",
     "story.js",
     "table.js",
     "theme.js",
     "timeline.js",
     "topic.js",
     "topics.js",
+    "waking.js",
 ];
 
 /// True for the console's files. Everybody may have them: they show nothing of the cluster.

@@ -1,5 +1,5 @@
 """A share group in the console: who holds what, why it stands still, and its dead letters, which are searched, edited and
-sent back. PICTURES names a folder for pictures."""
+sent back; records that sleep, which are woken and cancelled. PICTURES names a folder for pictures."""
 
 import json
 import os
@@ -26,10 +26,10 @@ def ottla(line: str, lines: str = "") -> None:
     subprocess.run(command, input=lines, text=True, check=True, timeout=60, stdout=subprocess.DEVNULL)
 
 
-def work(action: str, body: dict | None = None) -> dict:
+def work(action: str, body: dict | None = None, queue: str = "workers/jobs") -> dict:
     """A request of a worker that uses the queue over HTTP."""
     request = urllib.request.Request(
-        f"{CONSOLE}/queues/workers/jobs/{action}", json.dumps(body or {}).encode(), {"Content-Type": "application/json"})
+        f"{CONSOLE}/queues/{queue}/{action}", json.dumps(body or {}).encode(), {"Content-Type": "application/json"})
     with urllib.request.urlopen(request, timeout=45) as answer:
         return json.load(answer)
 
@@ -130,6 +130,87 @@ def slow_redrive_is_stopped_and_the_next_sends_the_rest(one) -> None:
     assert ask("topics/jobs")["partitions"][0]["end_offset"] == 2 * len(VALUES), "each was sent once"
 
 
+def remind(action: str, body: dict | None = None) -> dict:
+    return work(action, body, "reminders/notes")
+
+
+def note(key: str, value: str, delay_ms: int | None = None) -> None:
+    headers = [] if delay_ms is None else [["ottla.delay.ms", {"text": str(delay_ms)}]]
+    ask("topics/notes/messages", {"key": {"text": key}, "value": {"text": value}, "headers": headers})
+
+
+def queue_without_sleepers_is_asked_for_them_only_when_their_tab_opens(one) -> None:
+    asked = []
+    one.page.on("request", lambda request: asked.append(request.url))
+    one.open("queues/workers/sleeping")
+    one.sees(".empty", "No record sleeps")
+    for _ in range(4):
+        with one.page.expect_response("**/queues/workers"):
+            pass
+    assert sum("workers/sleepers" in url for url in asked) == 1, asked
+
+
+def page_names_the_hot_key_and_the_record_that_holds_it(one) -> None:
+    ottla("topics --create --topic notes --config retention.ms=604800000")
+    ottla("configs --alter --group reminders --add-config share.auto.offset.reset=earliest,"
+          "ottla.share.order=key,ottla.share.backoff.ms=[1800000,7200000]")
+    for number in range(3):
+        note(MARKUP, f"step {number}")
+    for value, hours in [("coffee", 5), ("tea", 50), ("more tea", 51), (MARKUP, 24 * 30)]:
+        note("anna", value, hours * 3_600_000)
+    remind("release", {"receipts": [record["receipt"] for record in remind("fetch?timeout=20000")["records"]]})
+    one.open("queues/reminders")
+    one.sees(".facts", "Back-off: 30 min, 2 h. Order: by key.")
+    one.sees(".health .number", "5sleeping")
+    one.sees(".attention", "retention", "a delay is longer than the retention")
+    expect(rows(one, "Hot keys").locator("td").first).to_have_text(MARKUP)
+    picture(one, "hot-key")
+    rows(one, "Hot keys").get_by_role("link").click()
+    one.sees(".detail", "back-off after 1 delivery, and is due in 30 min")
+    one.sees(".detail pre", "step 0")
+    expect(rows(one, "Sleeping records")).to_have_count(5)
+    one.sees(".health .number", "2within a week")
+    picture(one, "sleeper")
+    press(one, "Wake it…")
+    press(one, "Wake the record", "dialog")
+    (again,) = remind("fetch?timeout=20000")["records"]
+    assert (again["value"], again["delivery_count"]) == ("step 0", 2), again
+    expect(rows(one, "Sleeping records")).to_have_count(4)
+
+
+def sleepers_are_looked_up_cancelled_and_woken(one) -> None:
+    for offset, says in [(99, "no such record"), (6, "is due in 30 days")]:
+        one.page.get_by_label("Partition", exact=True).fill("0")
+        one.page.get_by_label("Offset", exact=True).fill(str(offset))
+        press(one, "Look up")
+        one.sees(".detail", says)
+    one.sees(".detail pre", MARKUP)
+    press(one, "Cancel it…")
+    press(one, "Cancel the record", "dialog")
+    one.sees(".detail", "It does not sleep")
+    press(one, "Close", ".detail")
+    press(one, "Cancel…")
+    one.sees("dialog", "3 records would be cancelled: all that sleep")
+    one.page.get_by_label("Text to find").fill("TEA")
+    one.sees("dialog", "2 records would be cancelled")
+    expect(one.page.get_by_role("button", name="Cancel the records")).to_be_disabled()
+    one.page.get_by_label("to confirm").fill("reminders")
+    picture(one, "cancel")
+    press(one, "Cancel the records", "dialog")
+    expect(rows(one, "Sleeping records")).to_have_count(1)
+    one.open("topics/notes?at=0:3")
+    one.sees(".detail .notice", "For queues it is due in 5 h")
+    picture(one, "delayed-record")
+    one.open("queues")
+    expect(rows(one, "Queues").filter(has_text="reminders").locator("td").nth(6)).to_have_text("1")
+    one.open("queues/reminders/sleeping")
+    press(one, "Wake…")
+    one.sees("dialog", "1 record would be woken")
+    press(one, "Wake the records", "dialog")
+    until("the woken record", lambda: "coffee" in [it["value"] for it in remind("fetch?max_records=9")["records"]])
+    one.sees(".empty", "No record sleeps")
+
+
 node = Node(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])) / "node", HTTP, {
     "process.roles": "broker,controller",
     "node.id": 1,
@@ -149,5 +230,8 @@ with running([node]), browser() as window:
     letter_is_edited_and_sent_back(one)
     search_finds_originals_and_sends_only_those(one)
     slow_redrive_is_stopped_and_the_next_sends_the_rest(one)
+    queue_without_sleepers_is_asked_for_them_only_when_their_tab_opens(one)
+    page_names_the_hot_key_and_the_record_that_holds_it(one)
+    sleepers_are_looked_up_cancelled_and_woken(one)
     groups_and_topics_lead_to_the_queue(one)
     one.expect_no_trouble("queues")

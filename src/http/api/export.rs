@@ -358,6 +358,7 @@ mod tests {
             headers,
             size_bytes: 0,
             excerpt: None,
+            delay: None,
         };
         let trace = vec![("trace".to_owned(), data(b"7"))];
         for (message, expected) in [

@@ -9,8 +9,10 @@ use utoipa::ToSchema;
 
 use crate::client::consumed::{ConsumedRecord, TimestampKind};
 use crate::http::error::ApiError;
+use crate::record::delay::{due_of, is_delay_header};
 use crate::schema::reader::Reader;
 use crate::schema::{self, framing};
+use crate::types::TimestampMs;
 
 /// The most bytes shown of each key, value and header in a list of messages.
 pub(super) const MAX_SHOWN_BYTES: usize = 64 * 1024;
@@ -34,6 +36,18 @@ pub(super) struct Message {
     /// The text around the match of a search, if the match is in a part that is not shown here.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub excerpt: Option<Box<Excerpt>>,
+    /// Only if it has the header `ottla.deliver.at` or `ottla.delay.ms`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delay: Option<Box<MessageDelay>>,
+}
+
+/// When share groups get a record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+pub(super) struct MessageDelay {
+    /// As its headers say. A group may have woken or cancelled it.
+    due_ms: Option<i64>,
+    /// Why the headers give no time. Such a record is delivered at once.
+    problem: Option<String>,
 }
 
 /// A part of a key, a value or a header.
@@ -96,17 +110,20 @@ impl Data {
 
     /// Adds what the content means to the schema that it names, or that a header names.
     fn decode(&mut self, reader: &mut Reader, header: Option<&Data>) {
-        let bytes = |data: &Data| match data {
-            Data { truncated_from_bytes: Some(_), .. } => None,
-            Data { text: Some(text), .. } => Some(text.clone().into_bytes()),
-            Data { base64, .. } => STANDARD.decode(base64.as_deref()?).ok(),
-        };
+        let bytes = |data: &Data| (!data.is_cut()).then(|| data.shown_bytes()).flatten();
         let header = header.and_then(bytes);
         let decoded = bytes(self).and_then(|field| reader.decode(&field, header.as_deref()));
         self.decoded = decoded.map(|schema::reader::Decoded { json, schema }| {
             let subject = schema.subject.to_string();
             Box::new(Decoded { json, schema_id: schema.id, subject, version: schema.version })
         });
+    }
+
+    fn shown_bytes(&self) -> Option<Vec<u8>> {
+        match &self.text {
+            Some(text) => Some(text.clone().into_bytes()),
+            None => STANDARD.decode(self.base64.as_deref()?).ok(),
+        }
     }
 
     /// Returns the content and its encoding, `text` or `base64`.
@@ -176,6 +193,21 @@ impl Message {
         self
     }
 
+    /// Adds what its delay headers mean.
+    pub fn with_delay(self, now: TimestampMs) -> Message {
+        let headers = self.headers.iter().filter(|(name, _)| is_delay_header(name.as_bytes()));
+        let headers: Vec<_> = headers
+            .map(|(name, value)| (name, value.as_ref().and_then(Data::shown_bytes)))
+            .collect();
+        let headers = headers.iter().map(|(name, value)| (name.as_bytes(), value.as_deref()));
+        let due = due_of(headers, TimestampMs(self.timestamp_ms), now).transpose();
+        let delay = due.map(|due| MessageDelay {
+            due_ms: due.as_ref().ok().map(|due| due.0),
+            problem: due.err().map(|error| error.to_string()),
+        });
+        Message { delay: delay.map(Box::new), ..self }
+    }
+
     /// Converts a record, and keeps at most `most` bytes of its key, its value and each header.
     pub fn of(record: ConsumedRecord, most: usize) -> Message {
         let data = |bytes: &Option<Bytes>| {
@@ -195,6 +227,7 @@ impl Message {
             headers: headers.map(|it| (it.name().into_owned(), data(&it.value))).collect(),
             size_bytes: record.size_bytes(),
             excerpt: None,
+            delay: None,
         }
     }
 }
@@ -251,6 +284,7 @@ mod tests {
             headers: Vec::new(),
             size_bytes: 0,
             excerpt: None,
+            delay: None,
         };
         let mut reader = Reader::new(Arc::new(registry));
         let read = message(data(MAX_SHOWN_BYTES)).decoded(&mut reader).value.unwrap();
@@ -261,6 +295,30 @@ mod tests {
         assert_eq!(read.read().unwrap(), field, "what is sent again is what was written");
         let cut = message(data(3)).decoded(&mut reader).value.unwrap();
         assert_eq!(cut.decoded, None);
+    }
+
+    #[test]
+    fn delay_is_a_time_or_a_problem_and_absent_without_its_headers() {
+        let shown = |name: &str, value: &[u8]| {
+            let message = Message {
+                partition: 0,
+                offset: 0,
+                timestamp_ms: 1_000,
+                timestamp_type: "create_time",
+                key: None,
+                value: None,
+                headers: vec![(name.to_owned(), Some(Data::beginning(value, value.len(), 99)))],
+                size_bytes: 0,
+                excerpt: None,
+                delay: None,
+            };
+            serde_json::to_value(message.with_delay(TimestampMs(0))).unwrap()["delay"].clone()
+        };
+        assert_eq!(shown("ottla.delay.ms", b"500"), json!({"due_ms": 1_500, "problem": null}));
+        assert_eq!(shown("ottla.delay.ms", &200_i64.to_be_bytes())["due_ms"], 1_200);
+        let faulty = shown("ottla.deliver.at", b"soon");
+        assert!(faulty["problem"].as_str().unwrap().contains("'soon'"), "{faulty}");
+        assert_eq!(shown("trace", b"500"), json!(null));
     }
 
     #[test]

@@ -256,7 +256,9 @@ pub(super) async fn read(
     }
     let mut page = merge(parts, limit, is_backwards);
     let mut schemas = node.schemas.reader();
-    page.messages = page.messages.into_iter().map(|it| it.decoded(&mut schemas)).collect();
+    let now = node.clock.wall();
+    page.messages =
+        page.messages.into_iter().map(|it| it.decoded(&mut schemas).with_delay(now)).collect();
     Ok(Json(Page { unreadable, ..page }))
 }
 
@@ -400,6 +402,7 @@ mod tests {
             headers: Vec::new(),
             size_bytes: 0,
             excerpt: None,
+            delay: None,
         };
         Part {
             partition: PartitionId(partition),

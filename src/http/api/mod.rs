@@ -15,7 +15,7 @@
 //! - `groups`, `group`: consumer groups; `offsets`: sets the offsets of a group; `producers`: those that
 //!   write to a topic; `transactions`: those that readers of a topic wait for, and those that were
 //!   aborted
-//! - `queues`: share groups, their dead letters, and sending those back
+//! - `queues`: share groups, their sleepers and dead letters, and what can be done with those
 //! - `quorum`, `log_dirs`, `features`: the nodes themselves, and the releases that they run
 //! - `brokers`: what each broker has; `plans`: spreads that evenly, or takes a broker away; `reassignments`:
 //!   carries plans out, and shows how far they are, by the `pace` of the copying
@@ -103,6 +103,8 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(offsets::reset))
         .routes(routes!(queues::list::list))
         .routes(routes!(queues::queue::show))
+        .routes(routes!(queues::sleepers::list, queues::waking::change))
+        .routes(routes!(queues::sleepers::show))
         .routes(routes!(queues::letters::list))
         .routes(routes!(queues::letters::show))
         .routes(routes!(queues::redrive::begin, queues::redrive::show, queues::redrive::stop))

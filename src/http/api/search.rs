@@ -123,6 +123,7 @@ pub(super) async fn search(
             match event {
                 SearchEvent::Match(found) => {
                     let found = finder.with_excerpt(&node, &topic, found).await;
+                    let found = found.with_delay(node.clock.wall());
                     SearchEvent::Match(found.decoded(&mut node.schemas.reader()))
                 }
                 other => other,
@@ -445,6 +446,7 @@ fn message(partition: i32, found: SearchRecordsMatch) -> Message {
         size_bytes: length(&found.key) + length(&found.value) + of_headers.sum::<usize>(),
         headers: found.headers.iter().map(|it| (it.name.to_string(), data(&it.value))).collect(),
         excerpt: None,
+        delay: None,
     }
 }
 

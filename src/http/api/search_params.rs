@@ -3,6 +3,9 @@
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
+use crate::http::error::ApiError;
+use crate::record::SearchIn;
+
 /// The text to search for, and the part of the topic to search.
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -38,6 +41,22 @@ pub(super) enum SearchPlace {
     Key,
     Value,
     Header,
+}
+
+/// The part of a record that a search with these parameters looks at.
+pub(super) fn search_in(
+    place: Option<SearchPlace>,
+    json_path: Option<&str>,
+) -> Result<SearchIn, ApiError> {
+    match place {
+        None | Some(SearchPlace::Any) => Ok(SearchIn::Any),
+        Some(SearchPlace::Value) => Ok(SearchIn::Value),
+        Some(_) if json_path.is_some() => {
+            Err(ApiError::invalid("a json_path leads into values: leave 'in' out"))
+        }
+        Some(SearchPlace::Key) => Ok(SearchIn::Key),
+        Some(SearchPlace::Header) => Ok(SearchIn::Headers),
+    }
 }
 
 /// Case sensitivity.

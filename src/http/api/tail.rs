@@ -67,14 +67,15 @@ pub(super) async fn follow(
     let from_now = ends.into_iter().map(|(partition, end)| (partition, Start::At(end))).collect();
     let consumer = Consumer::start(cluster, node.reading.clone(), from_now).await?;
     // The consumer fetches no faster than the client reads, and ends with the stream.
-    let state = Some((consumer, node.schemas.reader(), Arc::clone(&node.schemas)));
+    let state = Some((consumer, node.schemas.reader(), Arc::clone(&node)));
     let events = futures::stream::unfold(state, |state| async {
-        let (mut consumer, mut reader, schemas) = state?;
+        let (mut consumer, mut reader, node) = state?;
         match consumer.next().await {
             Ok(record) => {
-                reader.renew(schemas.view());
+                reader.renew(node.schemas.view());
                 let message = Message::of(record, MAX_SHOWN_BYTES).decoded(&mut reader);
-                Some((TailEvent::Message(message), Some((consumer, reader, schemas))))
+                let message = message.with_delay(node.clock.wall());
+                Some((TailEvent::Message(message), Some((consumer, reader, node))))
             }
             Err(failure) => Some((TailEvent::Failed(ApiError::from(failure).body()), None)),
         }

@@ -6,15 +6,18 @@ import { problem } from './notices.js';
 /**
  * Asks with `fields`, and calls `submit()` when told to. Resolves with its result, or with undefined when
  * closed. `typed` is a name to type before something that cannot be taken back. `firm` has no way around it.
- * `waits(ready)` gets what to call once there is something to submit.
+ * `waits(ready)` gets what to call once there is something to submit. `leave` is the text of the button that closes it.
  */
-export function ask({ title, fields = [], action, danger, typed, submit, stays, wide, firm, waits }) {
+export function ask({ title, fields = [], action, danger, typed, submit, stays, wide, firm, waits, leave }) {
   const refused = h('div');
   const button = h(danger ? 'button.danger' : 'button.primary', { disabled: Boolean(typed || waits) }, action);
-  waits?.((isReady) => { button.disabled = !isReady; });
-  const name = typed && h('input', {
-    autocomplete: 'off', spellcheck: 'false', autofocus: true,
-    oninput: () => { button.disabled = name.value !== typed; },
+  let isReady = !waits;
+  let isBusy = false;
+  const allow = () => { button.disabled = isBusy || !isReady || Boolean(typed && name.value !== typed); };
+  const name = typed && h('input', { autocomplete: 'off', spellcheck: 'false', autofocus: true, oninput: allow });
+  waits?.((given) => {
+    isReady = given;
+    allow();
   });
   let result;
   const close = () => dialog.close();
@@ -22,7 +25,8 @@ export function ask({ title, fields = [], action, danger, typed, submit, stays, 
     onsubmit: async (event) => {
       event.preventDefault();
       if (button.disabled) return;
-      button.disabled = true;
+      isBusy = true;
+      allow();
       draw(refused);
       try {
         result = await submit();
@@ -30,7 +34,8 @@ export function ask({ title, fields = [], action, danger, typed, submit, stays, 
       } catch (error) {
         draw(refused, problem(error));
       }
-      button.disabled = false;
+      isBusy = false;
+      allow();
     },
     onkeydown: (event) => {
       if (event.key !== 'Enter') return;
@@ -43,7 +48,7 @@ export function ask({ title, fields = [], action, danger, typed, submit, stays, 
   typed && field(h('span', null, 'Type ', h('code', null, typed), ' to confirm'), name),
   refused,
   h('div.actions', null, action && button,
-    !firm && h('button', { type: 'button', onclick: close }, action && !stays ? 'Cancel' : 'Close')));
+    !firm && h('button', { type: 'button', onclick: close }, leave ?? (action && !stays ? 'Cancel' : 'Close'))));
   const dialog = h(wide ? 'dialog.wide' : 'dialog', { 'aria-label': title }, form);
   if (firm) dialog.addEventListener('cancel', (event) => event.preventDefault());
   document.body.append(dialog);

@@ -57,6 +57,9 @@ export function lasting(seconds) {
   return seconds < 129_600 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
+/** When something is due, seen from `now`. */
+export const due = (ms, now = Date.now()) => (ms > now ? `in ${lasting((ms - now) / 1000)}` : 'now');
+
 export function ago(ms) {
   if (ms == null) return '–';
   const seconds = Math.max(0, Math.round((Date.now() - ms) / 1000));

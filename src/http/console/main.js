@@ -4,7 +4,8 @@
 // - messages: seeking (where and what for), reading (how they come), record (one in full), produce, export; found
 //   marks what was searched, long draws what is long
 // - whole topics: copying, purge
-// - queues: share groups; queue shows one, letters its dead letters, and redrive sends those back
+// - queues: share groups; queue shows one, letters its dead letters, and redrive sends those back; sleepers shows its
+//   records that wait for a time, and waking wakes or cancels those
 // - brokers: their list; moving shows what a plan for them costs, and how far it is
 // - mirrors: topics on their way here from another cluster; promotion makes them writable
 // - parts: table, chart, story, dialog, notices; dom draws them, format writes numbers and times

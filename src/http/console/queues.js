@@ -21,7 +21,7 @@ export function show(main, { query }, signal) {
     sort: { name: 'Waiting', down: true }, empty: () => queues && nothing(queues.length),
     columns: [
       { name: 'Queue', by: (queue) => queue.group_id, cell: (queue) => queue.group_id },
-      { name: 'Topics', class: 'wide', width: '16%', cell: (queue) => queue.topics.join(', ') },
+      { name: 'Topics', class: 'widest', width: '16%', cell: (queue) => queue.topics.join(', ') },
       {
         name: 'State', width: '7rem', live: true, by: (queue) => (queue.standstills ? '' : queue.state),
         cell: (queue) => (queue.standstills ? badge('stands still', 'warn') : standing(queue.state)),
@@ -29,6 +29,7 @@ export function show(main, { query }, signal) {
       figure('Members', '6rem', (queue) => queue.members, { class: 'wide', live: true }),
       figure('Waiting', '6.5rem', (queue) => queue.counts.waiting),
       figure('In flight', '6rem', (queue) => queue.counts.in_flight, { class: 'roomy' }),
+      figure('Sleeping', '6rem', (queue) => queue.counts.sleeping, { class: 'wide' }),
       figure('Tried again', '6.5rem', (queue) => queue.counts.retrying, { class: 'wide' }),
       figure('Dead letters', '7rem', (queue) => queue.dead_letters, { class: 'roomy', live: true }),
       figure('Oldest', '5.5rem', (queue) => queue.counts.oldest_age_ms, { class: 'wide', format: age }),

@@ -2,7 +2,7 @@
 
 import { address, content } from './api.js';
 import { draw, h } from './dom.js';
-import { bytes, count, date, clock } from './format.js';
+import { bytes, count, date, clock, due } from './format.js';
 import { excerpt, marked } from './found.js';
 import { digits, flow, hex, isJson, json, plain } from './long.js';
 import { copy } from './notices.js';
@@ -64,12 +64,20 @@ export function record(topic, message, { close, again, find }) {
       h('button.quiet', { type: 'button', 'aria-label': 'Close', title: 'Close (Esc)', onclick: close }, '✕')),
     h('p.facts', null, `${date(message.timestamp_ms)} ${clock(message.timestamp_ms)}, set by the `,
       message.timestamp_type === 'log_append_time' ? 'broker' : 'producer', `, ${bytes(message.size_bytes)}`),
+    message.delay && delay(message.delay),
     contents(topic, message, find),
     h('div.actions', null,
       again && h('button', {
         type: 'button', disabled: tooLong, title: tooLong ? 'It is too long for a form' : '', onclick: again,
       }, 'Send again…'),
       copy(location.href, 'Copy the link')));
+}
+
+function delay({ due_ms: at, problem }) {
+  if (problem) return h('div.notice.warn', null, h('span', null, `${problem} Queues get this record at once.`));
+  const moment = `${date(at)} ${clock(at)}`;
+  return h('div.notice.calm', null, h('span', null,
+    at > Date.now() ? `For queues it is due ${due(at)}, at ${moment}.` : `For queues it was due ${at ? `at ${moment}` : 'at once'}.`));
 }
 
 /** Its key, its value and its headers. */

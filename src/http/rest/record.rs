@@ -4,6 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use crate::client::ClientFailure;
 use crate::client::producer::ProducerRecord;
 use crate::http::rest::embedded::{Encoding, encode};
 use crate::http::rest::error::RestError;
@@ -11,9 +12,10 @@ use crate::http::rest::extract::read;
 use crate::http::rest::media::Format;
 use crate::http::rest::schemas::{Finder, SchemaSelector};
 use crate::record::Header;
+use crate::record::delay::due_of;
 use crate::schema::subject_strategy::SubjectStrategy;
 use crate::types::datetime::parse_datetime;
-use crate::types::{PartitionId, TimestampMs};
+use crate::types::{ErrorCode, PartitionId, TimestampMs};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -102,7 +104,21 @@ pub(super) async fn convert(
         headers: headers.collect::<Result<_, RestError>>()?,
         token: 0,
     };
+    check_delay(&record.headers, timestamp, now)?;
     Ok((record, Described { timestamp, key: key_kind, value: value_kind }))
+}
+
+/// Refuses what the leader would refuse. There the other records of the batch would fail with it.
+fn check_delay(
+    headers: &[Header],
+    timestamp: TimestampMs,
+    now: TimestampMs,
+) -> Result<(), RestError> {
+    let headers = headers.iter().map(|header| (&header.key[..], header.value.as_deref()));
+    due_of(headers, timestamp, now).map(drop).map_err(|error| {
+        let message = Some(error.to_string());
+        ClientFailure::Refused { code: ErrorCode::InvalidRecord, message }.into()
+    })
 }
 
 /// Converts a part of a record, `key` or `value`.

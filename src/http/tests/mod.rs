@@ -5,6 +5,7 @@ mod letters;
 mod memory;
 mod moving;
 mod queues;
+mod sleepers;
 mod users;
 mod whole;
 

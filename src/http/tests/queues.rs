@@ -8,21 +8,21 @@ use crate::protocol::messages::incremental_alter_configs::{
 use crate::protocol::messages::share_group_describe::ShareGroupDescribeRequest;
 use crate::security::acl::{Acl, Operation, ResourceType};
 
-const JSON: &str = "Content-Type: application/json\r\n";
-const SMALL: &str = "share.coordinator.state.topic.num.partitions=1\n\
+pub(super) const JSON: &str = "Content-Type: application/json\r\n";
+pub(super) const SMALL: &str = "share.coordinator.state.topic.num.partitions=1\n\
     offsets.topic.num.partitions=1\ngroup.share.min.record.lock.duration.ms=1000\n";
 
 /// A client of the group `g` and the topic `t`, with the headers of its requests.
-struct Worker<'a>(&'a Served, String);
+pub(super) struct Worker<'a>(pub &'a Served, pub String);
 
 impl Worker<'_> {
-    async fn post(&self, path: &str, body: &str) -> (u16, Value) {
+    pub(super) async fn post(&self, path: &str, body: &str) -> (u16, Value) {
         let (status, response) = self.0.send(&format!("POST {path}"), &self.1, body).await;
         (status, serde_json::from_str(&response).expect(&response))
     }
 
     /// Creates the topic with these messages, and lets the group begin at the first.
-    async fn with_queue(&self, messages: &[Value], configs: &[(&str, &str)]) {
+    pub(super) async fn with_queue(&self, messages: &[Value], configs: &[(&str, &str)]) {
         let console = Worker(self.0, format!("{}X-Ottla-Console: 1\r\n", self.1));
         let created = console.post("/api/v1/topics", r#"{"name": "t", "partitions": 1}"#).await;
         assert_eq!(created.0, 201, "{created:?}");
@@ -47,14 +47,14 @@ impl Worker<'_> {
     }
 
     /// Waits for records.
-    async fn fetch(&self, query: &str) -> Vec<Value> {
+    pub(super) async fn fetch(&self, query: &str) -> Vec<Value> {
         let path = format!("/queues/g/t/fetch?timeout=30000&{query}");
         let (status, response) = self.post(&path, "").await;
         assert_eq!(status, 200, "{response}");
         response["records"].as_array().unwrap().clone()
     }
 
-    async fn settle(&self, settlement: &str, records: &[Value]) -> (u16, Value) {
+    pub(super) async fn settle(&self, settlement: &str, records: &[Value]) -> (u16, Value) {
         let receipts: Vec<&Value> = records.iter().map(|record| &record["receipt"]).collect();
         let body = json!({"receipts": receipts}).to_string();
         self.post(&format!("/queues/g/t/{settlement}"), &body).await
@@ -72,7 +72,7 @@ fn jobs(count: usize) -> Vec<Value> {
 }
 
 /// The offset and the delivery count of each record.
-fn deliveries(records: &[Value]) -> Vec<(i64, i64)> {
+pub(super) fn deliveries(records: &[Value]) -> Vec<(i64, i64)> {
     let number = |record: &Value, name: &str| record[name].as_i64().unwrap();
     records.iter().map(|it| (number(it, "offset"), number(it, "delivery_count"))).collect()
 }

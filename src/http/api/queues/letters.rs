@@ -18,11 +18,11 @@ use crate::client::dead_letters::Permit;
 use crate::client::dead_letters::letter::{Content, Letter, LetterId};
 use crate::client::dead_letters::scan::{Extent, Scan, Selection};
 use crate::http::api::message::{MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
-use crate::http::api::search_params::{Case, SearchPlace};
+use crate::http::api::search_params::{Case, SearchPlace, search_in};
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Named, Params};
 use crate::http::node::Node;
-use crate::record::{Search, SearchIn, SearchQuery};
+use crate::record::{Search, SearchQuery};
 use crate::schema::reader::Reader;
 use crate::security::acl::Operation;
 use crate::types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName};
@@ -124,19 +124,10 @@ impl LetterFilter {
         if self.query.is_none() && self.json_path.is_none() {
             return Ok(None);
         }
-        let place = match self.place {
-            None | Some(SearchPlace::Any) => SearchIn::Any,
-            Some(SearchPlace::Value) => SearchIn::Value,
-            Some(_) if self.json_path.is_some() => {
-                return Err(ApiError::invalid("a json_path leads into values: leave 'in' out"));
-            }
-            Some(SearchPlace::Key) => SearchIn::Key,
-            Some(SearchPlace::Header) => SearchIn::Headers,
-        };
         let query = SearchQuery {
             text: self.query.clone().unwrap_or_default(),
             ignores_case: self.case != Some(Case::Exact),
-            place,
+            place: search_in(self.place, self.json_path.as_deref())?,
             json_path: self.json_path.clone(),
             from: None,
         };

@@ -71,7 +71,7 @@ pub(in crate::http::api) async fn list(
 }
 
 async fn summary(node: Arc<Node>, id: String) -> Result<QueueSummary, ClientFailure> {
-    let QueueOverview { group, partitions, dead_letters } =
+    let QueueOverview { group, partitions, dead_letters, .. } =
         node.cluster()?.queue_overview(&id).await?;
     let dead_letters = unsent(&node, dead_letters.as_ref()).await;
     let mut topics: Vec<String> =

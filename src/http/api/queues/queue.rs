@@ -3,18 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Json;
 use axum::extract::State;
+use axum::{Extension, Json};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::broker::security::Rights;
 use crate::client::dead_letters::letter::LEDGER_SUFFIX;
 use crate::client::dead_letters::scan::{Scan, Selection};
 use crate::client::shares::admin::ShareMember;
-use crate::client::shares::overview::{DeadLetterTopic, Holder, QueuePartition};
+use crate::client::shares::overview::{DeadLetterTopic, Holder, HotKey, QueuePartition};
+use crate::http::api::message::Data;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
 use crate::http::node::Node;
+use crate::security::acl::{Operation, ResourceType};
 use crate::types::TimestampMs;
 
 /// The longest wait for the number of dead letters.
@@ -28,6 +31,11 @@ pub(in crate::http::api) struct QueueView {
     state: String,
     /// The id of the broker that coordinates it.
     coordinator: i32,
+    /// The pauses after the first, second and further failed deliveries of a record. The last one stands
+    /// for all later ones. Without any, a record comes again at once.
+    backoff_ms: Vec<u32>,
+    /// True if the records of one key are in flight one after the other.
+    orders_keys: bool,
     counts: QueueCounts,
     partitions: Vec<QueuePartitionView>,
     members: Vec<QueueMember>,
@@ -38,7 +46,7 @@ pub(in crate::http::api) struct QueueView {
 /// The records of a queue, or of one partition. Null stands for what is not known.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub(super) struct QueueCounts {
-    /// The offsets that no member holds and that are not done.
+    /// The offsets that no member holds, that are not done, and that do not sleep.
     waiting: Option<i64>,
     /// The records that members hold.
     in_flight: Option<i64>,
@@ -47,6 +55,10 @@ pub(super) struct QueueCounts {
     /// The records that were given up since the leaders loaded the partitions. Known only while members
     /// fetch.
     dead: Option<i64>,
+    /// The records whose delay or back-off is not over, as far as the group has come.
+    sleeping: Option<i64>,
+    /// The records that retention or compaction removed while they slept, since the offsets were last set.
+    lost: Option<i64>,
     /// The age of the oldest record that is not done.
     oldest_age_ms: Option<i64>,
 }
@@ -61,6 +73,8 @@ impl QueueCounts {
             in_flight: each(|it| it.in_flight).sum(),
             retrying: each(|it| it.retrying).flatten().reduce(i64::saturating_add),
             dead: each(|it| it.dead).flatten().reduce(i64::saturating_add),
+            sleeping: each(|it| it.sleeping).flatten().reduce(i64::saturating_add),
+            lost: each(|it| it.lost).flatten().reduce(i64::saturating_add),
             oldest_age_ms: oldest.map(|at| now.0.saturating_sub(at.0).max(0)),
         }
     }
@@ -78,6 +92,22 @@ struct QueuePartitionView {
     standstill: Option<String>,
     /// The members that hold records: at most 100, those with the lowest offsets.
     holders: Vec<QueueHolder>,
+    /// The keys with most records that wait for each other: at most 5.
+    hot_keys: Vec<QueueHotKey>,
+    /// Sentences about lost records, and about delays that are faulty or longer than the retention.
+    notices: Vec<String>,
+}
+
+/// A key whose records wait for each other.
+#[derive(Debug, Serialize, ToSchema)]
+struct QueueHotKey {
+    /// Its first 256 bytes. Null if they cannot be read, or the user may not read the topic.
+    key: Option<Data>,
+    records: i64,
+    /// The record for which the others wait.
+    first_offset: i64,
+    /// The end of that record's back-off.
+    due_ms: Option<i64>,
 }
 
 /// A member that holds records of a partition.
@@ -148,6 +178,7 @@ pub(super) async fn unsent(node: &Node, letters: Option<&DeadLetterTopic>) -> Op
 )]
 pub(in crate::http::api) async fn show(
     State(node): State<Arc<Node>>,
+    rights: Option<Extension<Rights>>,
     Named(id): Named<String>,
 ) -> Result<Json<QueueView>, ApiError> {
     let overview = node.cluster()?.queue_overview(&id).await?;
@@ -159,20 +190,38 @@ pub(in crate::http::api) async fn show(
         copies_record,
         letters: unsent,
     };
+    let rights = rights.as_deref();
     Ok(Json(QueueView {
         group_id: id,
+        backoff_ms: overview.backoff_ms,
+        orders_keys: overview.orders_keys,
         state: overview.group.state,
         coordinator: overview.group.coordinator.node.0,
         counts: QueueCounts::of(&overview.partitions, now),
-        partitions: overview.partitions.into_iter().map(|it| partition(it, now)).collect(),
+        partitions: overview.partitions.into_iter().map(|it| partition(it, rights, now)).collect(),
         members: overview.group.members.into_iter().map(member).collect(),
         dead_letters: overview.dead_letters.map(letters),
     }))
 }
 
-fn partition(one: QueuePartition, now: TimestampMs) -> QueuePartitionView {
+fn partition(one: QueuePartition, rights: Option<&Rights>, now: TimestampMs) -> QueuePartitionView {
+    let topic = one.partition.topic.as_str();
+    // The leader has told the keys to this node, which may read more than its user.
+    let may_read = || rights.is_none_or(|it| it.sees(Operation::Read, ResourceType::Topic, topic));
+    let hot_key = |hot: &HotKey| QueueHotKey {
+        key: hot
+            .key
+            .as_ref()
+            .filter(|_| may_read())
+            .map(|key| Data::beginning(key, key.len(), key.len())),
+        records: hot.records,
+        first_offset: hot.first_offset.0,
+        due_ms: hot.due.map(|due| due.0),
+    };
     QueuePartitionView {
         counts: QueueCounts::of(std::slice::from_ref(&one), now),
+        hot_keys: one.hot_keys.iter().map(hot_key).collect(),
+        notices: one.notices,
         topic: one.partition.topic.to_string(),
         partition: one.partition.partition.0,
         start_offset: one.start_offset.map(|offset| offset.0),
@@ -208,21 +257,16 @@ fn member(member: ShareMember) -> QueueMember {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::shares::admin::ShareOffset;
     use crate::types::TopicPartition;
 
     #[test]
     fn queue_is_as_long_as_all_its_partitions_or_not_known() {
         let one = |waiting, retrying, oldest: Option<i64>| QueuePartition {
-            partition: TopicPartition::new("jobs", 0),
-            start_offset: None,
-            lag: None,
             waiting,
-            in_flight: None,
             retrying,
-            dead: None,
             oldest: oldest.map(TimestampMs),
-            standstill: None,
-            holders: Vec::new(),
+            ..QueuePartition::new(TopicPartition::new("jobs", 0), ShareOffset::default())
         };
         let read = || one(Some(5), Some(2), Some(900));
         for (partitions, expected) in [

@@ -1,0 +1,208 @@
+//! Wakes or cancels the sleepers of a queue, or counts those that this would change.
+//!
+//! A search tells what is in records, and the path does not name their topics. So the user's rights on
+//! them are checked here.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{Extension, Json};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::broker::security::Rights;
+use crate::client::shares::sleepers::{
+    AlteredSleepers, SleeperAction, SleeperChange, SleeperChoice,
+};
+use crate::http::api::queues::sleepers::read_offset;
+use crate::http::api::search_params::{Case, SearchPlace, search_in};
+use crate::http::error::{ApiError, ErrorDetail, Refused};
+use crate::http::extract::{Body, Named};
+use crate::http::node::Node;
+use crate::record::SearchQuery;
+use crate::security::acl::Operation;
+use crate::types::{PartitionId, TimestampMs, TopicName, TopicPartition};
+
+/// What to do, and to which sleepers: say one of `offset`, `search` and `all`.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http::api) struct NewSleeperChange {
+    #[schema(inline)]
+    action: Action,
+    /// Only this topic.
+    topic: Option<String>,
+    /// Only this partition of `topic`.
+    partition: Option<i32>,
+    /// One record of `partition`.
+    #[schema(minimum = 0)]
+    offset: Option<i64>,
+    search: Option<SleeperSearch>,
+    /// All that sleep.
+    #[serde(default)]
+    all: bool,
+    /// True to do it. Otherwise they are only counted.
+    #[serde(default)]
+    execute: bool,
+}
+
+/// `wake`: those that are not due become due now. `cancel`: they are never delivered to this group, and
+/// get no dead letters.
+#[derive(Debug, Clone, Copy, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = WakeOrCancel)]
+enum Action {
+    Wake,
+    Cancel,
+}
+
+/// The sleepers whose records have a text.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct SleeperSearch {
+    /// The text. Case is ignored unless `case` is `exact`.
+    #[serde(default)]
+    query: String,
+    /// The part of the record to search.
+    #[serde(rename = "in")]
+    #[schema(inline)]
+    place: Option<SearchPlace>,
+    #[schema(inline)]
+    case: Option<Case>,
+    /// The path of names to the text in a JSON value, such as `customer.name`.
+    json_path: Option<String>,
+    /// Only records that are not older than this.
+    from_ms: Option<i64>,
+}
+
+/// What a change has done, or would do.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::http::api) struct ChangedSleepers {
+    is_dry_run: bool,
+    /// The number of records in all partitions.
+    records: i64,
+    /// False if a partition has an `error`. The same request goes on with the rest.
+    is_complete: bool,
+    /// Only those with records, an `unread_offset` or an `error`.
+    partitions: Vec<ChangedSleepersOfPartition>,
+}
+
+/// What a change has done in one partition, or would do.
+#[derive(Debug, Serialize, ToSchema)]
+struct ChangedSleepersOfPartition {
+    topic: String,
+    partition: i32,
+    records: i64,
+    /// Chosen records from here on are left out, because the group has not come to them.
+    unread_offset: Option<i64>,
+    /// Why it has stopped before the end.
+    error: Option<ErrorDetail>,
+}
+
+impl NewSleeperChange {
+    fn read(&self) -> Result<SleeperChange, ApiError> {
+        if self.partition.is_some() && self.topic.is_none() {
+            return Err(ApiError::invalid("say the topic of the partition"));
+        }
+        let choice = match (self.offset, &self.search, self.all) {
+            (Some(_), None, false) if self.partition.is_none() => {
+                return Err(ApiError::invalid("say the topic and the partition of the offset"));
+            }
+            (Some(offset), None, false) => SleeperChoice::Named([read_offset(offset)?].into()),
+            (None, Some(search), false) => SleeperChoice::Found(search.read()?),
+            (None, None, true) => SleeperChoice::All,
+            _ => return Err(ApiError::invalid("say one of: an offset, a search, all")),
+        };
+        let action = match self.action {
+            Action::Wake => SleeperAction::Wake,
+            Action::Cancel => SleeperAction::Cancel,
+        };
+        Ok(SleeperChange { action, choice, executes: self.execute })
+    }
+}
+
+impl SleeperSearch {
+    fn read(&self) -> Result<SearchQuery, ApiError> {
+        // An empty path would find every value.
+        let json_path = self.json_path.clone().filter(|path| !path.is_empty());
+        Ok(SearchQuery {
+            text: self.query.clone(),
+            ignores_case: self.case != Some(Case::Exact),
+            place: search_in(self.place, json_path.as_deref())?,
+            json_path,
+            from: self.from_ms.map(TimestampMs),
+        })
+    }
+}
+
+/// Wakes or cancels records that wait for a delay or a back-off, or counts them.
+///
+/// The response comes once the change is durable. If the connection ends before that, a part of it may
+/// have been made. Records that members hold are left alone.
+#[utoipa::path(
+    post,
+    path = "/api/v1/queues/{id}/sleepers",
+    operation_id = "change_sleepers",
+    tag = "queues",
+    params(("X-Ottla-Console" = String, Header), ("id" = String, Path)),
+    request_body = NewSleeperChange,
+    responses(
+        (status = 200, body = ChangedSleepers),
+        (status = "default", body = Refused),
+    )
+)]
+pub(in crate::http::api) async fn change(
+    State(node): State<Arc<Node>>,
+    rights: Option<Extension<Rights>>,
+    Named(id): Named<String>,
+    Body(wanted): Body<NewSleeperChange>,
+) -> Result<Json<ChangedSleepers>, ApiError> {
+    let (change, cluster) = (wanted.read()?, node.cluster()?);
+    let topic = wanted.topic.as_deref().map(TopicName::new);
+    let named = wanted.partition.map(|partition| vec![PartitionId(partition)]);
+    let partitions = cluster.share_partitions(&id, topic.as_ref(), named.as_deref()).await?;
+    let _reservation = match wanted.search.is_some() {
+        true => {
+            check_reading(rights, &partitions)?;
+            Some(node.memory.scan().await?)
+        }
+        false => None,
+    };
+    let altered = cluster.alter_sleepers(&id, &partitions, &change).await?;
+    let records: i64 = altered.iter().map(|it| it.count).sum();
+    if change.executes {
+        tracing::info!(group = ?id, action = ?change.action, records, "sleepers were changed");
+    }
+    Ok(Json(ChangedSleepers {
+        is_dry_run: !change.executes,
+        records,
+        is_complete: altered.iter().all(|it| it.failure.is_none()),
+        partitions: altered.into_iter().filter_map(of_partition).collect(),
+    }))
+}
+
+fn check_reading(
+    rights: Option<Extension<Rights>>,
+    partitions: &BTreeSet<TopicPartition>,
+) -> Result<(), ApiError> {
+    let Some(Extension(rights)) = rights else { return Ok(()) };
+    let mut topics = partitions.iter().map(|it| it.topic.as_str());
+    let Some(topic) = topics.find(|topic| !rights.topic(Operation::Read, topic)) else {
+        return Ok(());
+    };
+    let message = format!("a search takes the right Read on the Topic {topic}");
+    Err(ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message))
+}
+
+fn of_partition(one: AlteredSleepers) -> Option<ChangedSleepersOfPartition> {
+    let AlteredSleepers { partition, count, unread_offset, failure } = one;
+    let has_any = count > 0 || unread_offset.is_some() || failure.is_some();
+    has_any.then(|| ChangedSleepersOfPartition {
+        topic: partition.topic.to_string(),
+        partition: partition.partition.0,
+        records: count,
+        unread_offset: unread_offset.map(|offset| offset.0),
+        error: failure.map(|failure| ApiError::from(failure).body().error),
+    })
+}
