@@ -92,11 +92,13 @@ pub struct InvalidBatch {
     pub message: String,
     /// The records at fault, if single records are.
     pub record_errors: Vec<RecordError>,
+    /// True if one of them has a faulty header for its delay.
+    pub has_faulty_delay: bool,
 }
 
 impl InvalidBatch {
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), record_errors: Vec::new() }
+        Self { code, message: message.into(), record_errors: Vec::new(), has_faulty_delay: false }
     }
 }
 

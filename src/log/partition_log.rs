@@ -127,6 +127,16 @@ pub struct Log {
     pub(crate) recovery: RecoverySummary,
     pub(crate) incidents: Mutex<Incidents>,
     pub(crate) rot: Rot,
+    pub(crate) delay_warnings: DelayWarnings,
+}
+
+/// The monotonic times before which a log does not warn of delays again.
+#[derive(Debug, Default)]
+pub(crate) struct DelayWarnings {
+    /// Of one that outlasts the retention.
+    pub(crate) long_ms: AtomicU64,
+    /// Of one that was refused.
+    pub(crate) faulty_ms: AtomicU64,
 }
 
 /// The parts of which a log is made when it is opened.
@@ -201,6 +211,8 @@ pub(crate) struct Ends {
     pub(crate) resumed_at: AtomicI64,
     /// Below this offset no key occurs twice.
     pub(crate) compacted: AtomicI64,
+    /// See [`Log::delays_end`].
+    pub(crate) delays_end: AtomicI64,
     /// The high watermark that the catalog holds; -1 if it does not know the log.
     pub(crate) stored_high_watermark: AtomicI64,
     /// The latest epoch known to be durable in the catalog; -1 if none.
@@ -243,6 +255,7 @@ impl Log {
                 stored_recovery_point: at(parts.recovery_point),
                 resumed_at: at(parts.recovery_point),
                 compacted: at(parts.compacted),
+                delays_end: at(log_end),
                 stored_high_watermark: AtomicI64::new(-1),
                 durable_epoch: AtomicI32::new(-1),
             },
@@ -261,6 +274,7 @@ impl Log {
             recovery: parts.summary,
             incidents: Mutex::new(parts.incidents),
             rot: Rot::default(),
+            delay_warnings: DelayWarnings::default(),
         });
         log.note_change();
         log

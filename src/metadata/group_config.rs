@@ -1,9 +1,9 @@
-//! The settings of one group (KIP-848, KIP-932, KIP-1071): Kafka's keys, their types and ranges,
-//! and the broker keys that set their defaults and bounds.
+//! The settings of one group (KIP-848, KIP-932, KIP-1071): Kafka's keys and Ottla's, their types
+//! and ranges, and the broker keys that set their defaults and bounds.
 
 use std::collections::BTreeMap;
 
-use crate::topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Text};
+use crate::topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Pauses, Text};
 
 /// One key of a group's configuration.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -40,6 +40,10 @@ keys! {
         "Whether a dead letter has the key, the value and the headers of its record, not only where that is.";
     "errors.deadletterqueue.topic.name" List(&[]), "",
         "The topic for records that a share group rejects, or has delivered too often; empty: they are only passed over.";
+    "ottla.share.backoff.ms" Pauses, "",
+        "The pauses before a record comes again that a share group has released or not acknowledged in time; the last stands for all later ones. Empty: at once.";
+    "ottla.share.order" Text(&["none", "key"]), "none",
+        "With `key`, a share group gets the records of one key one after the other.";
     "share.assignment.interval.ms" Int(0, MAX_INT), "1000",
         "How long assignments of a share group lie apart at least.";
     "share.assignor.offload.enable" Boolean, "true",
@@ -228,6 +232,20 @@ mod tests {
         ] {
             let judged = validate(&map(&[("share.auto.offset.reset", value)]), &map(&[]));
             assert_eq!(judged.is_ok(), fits, "{value}: {judged:?}");
+        }
+    }
+
+    #[test]
+    fn backoff_and_order_are_validated() {
+        for (key, value, fault) in [
+            ("ottla.share.backoff.ms", "1000, 10000,60000", None),
+            ("ottla.share.backoff.ms", "1000,10s", Some("'10s' is not a number of milliseconds")),
+            ("ottla.share.order", "key", None),
+            ("ottla.share.order", "true", Some("String must be one of: none, key")),
+        ] {
+            let found = validate(&map(&[(key, value)]), &map(&[])).err().unwrap_or_default();
+            assert_eq!(found.is_empty(), fault.is_none(), "{value}: {found}");
+            assert!(found.contains(fault.unwrap_or_default()), "{found}");
         }
     }
 

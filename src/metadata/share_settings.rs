@@ -8,12 +8,17 @@ use std::time::Duration;
 use crate::metadata::features::DEAD_LETTERS_ARE_ON;
 use crate::metadata::{ConfigResource, Image};
 use crate::topic_config::time_back;
+use crate::types::sleepers::Backoff;
 use crate::types::{NodeId, TopicName};
 
 /// The key of a group that names its dead-letter topic.
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 /// The key of a group that says whether its dead letters have key and value.
 pub const COPIES_RECORD: &str = "errors.deadletterqueue.copy.record.enable";
+/// The key of a group with the pauses before a record is delivered again.
+pub const BACKOFF: &str = "ottla.share.backoff.ms";
+/// The key of a group that says whether the records of one key are in flight one after the other.
+pub const ORDER: &str = "ottla.share.order";
 /// The key of a broker with which the names of dead-letter topics must begin.
 pub const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 /// The key of a broker that says whether missing dead-letter topics are created.
@@ -96,6 +101,10 @@ pub struct ShareSettings {
     pub offset_reset: OffsetReset,
     /// None if the group names no topic for them, or `share.version` is below 2.
     pub dead_letters: Option<DeadLetterSettings>,
+    /// [`BACKOFF`]
+    pub backoff: Backoff,
+    /// True if [`ORDER`] is `key`.
+    pub orders_keys: bool,
 }
 
 /// Where a share group begins to read a partition.
@@ -153,6 +162,8 @@ impl ShareDefaults {
                 topic: TopicName::new(name),
                 copies_record: own(COPIES_RECORD).is_some_and(is_true),
             }),
+            backoff: own(BACKOFF).and_then(|it| Backoff::parse(it).ok()).unwrap_or_default(),
+            orders_keys: own(ORDER) == Some("key"),
         }
     }
 
@@ -222,6 +233,8 @@ mod tests {
             ("share.auto.offset.reset", "by_duration:p1dt2h30m1.5s"),
             (DEAD_LETTER_TOPIC, "dlq.g"),
             (COPIES_RECORD, "True"),
+            (BACKOFF, "1000,10000"),
+            (ORDER, "key"),
         ];
         set(&mut image, &ConfigResource::Group("g".to_owned()), &own);
         let topic = TopicName::new("dlq.g");
@@ -236,10 +249,13 @@ mod tests {
             read_committed: true,
             offset_reset: OffsetReset::ByDuration(Duration::from_millis(95_401_500)),
             dead_letters: Some(DeadLetterSettings { topic, copies_record: true }),
+            backoff: Backoff::parse("1000,10000").unwrap(),
+            orders_keys: true,
         };
         assert_eq!(defaults.for_group(&image, "g"), expected);
         assert_eq!(defaults.for_group(&image, "another"), plain);
         assert!(plain.allows_renewal && !plain.read_committed && plain.dead_letters.is_none());
+        assert!(!plain.orders_keys && plain.backoff.after(1).is_none());
         assert_eq!(plain.offset_reset, OffsetReset::Latest);
         image.apply(&MetadataRecord::Feature { name: SHARE_VERSION.to_owned(), level: 1 }).unwrap();
         assert_eq!(defaults.for_group(&image, "g").dead_letters, None);

@@ -9,6 +9,7 @@
 //! - `assign`: writes a leader's offset and epoch into a finished batch
 //! - `control`: the records that mark the ends of transactions
 //! - `raw`, `retain`: undecoded records, and the batch that compaction leaves of them
+//! - [`delay`]: the headers that delay a record for share groups
 //! - `search`: finds records by their content
 //! - `error`: errors of batches and records
 
@@ -20,6 +21,7 @@ mod byte_tests;
 mod compression;
 mod control;
 mod decode;
+pub mod delay;
 mod error;
 mod header;
 #[cfg(test)]
@@ -27,7 +29,7 @@ mod oracle_tests;
 mod raw;
 mod retain;
 mod search;
-mod varint;
+pub(crate) mod varint;
 
 pub use assign::assign;
 pub use batch::{Batch, Batches, MAX_DECOMPRESSED_BYTES, batches, verify_crc};

@@ -1,6 +1,8 @@
-//! The records of a batch, not fully decoded: all that compaction needs.
+//! The records of a batch, not fully decoded: all that compaction and share groups need.
 
-use crate::record::{RecordError, varint};
+use crate::record::delay::{DelayError, due_of};
+use crate::record::{BatchHeader, RecordError, TimestampType, varint};
+use crate::types::TimestampMs;
 
 /// One record's bytes and the fields that compaction needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,10 +18,38 @@ pub struct RawRecord<'a> {
     pub has_value: bool,
     /// The bytes after the timestamp.
     after_timestamp: &'a [u8],
+    /// The bytes after the value.
+    after_value: &'a [u8],
     attributes: u8,
 }
 
-impl RawRecord<'_> {
+impl<'a> RawRecord<'a> {
+    /// The timestamp that consumers see. `batch` is the header of the record's batch.
+    pub fn timestamp(&self, batch: &BatchHeader) -> TimestampMs {
+        match batch.timestamp_type() {
+            TimestampType::CreateTime => {
+                TimestampMs(batch.base_timestamp.0.wrapping_add(self.timestamp_delta))
+            }
+            TimestampType::LogAppendTime => batch.max_timestamp,
+        }
+    }
+
+    /// The names and values of the headers, up to the first that is damaged.
+    pub fn headers(&self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + use<'a> {
+        let mut rest = self.after_value;
+        let count = varint::read_int(&mut rest).unwrap_or(0);
+        (0..count).map_while(move |_| Some((nullable(&mut rest).ok()??, nullable(&mut rest).ok()?)))
+    }
+
+    /// The time at which the record is due, which may be in the past; none if no header delays it.
+    pub fn due(
+        &self,
+        batch: &BatchHeader,
+        now: TimestampMs,
+    ) -> Result<Option<TimestampMs>, DelayError> {
+        due_of(self.headers(), self.timestamp(batch), now)
+    }
+
     /// Writes the record with another timestamp delta.
     pub(super) fn write_with(&self, timestamp_delta: i64, buffer: &mut Vec<u8>) {
         let length = 1 + varint::size_bytes(timestamp_delta) + self.after_timestamp.len();
@@ -65,6 +95,7 @@ impl<'a> RawRecords<'a> {
             key,
             has_value,
             after_timestamp,
+            after_value: body,
             attributes,
         })
     }

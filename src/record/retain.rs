@@ -35,6 +35,12 @@ impl Retained {
         }
     }
 
+    /// Leaves the new batch without compression, whatever the old one had.
+    pub fn uncompressed(mut self) -> Self {
+        self.header.attributes &= !COMPRESSION_BITS;
+        self
+    }
+
     /// Adds the next record that is kept.
     pub fn push(&mut self, record: &RawRecord<'_>) {
         let timestamp = self.header.base_timestamp.0.wrapping_add(record.timestamp_delta);
@@ -189,6 +195,22 @@ mod tests {
                     assert_eq!(is.max_timestamp, TimestampMs(latest));
                 }
             }
+        }
+    }
+
+    #[test]
+    fn uncompressed_batch_has_the_retained_records_with_their_timestamps_and_headers() {
+        for (codec, append_time) in Compression::ALL.into_iter().zip([None, Some(BASE)].repeat(3)) {
+            let before = batch(codec, append_time);
+            let (content, decoded) = (content(&before), before.records().unwrap());
+            let record = raw_records(&content).nth(2).unwrap().unwrap();
+            assert_eq!(record.timestamp(&before.header), decoded[2].timestamp);
+            assert_eq!(record.headers().collect::<Vec<_>>(), [(&b"h"[..], Some(&b"v"[..]))]);
+            let mut retained = Retained::of(&before.header, None).uncompressed();
+            retained.push(&record);
+            let after = whole(retained.build().unwrap());
+            assert_eq!(after.header.compression().unwrap(), Compression::None);
+            assert_eq!(after.records().unwrap(), decoded[2..3]);
         }
     }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::types::sleepers::Backoff;
+
 /// A key's type and range.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Kind {
@@ -22,6 +24,8 @@ pub enum Kind {
     /// Where a share group begins to read: `earliest`, `latest`, or a time back in ISO 8601's form,
     /// such as `by_duration:PT1H`.
     Beginning,
+    /// The pauses of a share group's back-off: milliseconds, separated by commas.
+    Pauses,
     /// Any of these texts, separated by commas; any text at all if none are listed.
     List(&'static [&'static str]),
     /// Any text, which is never shown.
@@ -97,6 +101,7 @@ impl Kind {
                 };
                 fits.then_some(()).ok_or_else(fault)
             }
+            Self::Pauses => Backoff::parse(value).map(drop).map_err(|why| invalid(&why)),
             Self::List(allowed) => {
                 items(value).filter(|_| !allowed.is_empty()).try_for_each(|item| {
                     let message =

@@ -116,6 +116,7 @@ fn values(kind: Kind) -> String {
         Kind::Text(names) => listed(names),
         Kind::Name(names) => format!("{}, in any letter case", listed(names)),
         Kind::Beginning => "`earliest`, `latest`, or a time as in `by_duration:PT1H`".to_owned(),
+        Kind::Pauses => "up to 24 pauses of at most 30 days, as in `1000,10000,60000`".to_owned(),
         Kind::List([]) => "text".to_owned(),
         Kind::List(names) => format!("list of {}", listed(names)),
         Kind::Secret => "secret".to_owned(),

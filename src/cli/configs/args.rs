@@ -148,12 +148,25 @@ fn parse_pairs(text: &str) -> anyhow::Result<BTreeMap<String, String>> {
         };
         let (value, after) = match value.trim_start().strip_prefix('[') {
             Some(list) => split_list(list),
-            None => value.split_once(',').map_or((value, None), |(it, after)| (it, Some(after))),
+            None => split_value(value),
         };
         parsed.insert(key.trim().to_owned(), value.trim().to_owned());
         rest = after;
     }
     Ok(parsed)
+}
+
+/// Splits at the comma that ends a value without brackets. A number is no key, so it belongs to the value, as
+/// in `1000,10000`.
+fn split_value(text: &str) -> (&str, Option<&str>) {
+    for (place, _) in text.match_indices(',') {
+        let after = &text[place + 1..];
+        let next = after.split(',').next().unwrap_or_default().trim_start();
+        if !next.starts_with(|letter: char| letter.is_ascii_digit()) || next.contains('=') {
+            return (&text[..place], Some(after));
+        }
+    }
+    (text, None)
 }
 
 /// Splits behind the bracket that closes a list: other brackets may be part of a password or of an
@@ -248,6 +261,15 @@ mod tests {
             assert_eq!(args.action().unwrap(), action, "{line}");
             let expected = Entity::Resources(Resources { resource_type, name });
             assert_eq!(args.entity().unwrap(), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn list_of_numbers_needs_no_brackets() {
+        for text in ["a=[1000,10000,60000],2b=key", "a=1000,10000,60000,2b=key"] {
+            let pairs: Vec<_> = parse_pairs(text).unwrap().into_iter().collect();
+            let expected = [("2b", "key"), ("a", "1000,10000,60000")];
+            assert_eq!(pairs, expected.map(|(key, value)| (key.to_owned(), value.to_owned())));
         }
     }
 

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use bytes::Bytes;
 
 use crate::client::consumed::ConsumedRecord;
+use crate::record::delay::is_delay_header;
 use crate::record::{Header, Record, Search};
 use crate::types::share::dead_letter::{DELIVERY_COUNT, GROUP, MESSAGE, OFFSET, PARTITION, TOPIC};
 use crate::types::{Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
@@ -203,6 +204,7 @@ impl Letter {
     }
 
     /// Returns the record to send back, which counts one redrive more. No edit can lower that count.
+    /// The record has had its delay, so it gets only one that the edit gives it.
     pub(super) fn outgoing(&self, edit: &Edit, max_redrives: u32) -> Result<Content, Obstacle> {
         let mut content = match &self.content {
             Ok(content) => content.clone(),
@@ -216,7 +218,11 @@ impl Letter {
         if count >= max_redrives {
             return Err(Obstacle::TooOften(count));
         }
+        let mut served = content.headers.clone();
+        served.retain(|header| is_delay_header(&header.key) && !edit.set_headers.contains(header));
         edit.apply(&mut content);
+        // Not before the edit: one that replaces all headers repeats those that were shown.
+        content.headers.retain(|header| !served.contains(header));
         let value = Some((count + 1).to_string().into());
         content.set(Header { key: REDRIVE_COUNT.into(), value });
         Ok(content)
@@ -335,6 +341,23 @@ mod tests {
             let outgoing = letter(was, &format!("{named} {OWN}")).outgoing(&edit, 3);
             let expected = expected.map(|(value, named)| content(Some(value), named));
             assert_eq!(outgoing, expected, "{named} {edit:?}");
+        }
+    }
+
+    #[test]
+    fn outgoing_record_is_not_delayed_again_unless_the_edit_asks_for_it() {
+        let had = "ottla.delay.ms=5 a=1 ottla.deliver.at=7";
+        let replacing = |named| Edit { headers: Some(headers(named)), ..Edit::default() };
+        let setting = |named| Edit { set_headers: headers(named), ..Edit::default() };
+        for (edit, expected) in [
+            (Edit::default(), "a=1"),
+            (replacing(had), "a=1"),
+            (replacing("ottla.delay.ms=9"), "ottla.delay.ms=9"),
+            (setting("ottla.delay.ms=5"), "a=1 ottla.delay.ms=5"),
+        ] {
+            let outgoing = letter(Some("v"), &format!("{had} {OWN}")).outgoing(&edit, 3);
+            let expected = content(Some("v"), &format!("{expected} ottla.redrive.count=1"));
+            assert_eq!(outgoing, Ok(expected), "{edit:?}");
         }
     }
 

@@ -124,7 +124,8 @@ impl Log {
         self.check_writable()?;
         let config = self.config.load();
         let at = self.shared.clock.wall();
-        let mut batches = validate(records, origin, &config, at)?;
+        let mut batches = validate(records, origin, &config, at)
+            .inspect_err(|invalid| self.warn_of_faulty_delay(invalid))?;
         if let Some(codec) = config.compression {
             recompress(&mut batches, codec, &config)?;
         }
@@ -212,6 +213,12 @@ impl Log {
         let batches = taken.iter().flat_map(|prepared| &prepared.batches);
         with_parts(&run.heads, batches.clone(), |parts| self.write(active.segment(), parts))
             .map_err(|error| (error, count))?;
+        for batch in batches.clone() {
+            if let Some(delay) = batch.longest_delay {
+                self.raise_delays_end(batch.header.next_offset());
+                self.warn_of_long_delay(config, delay);
+            }
+        }
         let published = batches.map(|batch| (&batch.header, &batch.bytes));
         self.publish_all(writer, active.segment(), latest, published, taken[0].at);
         for prepared in taken {

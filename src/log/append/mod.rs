@@ -5,7 +5,9 @@
 //! - `mirrored`: appends another cluster's batches as a leader, with their offsets
 //! - `rolling`: decides when a segment is sealed and another begins; `extent`: the part of a segment that
 //!   batches take
+//! - `delays`: notes where the records with a delay end
 
+mod delays;
 pub(in crate::log) mod extent;
 pub(in crate::log) mod leader_epochs;
 pub(in crate::log) mod leading;
@@ -160,6 +162,8 @@ impl Log {
         let active = self.ready(writer, &self.config.load(), &extent)?;
         let length = usize::try_from(extent.size_bytes).unwrap_or(usize::MAX);
         self.write(active.segment(), &[IoSlice::new(&records[..length])])?;
+        // Nobody has looked into these records here.
+        self.raise_delays_end(extent.next_offset());
         let published = batches.iter().map(|batch| (&batch.header, &batch.bytes));
         self.publish_all(writer, active.segment(), self.latest_epoch(), published, now);
         let next_offset = extent.next_offset();

@@ -1,7 +1,9 @@
 //! Walks over the records of one uncompressed payload without decoding them: it reads only lengths,
-//! deltas and whether there is a key. Pure.
+//! deltas, whether there is a key, and whether a header delays the record. Pure.
 //!
 //! The profile `dist` optimises for size. This runs for every record, so it insists on being inlined.
+
+use crate::record::delay::is_delay_header;
 
 /// The fields of one record that validation needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,14 +18,14 @@ pub struct Frame {
     pub size_bytes: usize,
 }
 
-/// Calls `visit` for each of `count` records, which must fill `payload` exactly. The error
-/// describes what is wrong.
+/// Calls `visit` for each of `count` records, which must fill `payload` exactly. Returns true if
+/// one of them has a header that delays it. The error describes what is wrong.
 pub fn walk(
     payload: &[u8],
     count: i32,
     mut visit: impl FnMut(Frame) -> Result<(), String>,
-) -> Result<(), String> {
-    let mut rest = payload;
+) -> Result<bool, String> {
+    let (mut rest, mut has_delay) = (payload, false);
     for index in 0..count {
         if let Some((frame, left)) = plain(rest) {
             rest = left;
@@ -33,12 +35,12 @@ pub fn walk(
         let body = take_record(&mut rest).ok_or_else(|| {
             format!("Record {index} of {count} has an invalid length or is cut off")
         })?;
-        let frame = frame(body)
+        let frame = frame(body, &mut has_delay)
             .ok_or_else(|| format!("Record {index} does not fill its length exactly"))?;
         visit(frame)?;
     }
     if rest.is_empty() {
-        Ok(())
+        Ok(has_delay)
     } else {
         Err(format!("{} bytes follow the last of {count} records", rest.len()))
     }
@@ -104,7 +106,7 @@ fn take_record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 #[inline(always)]
-fn frame(mut body: &[u8]) -> Option<Frame> {
+fn frame(mut body: &[u8], has_delay: &mut bool) -> Option<Frame> {
     let size_bytes = body.len();
     let rest = &mut body;
     take(rest, 1)?;
@@ -117,9 +119,8 @@ fn frame(mut body: &[u8]) -> Option<Frame> {
         return None;
     }
     for _ in 0..headers {
-        if !skip_nullable(rest)? {
-            return None;
-        }
+        let name_bytes = usize::try_from(varint(rest)?).ok()?;
+        *has_delay |= is_delay_header(take(rest, name_bytes)?);
         skip_nullable(rest)?;
     }
     rest.is_empty().then_some(Frame { timestamp_delta, offset_delta, has_key, size_bytes })
@@ -246,7 +247,7 @@ mod tests {
     fn walk_slowly(payload: &[u8], count: i32) -> Option<Vec<Frame>> {
         let mut rest = payload;
         let frames: Option<Vec<Frame>> =
-            (0..count).map(|_| frame(take_record(&mut rest)?)).collect();
+            (0..count).map(|_| frame(take_record(&mut rest)?, &mut false)).collect();
         frames.filter(|_| rest.is_empty())
     }
 
@@ -295,7 +296,7 @@ mod tests {
                     frames.push(frame);
                     Ok(())
                 });
-                let walked = walked.ok().map(|()| frames);
+                let walked = walked.ok().map(|_| frames);
                 assert_eq!(walked, walk_slowly(&damaged, 5), "byte {at} is {byte}");
             }
         }

@@ -2,6 +2,8 @@
 //! Pure. The batch is not changed and its records are not decoded: their frames are walked over in
 //! place. Compressed records are decompressed for that, but stay compressed in the batch.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use smallvec::SmallVec;
 
@@ -9,7 +11,10 @@ use crate::log::batches::frames::{Frame, walk};
 use crate::log::batches::unpacking::unpack;
 use crate::log::error::{InvalidBatch, RecordError};
 use crate::log::known::verification::VerificationGuard;
-use crate::record::{Batch, BatchHeader, Compression, RecordError as FormatError, TimestampType};
+use crate::record::delay::due_of;
+use crate::record::{
+    Batch, BatchHeader, Compression, RecordError as FormatError, TimestampType, raw_records,
+};
 use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, ProducerId, TimestampMs};
 
@@ -60,6 +65,9 @@ pub struct ValidBatch {
     pub append_time: Option<TimestampMs>,
     /// The largest timestamp of the records, if the header had a wrong one.
     pub corrected_max_timestamp: Option<TimestampMs>,
+    /// The longest time from a record's timestamp until it is due, of those that are not due yet. None if
+    /// no record has a header that delays it.
+    pub longest_delay: Option<Duration>,
 }
 
 /// Checks `records` against the format and the topic's configuration.
@@ -121,15 +129,15 @@ fn validate_batch(
     }
     batch.verify_crc().map_err(|error| format_error(&error))?;
     validate_header(&batch.header, origin, config)?;
-    let seen = validate_records(&batch, origin, config, now)?;
-    let Batch { header, bytes } = batch;
     let append_time = match config.timestamp_type {
         TimestampType::LogAppendTime if origin != AppendOrigin::RaftLeader => Some(now),
         TimestampType::LogAppendTime | TimestampType::CreateTime => None,
     };
+    let (seen, longest_delay) = validate_records(&batch, origin, config, append_time, now)?;
+    let Batch { header, bytes } = batch;
     let corrected_max_timestamp =
         (append_time.is_none() && seen != header.max_timestamp).then_some(seen);
-    Ok(ValidBatch { header, bytes, append_time, corrected_max_timestamp })
+    Ok(ValidBatch { header, bytes, append_time, corrected_max_timestamp, longest_delay })
 }
 
 fn validate_header(
@@ -183,13 +191,14 @@ fn validate_header(
     Ok(())
 }
 
-/// Checks the records and returns their largest timestamp.
+/// Checks the records and returns their largest timestamp and their longest delay.
 fn validate_records(
     batch: &Batch,
     origin: AppendOrigin,
     config: &TopicConfig,
+    append_time: Option<TimestampMs>,
     now: TimestampMs,
-) -> Result<TimestampMs, InvalidBatch> {
+) -> Result<(TimestampMs, Option<Duration>), InvalidBatch> {
     let header = &batch.header;
     let decompressed;
     let mut check = RecordCheck::new(header, origin, config, now);
@@ -205,8 +214,45 @@ fn validate_records(
             &decompressed.content[..]
         }
     };
-    walk(payload, header.record_count, |frame| check.record(frame)).map_err(invalid_record)?;
-    check.verdict()
+    let has_delay =
+        walk(payload, header.record_count, |frame| check.record(frame)).map_err(invalid_record)?;
+    let mut longest_delay = None;
+    if has_delay {
+        let (longest, faults) = read_delays(header, payload, append_time, now);
+        for fault in faults.into_iter().filter(|_| origin.is_client()) {
+            check.refuse(ErrorCode::InvalidRecord, fault.batch_index, fault.message);
+            check.has_faulty_delay = true;
+        }
+        longest_delay = Some(longest);
+    }
+    Ok((check.verdict()?, longest_delay))
+}
+
+/// Returns the longest delay that is not over, and the first records whose delays are faulty. This is a
+/// walk of its own, so that batches without delays pay nothing for it.
+#[inline(never)]
+fn read_delays(
+    header: &BatchHeader,
+    payload: &[u8],
+    append_time: Option<TimestampMs>,
+    now: TimestampMs,
+) -> (Duration, Vec<RecordError>) {
+    let (mut longest_ms, mut faults) = (0, Vec::new());
+    for (batch_index, record) in (0..).zip(raw_records(payload).flatten()) {
+        let timestamp = append_time.unwrap_or_else(|| record.timestamp(header));
+        match due_of(record.headers(), timestamp, now) {
+            Ok(Some(due)) if due > now => {
+                // Retention too counts from the timestamp.
+                let since = if timestamp.0 < 0 { now } else { timestamp };
+                longest_ms = longest_ms.max(due.0.saturating_sub(since.0));
+            }
+            Err(error) if faults.len() < RECORD_ERRORS_NAMED => {
+                faults.push(RecordError { batch_index, message: error.to_string() });
+            }
+            Ok(_) | Err(_) => {}
+        }
+    }
+    (Duration::from_millis(longest_ms.unsigned_abs()), faults)
 }
 
 /// The state of a walk over the records of one batch.
@@ -220,6 +266,7 @@ struct RecordCheck<'a> {
     index: i32,
     code: ErrorCode,
     errors: Vec<RecordError>,
+    has_faulty_delay: bool,
 }
 
 impl<'a> RecordCheck<'a> {
@@ -230,7 +277,7 @@ impl<'a> RecordCheck<'a> {
         now: TimestampMs,
     ) -> Self {
         let bounded = origin.is_client() && config.timestamp_type == TimestampType::CreateTime;
-        let bound = |limit: Option<std::time::Duration>| {
+        let bound = |limit: Option<Duration>| {
             limit.filter(|_| bounded).and_then(|limit| i64::try_from(limit.as_millis()).ok())
         };
         Self {
@@ -245,6 +292,7 @@ impl<'a> RecordCheck<'a> {
             index: 0,
             code: ErrorCode::None,
             errors: Vec::new(),
+            has_faulty_delay: false,
         }
     }
 
@@ -314,7 +362,8 @@ impl<'a> RecordCheck<'a> {
                 first.join("; ")
             ),
         };
-        Err(InvalidBatch { code: self.code, message, record_errors: self.errors })
+        let Self { code, errors: record_errors, has_faulty_delay, .. } = self;
+        Err(InvalidBatch { code, message, record_errors, has_faulty_delay })
     }
 }
 

@@ -264,6 +264,7 @@ fn all_batches(log: &Log) -> Vec<Batch> {
 fn assert_same_records(log: &Log, scanned: &Log, what: &str) {
     let (start, end) = (log.log_start_offset(), log.log_end_offset());
     assert_eq!(end, scanned.log_end_offset(), "{what}");
+    assert_eq!(log.delays_end(), end, "{what}: any record of Kafka's may have a delay");
     log.set_high_watermark(end);
     scanned.set_high_watermark(end);
     scanned.advance_log_start_blocking(start).unwrap();

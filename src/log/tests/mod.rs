@@ -2,6 +2,7 @@
 //!
 //! - `world`: one machine that can crash and be started again
 //! - `appending`, `validating`, `reading`: records that are appended, refused and read
+//! - `delaying`: records with a delay
 //! - `creating`: many logs at once
 //! - `concurrent`: many threads at once
 //! - `truncating`: moving either end
@@ -34,6 +35,7 @@ mod compaction_model;
 mod concurrent;
 mod creating;
 mod damage;
+mod delaying;
 mod deleting;
 mod failing;
 mod few_files;

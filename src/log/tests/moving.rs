@@ -113,6 +113,7 @@ fn log_moves_to_another_directory_with_all_its_state() {
     while future.copy_from(&log, 1_000).unwrap() > 0 {}
     let moved = open.promote(&log, &future).unwrap();
     assert_eq!(all_of(&moved), all_of(&log));
+    assert_eq!(moved.delays_end(), moved.log_end_offset(), "its records were not validated there");
     assert_eq!(moved.path().file_name(), log.path().file_name());
     assert!(log.append_as_leader(batch(1), LeaderEpoch(4), AppendOrigin::Client).is_err());
     assert_eq!((open.to.futures().len(), open.to.logs().len()), (0, 1));

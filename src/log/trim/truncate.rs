@@ -120,6 +120,7 @@ impl Log {
         self.cuts.fetch_add(1, Ordering::AcqRel);
         self.epochs.write().truncate_end(cut.log_end);
         ends.compacted.fetch_min(cut.log_end.0, Ordering::AcqRel);
+        ends.delays_end.fetch_min(cut.log_end.0, Ordering::AcqRel);
         let mut undone: Vec<AbortedTransaction> =
             self.transactions.lock().aborted().copied().collect();
         self.rewind_producers(writer, cut.log_end)?;
@@ -348,6 +349,7 @@ impl Log {
             end.store(offset.0, Ordering::Release);
         }
         ends.log_end.store(offset.0, Ordering::Release);
+        ends.delays_end.store(offset.0, Ordering::Release);
         self.forget_mirrored(writer);
         self.cuts.fetch_add(1, Ordering::AcqRel);
         self.note_change();

@@ -207,6 +207,12 @@ impl Partition {
         self.log.load_full()
     }
 
+    /// No record from this offset on has a header that delays it. It may be too high, but never too low for
+    /// the records that could be read before the call: so ask for the high watermark first.
+    pub fn delays_end(&self) -> Offset {
+        self.log.load().delays_end()
+    }
+
     /// The partition's leader and its epoch, as far as this node knows.
     pub fn current_leader(&self) -> CurrentLeader {
         let standing = self.role.read();

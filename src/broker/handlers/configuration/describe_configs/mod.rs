@@ -285,7 +285,7 @@ fn on_the_wire(
 fn type_number(kind: Kind) -> i8 {
     match kind {
         Kind::Boolean => 1,
-        Kind::Text(_) | Kind::Name(_) | Kind::Beginning => 2,
+        Kind::Text(_) | Kind::Name(_) | Kind::Beginning | Kind::Pauses => 2,
         Kind::Int(..) | Kind::IntOr(..) => 3,
         Kind::Long(..) => 5,
         Kind::Double(..) => 6,
