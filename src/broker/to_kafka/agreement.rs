@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::broker::to_kafka::error::ToKafkaError;
 use crate::broker::to_kafka::leaders::choose_leaders;
 use crate::broker::to_kafka::report::{Report, ReportedMetadata};
+use crate::broker::to_kafka::sleepers;
 use crate::kraft::{self, Position, Snapshot, SnapshotOptions, Voter, VoterEndpoint};
 use crate::metadata::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::metadata::{BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord};
@@ -70,6 +71,7 @@ pub(super) fn agree(reports: &[Report], options: &Options) -> Result<Agreement, 
     for record in &records {
         image.apply(record).map_err(|error| bad(error.to_string()))?;
     }
+    sleepers::check_none(&image, &reports)?;
     let written_ms = reports.iter().map(|report| report.written_ms).max().unwrap_or(0);
     let position = position(&reports, metadata, &image, written_ms);
     let is_dynamic = reports.iter().any(|report| report.has_dynamic_quorum);

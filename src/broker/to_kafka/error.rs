@@ -9,7 +9,7 @@ use crate::kraft::KraftError;
 use crate::log::to_kafka::StageError;
 use crate::log::{OpenError, StorageError};
 use crate::storage::OffloadError;
-use crate::types::{DirectoryId, NodeId, TopicPartition};
+use crate::types::{DirectoryId, NodeId, PartitionId, TopicPartition};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ToKafkaError {
@@ -89,6 +89,20 @@ pub enum ToKafkaError {
          --cancel on the nodes that are prepared, and run `ottla mirror promote` or delete the topics"
     )]
     Mirrored(String),
+    #[error(
+        "share groups have records that wait for a delay, a back-off or their key, and Kafka would take \
+         them for done: {0}. Start Ottla again, after --cancel on the nodes that are prepared. Stop the \
+         producers, and let the workers finish these records: `ottla share-groups --group GROUP --topic \
+         TOPIC --wake --all-sleepers --execute` makes them due now, and --cancel in place of --wake drops \
+         them"
+    )]
+    Sleepers(String),
+    #[error(
+        "__share_group_state-{partition} of node {node} cannot be read, so it may have delayed records that \
+         Kafka would take for done: {reason}. Start Ottla again, after --cancel on the nodes that are \
+         prepared, and have it mended with `ottla log-dirs --verify`"
+    )]
+    SleepersUnknown { node: NodeId, partition: PartitionId, reason: String },
     #[error(transparent)]
     Snapshot(#[from] KraftError),
     #[error(transparent)]

@@ -7,6 +7,7 @@
 //! - `progress`: how far a node is; `prepare`: the first step; `convert`: the second
 //! - `report`: what a node reports
 //! - `agreement`: the one snapshot that follows from all reports; `leaders`: its partitions
+//! - `sleepers`: the records that Kafka would take for done
 //! - `error`: the reasons for a refusal
 
 mod agreement;
@@ -16,6 +17,7 @@ mod leaders;
 mod prepare;
 mod progress;
 mod report;
+mod sleepers;
 #[cfg(test)]
 mod tests;
 

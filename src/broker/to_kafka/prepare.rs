@@ -15,6 +15,7 @@ use crate::broker::to_kafka::agreement::check_promoted;
 use crate::broker::to_kafka::error::ToKafkaError;
 use crate::broker::to_kafka::progress::{self, Progress, REPORT};
 use crate::broker::to_kafka::report::{Report, ReportedDirectory, ReportedMetadata};
+use crate::broker::to_kafka::sleepers;
 use crate::controller::stopped::StoppedMetadata;
 use crate::controller::{Environment, MemberNode};
 use crate::kraft::{self, METADATA_FOLDER};
@@ -137,7 +138,7 @@ async fn open_and_stage(
     let metadata = metadata.map(ReportedMetadata::of).transpose();
     let minimum = config.topic_defaults.get("min.insync.replicas");
     let address = config.controller_address.clone();
-    Ok(Report {
+    let mut report = Report {
         node_id: node,
         cluster_id,
         written_ms: seams.clock.wall().0,
@@ -148,7 +149,12 @@ async fn open_and_stage(
         has_dynamic_quorum: !config.bootstrap_servers.is_empty(),
         min_insync_replicas: minimum.and_then(|value| value.parse().ok()).unwrap_or(1),
         kafkas_log: (named != first.path()).then(|| kafkas_log(&*seams.disk, named)).flatten(),
-    })
+        share_states: Vec::new(),
+    };
+    // Only now is it settled which logs have moved.
+    let logs: Vec<_> = opened.iter().flat_map(|(_, directory)| directory.logs()).collect();
+    report.share_states = sleepers::find(logs, &*seams.offload).await;
+    Ok(report)
 }
 
 fn stage(

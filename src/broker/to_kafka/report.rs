@@ -13,7 +13,7 @@ use crate::controller::MemberNode;
 use crate::controller::stopped::StoppedMetadata;
 use crate::log::to_kafka::LogEnd;
 use crate::metadata::{Image, MetadataRecord, MirrorRecord};
-use crate::types::{BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset};
+use crate::types::{BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, TopicId};
 
 const HEADING: &str = "ottla storage to-kafka, report of version 1";
 
@@ -37,6 +37,27 @@ pub struct Report {
     /// The last epoch and the end of the metadata log that Kafka left here.
     pub(super) kafkas_log: Option<(LeaderEpoch, Offset)>,
     pub(super) metadata: Option<ReportedMetadata>,
+    /// Its replicas of `__share_group_state` that have sleepers, or cannot be read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) share_states: Vec<ReportedShareState>,
+}
+
+/// A replica of `__share_group_state`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ReportedShareState {
+    pub topic_id: TopicId,
+    pub partition: PartitionId,
+    /// An error says why its log cannot be read.
+    pub sleepers: Result<Vec<ReportedSleepers>, String>,
+}
+
+/// The sleepers of one share partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ReportedSleepers {
+    pub group: String,
+    pub topic_id: TopicId,
+    pub partition: PartitionId,
+    pub count: i64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,22 +8,33 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::agreement::{Agreement, agree};
-use super::report::{ReportedDirectory, ReportedMetadata};
+use super::report::{ReportedDirectory, ReportedMetadata, ReportedShareState, ReportedSleepers};
 use super::*;
 use crate::broker::tests::world::{self, CONFIG, Node};
 use crate::broker::{BrokerConfig, Seams, Server};
 use crate::controller::MemberNode;
 use crate::controller::stopped::StoppedMetadata;
+use crate::coordinator::shard::ShardMachine;
+use crate::coordinator::share::ShareStateMachine;
+use crate::coordinator::share::record::{LooseChange, ShareStateRecord, ShareUpdate};
 use crate::kraft::{self, KafkaMetadata, Position};
-use crate::log::MetaProperties;
 use crate::log::to_kafka::LogEnd;
+use crate::log::{AppendOrigin, MetaProperties};
 use crate::metadata::features::MIRROR_VERSION;
+use crate::metadata::share_settings::{BACKOFF, ORDER};
+use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{
-    Cause, Image, MetadataRecord, Mirror, MirrorRecord, NamePatterns, Partition, SourceConnection,
+    Cause, ConfigResource, Image, MetadataRecord, Mirror, MirrorRecord, NamePatterns, Partition,
+    SourceConnection,
 };
-use crate::storage::{Disk, MemoryDisk};
+use crate::record::BatchBuilder;
+use crate::storage::{Disk, InlineOffload, MemoryCatalog, MemoryDisk};
+use crate::topic_config::TopicConfig;
+use crate::types::share::SharePartitionKey;
+use crate::types::sleepers::Sleeper;
 use crate::types::{
-    BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, ProducerId, TopicPartition,
+    BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, ProducerId, TimestampMs,
+    TopicPartition,
 };
 
 fn disk_of(node: i32) -> DirectoryId {
@@ -36,8 +47,12 @@ fn nodes(ids: &[i32]) -> Vec<NodeId> {
 
 /// Three voters with `orders-0`, under leader epoch 5.
 fn image(isr: &[i32], elr: &[i32]) -> Image {
-    let mut image = Image::clone(&world::image(&[("orders", &[1])]));
-    let before = Partition::clone(image.partition(&TopicPartition::new("orders", 0)).unwrap());
+    image_of("orders", isr, elr)
+}
+
+fn image_of(topic: &str, isr: &[i32], elr: &[i32]) -> Image {
+    let mut image = Image::clone(&world::image(&[(topic, &[1])]));
+    let before = Partition::clone(image.partition(&TopicPartition::new(topic, 0)).unwrap());
     let state = Arc::new(Partition {
         replicas: nodes(&[1, 2, 3]),
         directories: [1, 2, 3].map(disk_of).to_vec(),
@@ -87,6 +102,7 @@ fn report(node: i32, image: &Image, (epoch, end): (i32, i64), is_intact: bool) -
         min_insync_replicas: 2,
         kafkas_log: None,
         metadata: Some(ReportedMetadata::of(metadata).unwrap()),
+        share_states: Vec::new(),
     }
 }
 
@@ -145,6 +161,108 @@ fn mirrored_topics_go_to_kafka_only_once_promoted_and_without_their_mirror() {
     assert!(!snapshot.bytes.windows(6).any(|bytes| bytes == b"ottla."));
     let kafkas = read(&snapshot.file_name, &snapshot.bytes).image;
     assert!(kafkas.next_producer_id.0 >= 1 << 40, "Kafka must not give out the source's ids");
+}
+
+#[test]
+fn sleepers_in_a_log_that_may_lead_keep_the_cluster_from_kafka() {
+    let mut image = image_of(SHARE_GROUP_STATE, &[1, 2, 3], &[]);
+    image
+        .apply(&MetadataRecord::Topic { name: "jobs".into(), topic_id: world::topic_id(1) })
+        .unwrap();
+    let of_topic = |number| {
+        let (topic_id, partition) = (world::topic_id(number), PartitionId(4));
+        Ok(vec![ReportedSleepers { group: "g".to_owned(), topic_id, partition, count: 7 }])
+    };
+    let (asleep, deleted, damaged) = (of_topic(1), of_topic(2), Err("it is torn".to_owned()));
+    let named = "for done: 7 of group 'g' in jobs-4. Start Ottla again";
+    // Node 1 has fallen behind.
+    for (found, expected) in [
+        ([None, Some(&asleep), Some(&asleep)], named),
+        ([Some(&asleep), None, None], ""),
+        ([None, Some(&deleted), Some(&deleted)], ""),
+        ([None, Some(&damaged), Some(&asleep)], named),
+        ([None, Some(&damaged), None], ""),
+        ([None, Some(&damaged), Some(&damaged)], "__share_group_state-0 of node 2 cannot be read"),
+    ] {
+        let mut reports =
+            [(1, 9), (2, 10), (3, 10)].map(|(id, end)| report(id, &image, (5, end), true));
+        for (report, sleepers) in reports.iter_mut().zip(found) {
+            let (topic_id, partition) = (world::topic_id(0), PartitionId(0));
+            let state = |sleepers| ReportedShareState { topic_id, partition, sleepers };
+            report.share_states.extend(sleepers.cloned().map(state));
+            assert_eq!(Report::decode(&report.encode()).unwrap(), *report);
+        }
+        let refusal = agree(&reports, &Options::default()).err().map(|error| error.to_string());
+        assert_eq!(refusal.is_none(), expected.is_empty(), "{found:?}: {refusal:?}");
+        assert!(refusal.unwrap_or_default().contains(expected), "{found:?}");
+    }
+}
+
+#[tokio::test]
+async fn node_reports_the_sleepers_that_its_log_ends_with() {
+    let directory =
+        world::log_directory(&MemoryDisk::new(), &MemoryCatalog::new(), &Arc::default());
+    let name = TopicPartition::new(SHARE_GROUP_STATE, 0);
+    let log = directory.create(&name, world::topic_id(0), TopicConfig::default()).unwrap();
+    let append = |(key, value): (Bytes, Option<Bytes>)| {
+        let mut batch = BatchBuilder::new(Offset::ZERO);
+        batch.push(TimestampMs(0), Some(&key[..]), value.as_deref(), &[]).unwrap();
+        let batch = batch.build().unwrap();
+        log.append_as_leader(batch, LeaderEpoch(0), AppendOrigin::Coordinator).unwrap();
+    };
+    let sleeper = |(offset, due): &(i64, i64)| Sleeper {
+        due: TimestampMs(*due),
+        offset: Offset(*offset),
+        delivery_count: 0,
+        key: None,
+        turn: None,
+        is_dead: false,
+    };
+    let update = |put: &[(i64, i64)], removed: &[i64]| {
+        let change = LooseChange {
+            sequence: Default::default(),
+            removed: removed.iter().copied().map(Offset).collect(),
+            put: put.iter().map(sleeper).collect(),
+            losses: Default::default(),
+        };
+        let update = ShareUpdate {
+            snapshot_epoch: 0,
+            leader_epoch: LeaderEpoch(0),
+            start_offset: Some(Offset(9)),
+            delivery_complete_count: 0,
+            batches: Vec::new(),
+            sleepers: Some(Box::new(change)),
+        };
+        let (topic_id, partition) = (world::topic_id(1), PartitionId(4));
+        let key = SharePartitionKey { group: "g".into(), topic_id, partition };
+        ShareStateMachine::encode(&ShareStateRecord::Update(key, update))
+    };
+    let cut_off = (update(&[], &[]).0, Some(Bytes::from_static(&[0])));
+    for (record, expected) in [
+        (update(&[(1, 0), (2, 5_000)], &[]), Some(Some(2))),
+        (update(&[], &[2]), Some(Some(1))),
+        (update(&[], &[1]), None),
+        (cut_off, Some(None)),
+    ] {
+        append(record);
+        let found = sleepers::find(directory.logs(), &InlineOffload).await.pop();
+        assert_eq!(found.map(|state| state.sleepers.ok().map(|it| it[0].count)), expected);
+    }
+}
+
+#[test]
+fn backoff_and_order_stay_behind_with_a_note() {
+    let mut image = image(&[1, 2, 3], &[]);
+    let resource = ConfigResource::Group("g".to_owned());
+    for (key, value) in [(BACKOFF, "1000"), (ORDER, "key"), ("share.delivery.count.limit", "3")] {
+        let (resource, key, value) = (resource.clone(), key.to_owned(), Some(value.to_owned()));
+        image.apply(&MetadataRecord::Config { resource, key, value }).unwrap();
+    }
+    let reports = [1, 2, 3].map(|node| report(node, &image, (5, 10), true));
+    let notes = agree(&reports, &Options::default()).unwrap().outcome.notes.join("\n");
+    assert!([BACKOFF, ORDER].iter().all(|key| notes.contains(&format!("no key {key}"))), "{notes}");
+    let kafkas = kafkas_view(&reports, &Options::default()).image;
+    assert_eq!(kafkas.config(&resource).unwrap().iter().count(), 1);
 }
 
 #[test]

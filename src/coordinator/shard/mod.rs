@@ -45,6 +45,7 @@ use crate::types::machine::Machine;
 use crate::types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, ProducerIdAndEpoch};
 
 use active::Active;
+pub use replay::replay_stopped;
 
 /// A request that waits for a response. A shard never reuses a number. Other shards, and the same
 /// partition in a later leader epoch, have their own numbers.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::ShardMachine;
+use super::{ShardMachine, ShardOptions};
 use crate::log::{Log, ReadError};
 use crate::protocol::DecodeError;
 use crate::record::{EndTransactionMarker, Record, RecordError, TransactionEnd, batches};
@@ -24,6 +24,20 @@ pub(super) enum ReplayError {
     /// The replay job did not finish.
     #[error(transparent)]
     Job(#[from] OffloadError),
+}
+
+/// Returns `machine` with everything that the log of a stopped node holds.
+///
+/// # Errors
+/// Why the log cannot be replayed, in words.
+pub async fn replay_stopped<M: ShardMachine>(
+    log: &Arc<Log>,
+    machine: M,
+    threads: &dyn Offload,
+) -> Result<M, String> {
+    let buffer_bytes = ShardOptions::default().load_buffer_bytes;
+    let replay = Replay::of(log, machine).run(log, threads, buffer_bytes).await;
+    replay.map(|replay| replay.machine).map_err(|error| error.to_string())
 }
 
 /// The progress of a replay.
