@@ -84,10 +84,11 @@ fn sleeper_fields(sleeper: &Sleeper) -> Value {
     if let Some(key) = sleeper.key {
         data["keyHash"] = json!(format!("{:016x}", key.0));
     }
-    for (name, is_set) in [("holdsKey", sleeper.holds_key()), ("isDead", sleeper.is_dead)] {
-        if is_set {
-            data[name] = json!(true);
-        }
+    if let Some(turn) = sleeper.turn {
+        data["turn"] = json!(turn.0);
+    }
+    if sleeper.is_dead {
+        data["isDead"] = json!(true);
     }
     data
 }
@@ -135,7 +136,7 @@ mod tests {
         let [update, page, tombstone] =
             with_sleepers().map(|(key, value)| message(Some(key), value).unwrap().unwrap());
         let held = json!({
-            "offset": 7, "due": 0, "deliveryCount": 0, "keyHash": "0102030405060708", "holdsKey": true
+            "offset": 7, "due": 0, "deliveryCount": 0, "keyHash": "0102030405060708", "turn": 3
         });
         let dead = json!({ "offset": 8, "due": 1000, "deliveryCount": 2, "isDead": true });
         let losses = json!({ "count": 1, "offset": 2, "at": 3 });

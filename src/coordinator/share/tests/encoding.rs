@@ -30,10 +30,10 @@ pub(crate) fn with_sleepers() -> [(Bytes, Option<Bytes>); 3] {
     let key = "0003613a620000000000000000000000000000004d00000002";
     let update = concat!(
         "00000000000400000007000000000000000901", // Kafka's fields, without batches
-        "01904e1818",                             // one tag, 10000, and its sizes
+        "01904e1919",                             // one tag, 10000, and its sizes
         "0a0c020406",                             // sequence and losses
         "040602",                                 // two are removed
-        "04060e01020304050607085802d00f",         // two are put
+        "04060e0102030405060708065802d00f",       // two are put
     );
     let page = concat!(
         "00000000000313",       // version, state epoch, size
@@ -53,7 +53,7 @@ pub(crate) fn with_sleepers() -> [(Bytes, Option<Bytes>); 3] {
 fn sleepers_keep_their_stored_bytes() {
     let key = SharePartitionKey { topic_id: topic_id(77), partition: PartitionId(2), ..key("a:b") };
     let held =
-        Sleeper { key: Some(KeyHash(0x0102_0304_0506_0708)), turn: Some(crate::types::sleepers::Turn(3)), ..sleeper(7, 0) };
+        Sleeper { key: Some(KeyHash(0x0102_0304_0506_0708)), turn: Some(Turn(3)), ..sleeper(7, 0) };
     let change = LooseChange {
         sequence: WriteSequence { writer: 5, number: 6 },
         removed: vec![Offset(3), Offset(4)],

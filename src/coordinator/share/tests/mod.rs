@@ -36,7 +36,7 @@ use crate::types::share::{
 };
 use crate::types::sleepers::{
     KeyHash, PageId, Sleeper, SleeperLosses, SleeperPage, SleeperSummary, SleeperWrite,
-    StoredSleepers, WriteSequence,
+    StoredSleepers, Turn, WriteSequence,
 };
 use crate::types::{
     DirectoryId, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch, PartitionId,

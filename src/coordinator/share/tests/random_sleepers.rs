@@ -49,7 +49,7 @@ impl Model {
             write.put.push(Sleeper {
                 delivery_count: random.random_range(0..20),
                 key: random.random_bool(0.5).then(|| KeyHash(random.random())),
-                turn: random.random::<bool>().then(|| crate::types::sleepers::Turn(random.random())),
+                turn: random.random::<bool>().then(|| Turn(random.random())),
                 is_dead: random.random(),
                 ..sleeper(random.random_range(0..12), random.random_range(0..3))
             });
