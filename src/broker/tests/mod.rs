@@ -15,6 +15,7 @@
 //!   `share_successes`: both for share groups
 //! - `searching`: a search finds the same, wherever it is interrupted
 //! - `share_fetches`: share sessions, long polls and dead letters
+//! - `share_sleepers`: delays, back-off and the order of keys; `sleeper_queue`: their node and its members
 //! - `share_state`: the durable state of share partitions, as another broker uses it
 //! - `takeovers`: the first requests to a coordinator that was just named
 //! - `transactions`: transactions from their clients' side
@@ -38,8 +39,10 @@ mod scrubbing;
 mod searching;
 mod share_fetches;
 mod share_requests;
+mod share_sleepers;
 mod share_state;
 mod share_successes;
+mod sleeper_queue;
 mod successes;
 mod takeovers;
 mod transactions;
