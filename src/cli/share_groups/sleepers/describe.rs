@@ -193,7 +193,7 @@ mod tests {
     fn overview_has_sums_the_next_sleepers_and_what_is_not_counted() {
         let last_due = Some(TimestampMs(864_060_000));
         let sums = SleeperSums { counts: [1, 2, 3, 4, 5, 6], first_due: None, last_due, lost: 7 };
-        let told = PartitionSleepers {
+        let known = PartitionSleepers {
             partition: TopicPartition::new("jobs", 0),
             sums,
             unread_offset: Some(Offset(90)),
@@ -207,7 +207,7 @@ mod tests {
             notices: Vec::new(),
             failure: Some(ClientFailure::UnknownBroker(NodeId(2))),
         };
-        let (partitions, next) = (vec![told, away], vec![record(60_000, 0), record(72_000, 2)]);
+        let (partitions, next) = (vec![known, away], vec![record(60_000, 0), record(72_000, 2)]);
         let found = SleeperOverview { now: NOW, sums, partitions, next, has_more: true };
         let text = overview("g", &found);
         let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
