@@ -7,8 +7,11 @@
 #   ./scripts/sim.sh --kafka N [--from SEED]    N runs that go to Kafka and back twice, with crashes on the way;
 #                                               with --every-step, copies of a node crash at every call to the disk
 #   ./scripts/sim.sh --mirror N [--from SEED]   N runs that mirror another cluster and promote, with faults on both sides
-#   ./scripts/sim.sh --queues N [--from SEED]   N runs of a share group whose workers stall and die, beside the usual faults
+#   ./scripts/sim.sh --queues N [--from SEED]   N runs of a share group whose workers stall and die, beside the usual faults;
+#                                               most have delays, back-off or an order of keys
 #   ./scripts/sim.sh --seed SEED                one seed again; its timeline goes to sim-SEED.txt
+#
+# With --twice each seed is played again, and has to give the same timeline.
 #
 # A seed fixes openraft's choices only with `--cfg tokio_unstable`, which .cargo/config.toml sets: RUSTFLAGS in the
 # environment would take its place.
@@ -17,7 +20,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,16s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,19s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -35,6 +38,7 @@ while [ $# -gt 0 ]; do
     --mirror) number "$@"; export OTTLA_SIM_SEEDS=$2; test=mirrored_topics_keep; shift 2 ;;
     --queues) number "$@"; export OTTLA_SIM_SEEDS=$2; test=queues_settle; shift 2 ;;
     --every-step) export OTTLA_SIM_EVERY_STEP=1; shift ;;
+    --twice) export OTTLA_SIM_TWICE=1; shift ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;
     --seed) number "$@"; export OTTLA_SIM_SEED=$2 OTTLA_SIM_TIMELINE="$PWD/sim-$2.txt"; shift 2 ;;
     *) usage ;;

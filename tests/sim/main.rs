@@ -24,7 +24,8 @@
 //! `OTTLA_SIM_SEED=n cargo test --locked --test sim` plays one seed again;
 //! `OTTLA_SIM_TIMELINE=path` writes its timeline there, and `OTTLA_SIM_LOG=ottla=debug` makes it
 //! say more. `OTTLA_SIM_SEEDS=n` runs n seeds, from `OTTLA_SIM_FROM` on; with `OTTLA_SIM_STOP=1` no
-//! seed begins after a failure. `OTTLA_SIM_EVERY_STEP=1` crashes round trips at every call to a disk. See `scripts/sim.sh`.
+//! seed begins after a failure. `OTTLA_SIM_EVERY_STEP=1` crashes round trips at every call to a disk.
+//! `OTTLA_SIM_TWICE=1` plays each seed twice, and compares the timelines. See `scripts/sim.sh`.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod checker;
@@ -65,13 +66,9 @@ fn same_seed_gives_the_same_history() {
         let report = || seeds::report("acknowledged_records_survive_faults", seed, outcome);
         assert!(outcome.complaint.is_none(), "{}", report());
     }
-    let differs = once.lines.iter().zip(&again.lines).position(|(a, b)| a != b);
-    if let Some(at) = differs {
-        let before = once.lines[at.saturating_sub(20)..at].join("\n");
-        let (first, second) = (&once.lines[at], &again.lines[at]);
-        panic!("the second run parts from the first:\n{before}\nfirst:  {first}\nsecond: {second}");
+    if let Some(parting) = seeds::parting(&once, &again) {
+        panic!("{parting}");
     }
-    assert_eq!(once.lines.len(), again.lines.len());
     assert!(once.operations > 100, "only {} operations", once.operations);
 }
 
@@ -102,5 +99,5 @@ fn mirrored_topics_keep_their_offsets() {
 
 #[test]
 fn queues_settle_each_record_once() {
-    seeds::run_all(Options::queues, 2);
+    seeds::run_all(Options::queues, 3);
 }

@@ -277,18 +277,19 @@ impl Options {
     /// Returns a run in which a share group works on the clients' topic. Leaders move in all of them.
     pub fn queues(seed: u64) -> Options {
         let (drawn, queue) = (Options::drawn(seed), QueuePlan::of(seed));
-        let scripted = drawn.scripted && !queue.deposes;
+        let scripted = drawn.scripted && !queue.deposes && !queue.has_crowd;
         let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
         let plan = Plan {
-            partitions: drawn.plan.partitions.min(3),
+            partitions: drawn.plan.partitions.min(if queue.has_crowd { 1 } else { 3 }),
             producers: vec![Sending::Once, Sending::Idempotent],
             readers: 0,
             transactional: vec![generation],
             upkeep: drawn.plan.upkeep,
             moves: true,
-            reassigns: queue.deposes || (!scripted && drawn.plan.reassigns),
+            reassigns: queue.deposes || queue.has_crowd || (!scripted && drawn.plan.reassigns),
             reassign_pause_ms: if queue.deposes { 300 } else { 1_000 },
             leisure: 12,
+            extras: queue.extras,
             ..Plan::quiet()
         };
         Options {

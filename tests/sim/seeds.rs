@@ -28,7 +28,7 @@ fn number(variable: &str) -> Option<u64> {
 }
 
 /// Runs every seed that was asked for, or as many as `usually`, and panics with the first failure.
-/// With `OTTLA_SIM_STOP` no seed begins after a failure.
+/// With `OTTLA_SIM_STOP` no seed begins after a failure. With `OTTLA_SIM_TWICE` each is played again.
 pub fn run_all(options: fn(u64) -> Options, usually: u64) {
     panics::watch();
     // The thread has the name of the test.
@@ -41,6 +41,7 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
     let (from, next) = (first(), AtomicU64::new(0));
     let (failures, operations) = (Mutex::new(BTreeMap::new()), AtomicU64::new(0));
     let stops = std::env::var_os("OTTLA_SIM_STOP").is_some();
+    let is_twice = std::env::var_os("OTTLA_SIM_TWICE").is_some();
     let (allowed, simulated) = (Mutex::new(Totals::new()), Mutex::new(Duration::ZERO));
     let (began, cpu) = (Instant::now(), AtomicU64::new(0));
     std::thread::scope(|scope| {
@@ -53,7 +54,10 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
                         break;
                     }
                     let before = cpu_ns();
-                    let outcome = run::run(&options(seed));
+                    let mut outcome = run::run(&options(seed));
+                    if is_twice && outcome.complaint.is_none() {
+                        outcome.complaint = parting(&outcome, &run::run(&options(seed)));
+                    }
                     cpu.fetch_add(cpu_ns() - before, Ordering::Relaxed);
                     operations.fetch_add(outcome.operations, Ordering::Relaxed);
                     *simulated.lock() += outcome.simulated;
@@ -86,6 +90,18 @@ pub fn run_all(options: fn(u64) -> Options, usually: u64) {
     if let Some(first) = failures.values().next() {
         panic!("{} of {count} seeds failed; the first:\n{first}", failures.len());
     }
+}
+
+/// Says where two runs of one seed begin to differ, if they do.
+pub fn parting(once: &Outcome, again: &Outcome) -> Option<String> {
+    let length = once.lines.len().max(again.lines.len());
+    let at = (0..length).find(|at| once.lines.get(*at) != again.lines.get(*at))?;
+    let before = once.lines[at.saturating_sub(20)..at].join("\n");
+    let [first, second] =
+        [once, again].map(|it| it.lines.get(at).map_or("its end", String::as_str));
+    Some(format!(
+        "the second run parts from the first:\n{before}\nfirst:  {first}\nsecond: {second}"
+    ))
 }
 
 /// The allowed anomalies, with their counts.

@@ -9,7 +9,7 @@
 //! - [`schemas`]: the schema registry
 //! - [`access`]: access rules; [`reassigning`]: reassignments
 //! - [`takeover`]: Kafka's directories, and the way back; [`mirroring`]: a move from a running cluster
-//! - [`queues`]: share groups
+//! - [`queues`]: share groups; [`sleepers`]: their delays, back-off and order of keys
 //! - [`plant`]: a copy of this package in which all of them can be chosen
 //!
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
@@ -25,6 +25,7 @@ mod queues;
 mod reassigning;
 mod schemas;
 mod serving;
+mod sleepers;
 mod takeover;
 mod transactions;
 
@@ -52,7 +53,7 @@ impl Bug {
             "round_trips_to_kafka"
         } else if is_among(mirroring::BUGS) {
             "mirrored_topics_keep"
-        } else if is_among(queues::BUGS) {
+        } else if is_among(queues::BUGS) || is_among(sleepers::BUGS) {
             "queues_settle"
         } else {
             "acknowledged_records_survive"
@@ -74,6 +75,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         takeover::BUGS,
         mirroring::BUGS,
         queues::BUGS,
+        sleepers::BUGS,
     ];
     rooms.into_iter().flatten()
 }

@@ -1,13 +1,16 @@
-//! The history of a share group: what its workers sent and got, who led the partitions meanwhile, and the
-//! final contents of the logs.
+//! The history of a share group: what its workers and its operator sent and got, who led the partitions
+//! meanwhile, and the final contents of the logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
-use ottla::types::{ErrorCode, LeaderEpoch, Offset};
+use bytes::Bytes;
+use ottla::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use crate::checker::history::{Outcome, Value};
+use crate::world::clock::EPOCH_MS;
 
 /// Leaders are looked at between two steps of the simulation, so their times may be wrong by this much.
 const STEP: Duration = Duration::from_millis(2);
@@ -109,6 +112,42 @@ pub struct Reign {
     pub epoch: LeaderEpoch,
     pub from: Duration,
     pub until: Duration,
+    pub ahead_ms: Ahead,
+}
+
+/// The bounds of the time by which a node's wall clock was ahead.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Ahead {
+    pub least: i64,
+    pub most: i64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    Wake,
+    Cancel,
+}
+
+/// The records whose sleepers are to be changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Chosen {
+    Named(BTreeSet<Offset>),
+    /// All. The log had no more than these by the time of the response.
+    Before(Offset),
+}
+
+/// An AlterSleepers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Alteration {
+    pub change: Change,
+    pub node: i32,
+    pub partition: i32,
+    pub chosen: Chosen,
+    pub invoked: Duration,
+    /// `Duration::MAX` without a success: it may still take effect.
+    pub completed: Duration,
+    /// The number of sleepers that were changed; none without a success.
+    pub altered: Option<usize>,
 }
 
 /// A reset of the group's offsets. No member is at work meanwhile.
@@ -134,6 +173,10 @@ pub struct Contents {
     pub start: Offset,
     /// The records that the group is to get: without markers, and with `read_committed` without aborted ones.
     pub records: BTreeMap<Offset, Value>,
+    /// Those of them that have a key.
+    pub keys: BTreeMap<Offset, Bytes>,
+    /// Those of them that have a delay.
+    pub due: BTreeMap<Offset, TimestampMs>,
 }
 
 /// The group's configuration.
@@ -144,22 +187,48 @@ pub struct Settings {
     pub read_committed: bool,
     /// True if dead letters have the values of their records.
     pub copies_records: bool,
+    /// The pauses after failed deliveries.
+    pub backoff_ms: &'static [u64],
+    pub orders_keys: bool,
 }
 
-/// A whole run, up to the moment at which the group's start offsets have passed all records.
+/// A whole run, up to the moment at which the group's start offsets have passed all records, and none sleeps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
     pub settings: Settings,
     /// In the order in which they were invoked.
     pub exchanges: Vec<Exchange>,
+    pub alterations: Vec<Alteration>,
     pub reigns: Vec<Reign>,
     pub reset: Option<Reset>,
     /// From this time on nothing fails, no leader changes, and no worker begins to stall.
     pub calm_since: Duration,
     /// True if even before that nothing fails for as long as a member waits for a response.
     pub has_only_short_faults: bool,
+    /// True if so many records are due at once that others have to wait behind them.
+    pub has_crowd: bool,
     pub contents: BTreeMap<i32, Contents>,
     pub dead_letters: Vec<DeadLetter>,
+}
+
+/// Returns the time of a wall clock that is right.
+pub fn wall_ms(time: Duration) -> i64 {
+    EPOCH_MS + i64::try_from(time.as_millis()).unwrap_or(i64::MAX / 2)
+}
+
+impl Settings {
+    /// Returns the pause after the failure of that delivery.
+    pub fn backoff(&self, delivery_count: i16) -> Duration {
+        let pauses = self.backoff_ms.iter().take(delivery_count.unsigned_abs().into());
+        Duration::from_millis(pauses.copied().next_back().unwrap_or(0))
+    }
+}
+
+impl Alteration {
+    /// True if it has changed every record that it names.
+    pub fn is_certain(&self) -> bool {
+        matches!(&self.chosen, Chosen::Named(offsets) if self.altered == Some(offsets.len()))
+    }
 }
 
 impl Exchange {
@@ -189,6 +258,10 @@ impl Exchange {
 }
 
 impl Reign {
+    pub fn may_have_begun(&self, time: Duration) -> bool {
+        self.from <= time.saturating_add(STEP)
+    }
+
     /// True if it lasted from before the request until after its response.
     pub fn spans(&self, exchange: &Exchange) -> bool {
         self.from + STEP <= exchange.invoked
@@ -199,12 +272,40 @@ impl Reign {
 impl History {
     /// Returns the reigns over `partition` in which the request may have been carried out.
     pub fn reigns_of(&self, exchange: &Exchange, partition: i32) -> Vec<Reign> {
+        self.reigns_during(exchange.node, partition, exchange.invoked..exchange.completed)
+    }
+
+    pub fn reigns_during(&self, node: i32, partition: i32, time: Range<Duration>) -> Vec<Reign> {
         let overlaps = |reign: &Reign| {
-            (reign.node, reign.partition) == (exchange.node, partition)
-                && reign.from <= exchange.completed.saturating_add(STEP)
-                && exchange.invoked <= reign.until.saturating_add(STEP)
+            (reign.node, reign.partition) == (node, partition)
+                && reign.may_have_begun(time.end)
+                && time.start <= reign.until.saturating_add(STEP)
         };
         self.reigns.iter().copied().filter(overlaps).collect()
+    }
+
+    /// Returns the requests that may have made that change to the record.
+    pub fn alterations_of(
+        &self,
+        record: RecordId,
+        change: Change,
+    ) -> impl Iterator<Item = &Alteration> {
+        // One that only waits for its key is no sleeper to the operator.
+        let may_sleep = self.due(record).is_some() || !self.settings.backoff_ms.is_empty();
+        self.alterations.iter().filter(move |it| {
+            may_sleep
+                && (it.change, it.partition) == (change, record.partition)
+                && it.altered != Some(0)
+                && match &it.chosen {
+                    Chosen::Named(offsets) => offsets.contains(&record.offset),
+                    Chosen::Before(end) => record.offset < *end,
+                }
+        })
+    }
+
+    /// Returns the end of the record's delay, if it has one.
+    pub fn due(&self, record: RecordId) -> Option<TimestampMs> {
+        self.contents.get(&record.partition)?.due.get(&record.offset).copied()
     }
 
     /// Returns the time of the partition's reset, and its new start offset.

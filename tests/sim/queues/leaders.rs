@@ -8,7 +8,7 @@ use std::time::Duration;
 use ottla::metadata::Image;
 use ottla::types::Offset;
 
-use super::history::Reign;
+use super::history::{Ahead, Reign};
 use crate::workload::TOPIC;
 use crate::world::machine::Machine;
 
@@ -21,6 +21,8 @@ pub struct Leaders {
     pub reigns: Vec<Reign>,
     /// The highest log start that any leader has had, by partition.
     pub log_starts: BTreeMap<i32, Offset>,
+    /// The same for the ends of the logs.
+    pub log_ends: BTreeMap<i32, Offset>,
     /// The sum of all leader epochs in the cluster: it changes with each election.
     epochs: i64,
     pub calm_since: Duration,
@@ -37,14 +39,23 @@ impl Leaders {
                 let led = replica.leadership_epoch().filter(|_| place.topic.as_str() == TOPIC);
                 let Some(epoch) = led else { continue };
                 let (node, partition) = (machine.id, place.partition.0);
-                present.push(Reign { node, partition, epoch, from: now, until: Duration::MAX });
+                let ahead = machine.skew.ahead_ms(now);
+                let (until, ahead_ms) = (Duration::MAX, Ahead { least: ahead, most: ahead });
+                present.push(Reign { node, partition, epoch, from: now, until, ahead_ms });
                 let start = self.log_starts.entry(partition).or_default();
                 *start = replica.log().log_start_offset().max(*start);
+                let end = self.log_ends.entry(partition).or_default();
+                *end = replica.log().log_end_offset().max(*end);
             }
         }
         for reign in self.reigns.iter_mut().filter(|reign| reign.until == Duration::MAX) {
-            match present.iter().position(|it| *it == Reign { from: now, ..*reign }) {
-                Some(at) => _ = present.remove(at),
+            let name = |it: &Reign| (it.node, it.partition, it.epoch);
+            match present.iter().position(|it| name(it) == name(reign)) {
+                Some(at) => {
+                    let (before, seen) = (reign.ahead_ms, present.remove(at).ahead_ms);
+                    let (least, most) = (before.least.min(seen.least), before.most.max(seen.most));
+                    reign.ahead_ms = Ahead { least, most };
+                }
                 None => reign.until = now,
             }
         }

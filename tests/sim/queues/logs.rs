@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use ottla::log::Log;
 use ottla::record::{Header, Record, batches};
-use ottla::types::Offset;
+use ottla::types::{Offset, TimestampMs};
 
 use super::history::{Contents, DeadLetter, RecordId};
 use super::plan::{DEAD_LETTERS, GROUP};
 use crate::ending;
+use crate::workload::extras::{DELAY_MS, DELIVER_AT};
 use crate::workload::{TOPIC, recorder};
 use crate::world::machine::Machine;
 
@@ -25,15 +26,30 @@ pub fn of_leaders(machines: &[Arc<Machine>], topic: &str) -> BTreeMap<i32, Arc<L
 
 /// Returns the records from `start` on that a group is to get.
 pub fn contents(log: &Log, start: Offset, read_committed: bool) -> Result<Contents, String> {
+    let mut records = read(log, start)?;
     if read_committed {
-        return Ok(Contents { start, records: ending::read(log, start)?.into_iter().collect() });
+        let committed: BTreeMap<_, _> = ending::read(log, start)?.into_iter().collect();
+        records.retain(|record| committed.contains_key(&record.offset));
     }
-    let valued = |record: Record| {
+    let mut contents = Contents { start, ..Contents::default() };
+    for record in records {
         let value = record.value.as_deref().and_then(recorder::read);
-        Ok((record.offset, value.ok_or("a record that nobody wrote")?))
+        contents.records.insert(record.offset, value.ok_or("a record that nobody wrote")?);
+        contents.due.extend(due(&record).map(|due| (record.offset, due)));
+        contents.keys.extend(record.key.map(|key| (record.offset, key)));
+    }
+    Ok(contents)
+}
+
+/// Reads a record's delay, without the product's help. The leader may have set its timestamp.
+fn due(record: &Record) -> Option<TimestampMs> {
+    let number = |name: &str| -> Option<i64> {
+        match &Header::last_value(&record.headers, name)?[..] {
+            bytes @ [0, ..] => Some(i64::from_be_bytes(bytes.try_into().ok()?)),
+            text => std::str::from_utf8(text).ok()?.parse().ok(),
+        }
     };
-    let records = read(log, start)?.into_iter().map(valued).collect::<Result<_, String>>()?;
-    Ok(Contents { start, records })
+    number(DELIVER_AT).or_else(|| Some(record.timestamp.0 + number(DELAY_MS)?)).map(TimestampMs)
 }
 
 pub fn dead_letters(machines: &[Arc<Machine>]) -> Result<Vec<DeadLetter>, String> {

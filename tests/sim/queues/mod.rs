@@ -1,25 +1,30 @@
 //! A queue: a share group works on the clients' topic, while its workers stall and die and the usual faults
-//! hit leaders and coordinators. Afterwards the group has to work off what is left.
+//! hit leaders and coordinators. Afterwards the group has to work off what is left. Most seeds have delays,
+//! back-off or an order of keys.
 //!
 //! - [`plan`]: the group, drawn from the seed
 //! - [`worker`]: fetches and acknowledges; [`operator`]: sets the group up, and resets its offsets
+//! - [`sleepers`]: wakes and cancels; [`crowd`]: writes many delayed records; [`failovers`]: moves coordinators
 //! - [`history`]: what the workers sent and got; [`checker`]: judges it
 //! - [`leaders`], [`logs`]: what the checker has to know of the nodes
 //! - [`scene`]: what all these share
 
 mod checker;
+mod crowd;
+mod failovers;
 mod history;
 mod leaders;
 mod logs;
 mod operator;
 pub mod plan;
 mod scene;
+mod sleepers;
 mod worker;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{try_join, try_join_all};
+use futures::future::{try_join_all, try_join4};
 use ottla::metadata::share_settings::ShareDefaults;
 use ottla::types::Offset;
 use turmoil::Sim;
@@ -29,7 +34,7 @@ use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
 use leaders::Leaders;
 use plan::{GROUP, QueuePlan};
-use scene::Scene;
+use scene::{Scene, Standing};
 
 /// The workers' machines. The operator is on the first.
 pub const MACHINES: [&str; 2] = ["q0", "q1"];
@@ -89,6 +94,7 @@ impl Queue {
         progress.is_configured = progress.is_configured || are_configured(machines);
         let image = invariants.newest_image().filter(|_| progress.is_ending);
         self.leaders.look(machines, now);
+        progress.log_ends.clone_from(&self.leaders.log_ends);
         self.leaders.look_for_calm(machines, image.map(|image| &**image), now);
         if now > self.leaders.calm_since + PATIENCE {
             let (what, operator) = (&self.waits_for, &progress.operator_waits_for);
@@ -115,13 +121,20 @@ impl Queue {
         result
     }
 
-    /// Checks that the group's start offsets have passed all its records.
+    /// Checks that the group's start offsets have passed all its records, and that none of them sleeps.
     fn is_worked_off(&self, machines: &[Arc<Machine>]) -> Result<(), String> {
-        let (starts, logs) =
-            (self.scene.progress.lock().start_offsets.clone(), logs::of_leaders(machines, TOPIC));
+        if self.scene.is(|progress| progress.is_crowd_growing) {
+            return Err("the crowd is still being written".to_owned());
+        }
+        let (standings, logs) =
+            (self.scene.progress.lock().standings.clone(), logs::of_leaders(machines, TOPIC));
         for partition in 0..self.around.plan.partitions + i32::from(self.scene.plan.grows) {
             let name = format!("{TOPIC}-{partition}");
-            let start = *starts.get(&partition).ok_or(format!("{name} has no start offset"))?;
+            let Standing { start_offset: start, sleepers } =
+                *standings.get(&partition).ok_or(format!("{name} has no start offset"))?;
+            if sleepers > 0 {
+                return Err(format!("{name} has {sleepers} sleepers"));
+            }
             let log = logs.get(&partition).ok_or(format!("{name} has no leader"))?;
             let from = start.max(self.log_start(partition));
             let left = logs::contents(log, from, self.scene.plan.settings.read_committed)?;
@@ -145,6 +158,7 @@ impl Queue {
         history.reigns.clone_from(&self.leaders.reigns);
         history.calm_since = self.leaders.calm_since;
         history.has_only_short_faults = self.scene.plan.deposes;
+        history.has_crowd = self.scene.plan.has_crowd;
         history.dead_letters = logs::dead_letters(machines)?;
         for (partition, log) in logs::of_leaders(machines, TOPIC) {
             let (start, read_committed) =
@@ -180,5 +194,17 @@ async fn run_machine(around: Surroundings, scene: Arc<Scene>, first: u32) -> tur
             _ => Ok(()),
         }
     };
-    try_join(try_join_all(workers), operator).await.map(drop)
+    let crowd = async {
+        if first == 1 && scene.plan.has_crowd {
+            crowd::run(around.clone(), Arc::clone(&scene)).await;
+        }
+        Ok(())
+    };
+    let failovers = async {
+        if first == 1 && scene.plan.has_sleepers() {
+            failovers::run(around.clone(), Arc::clone(&scene)).await;
+        }
+        Ok(())
+    };
+    try_join4(try_join_all(workers), operator, crowd, failovers).await.map(drop)
 }

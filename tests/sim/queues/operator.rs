@@ -1,4 +1,5 @@
 //! The operator: sets the group up, resets its offsets, adds a partition, and in the end watches the offsets.
+//! In between it looks after the sleepers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,14 +26,15 @@ use ottla::protocol::messages::read_share_group_state_summary::{
 };
 use ottla::types::{ErrorCode, Offset, Random, TopicId};
 
+use super::crowd;
 use super::history::Reset;
 use super::plan::{DEAD_LETTERS, GROUP};
-use super::scene::Scene;
+use super::scene::{Scene, Standing};
+use super::sleepers::Waker;
 use super::worker::heartbeats::{find_coordinator, find_coordinator_of};
-use crate::checker::history::{Acks, Outcome};
 use crate::client::Client;
 use crate::workload::consumer::{LATEST, end_of_log};
-use crate::workload::produce::{self, Author, Batch};
+use crate::workload::produce::Author;
 use crate::workload::{Surroundings, TOPIC, admin};
 
 const NAME: &str = "operator";
@@ -62,19 +64,24 @@ pub async fn run(around: Surroundings, scene: Arc<Scene>) -> turmoil::Result {
     operator.insist("creates the dead-letter topic", async |it| it.create_topic().await).await;
     let config = scene.plan.group_config();
     operator.insist("configures the group", async |it| it.configure(&config).await).await;
+    let mut waker = Waker::new(&operator.around, &scene);
     if let Some(at) = scene.plan.reset_at {
+        waker.meddle(at).await;
         tokio::time::sleep(at.saturating_sub(operator.around.trace.now())).await;
         operator.reset().await;
     }
+    waker.meddle(Duration::MAX).await;
     scene.until(|progress| progress.is_ending).await;
     operator.insist("looks for the state", async |it| it.find_state().await).await;
     if scene.plan.grows {
         operator.grow().await;
     }
     loop {
-        let offsets =
-            operator.insist("reads the offsets", async |it| it.start_offsets().await).await;
-        scene.progress.lock().start_offsets = offsets;
+        let standings = operator.insist("reads the offsets", async |it| it.standings().await).await;
+        scene.progress.lock().standings.clone_from(&standings);
+        for (partition, _) in standings.into_iter().filter(|(_, it)| it.sleepers > 0) {
+            waker.wake_far_ones(partition).await;
+        }
         tokio::time::sleep(AGAIN).await;
     }
 }
@@ -197,8 +204,9 @@ impl Operator {
 
     /// Checks that the group has chosen where to begin in all partitions before `end`.
     async fn has_begun(&mut self, end: i32) -> Result<(), String> {
-        let offsets = self.start_offsets().await?;
-        let lacking = (0..end).find(|it| offsets.get(it).is_none_or(|start| *start < Offset::ZERO));
+        let all = self.standings().await?;
+        let lacking =
+            (0..end).find(|at| all.get(at).is_none_or(|it| it.start_offset < Offset::ZERO));
         lacking.map_or(Ok(()), |partition| Err(format!("partition {partition} has none")))
     }
 
@@ -219,17 +227,7 @@ impl Operator {
 
     async fn write(&mut self, partition: i32) -> Result<(), String> {
         self.client.forget(TOPIC);
-        let (topic_id, leader) = self.client.leader(TOPIC, partition).await.ok_or("no leader")?;
-        let (values, sends) = self.author.write(&self.around, topic_id, partition, Acks::All, None);
-        let batches = [Batch { partition, values, sequence: None }];
-        let request = produce::request(topic_id, Acks::All, &batches, self.around.timestamp());
-        let request = request.map_err(|it| it.to_string())?;
-        let response = self.client.ask(&leader, &request).await.map_err(|it| it.to_string())?;
-        let first = produce::answer(&response, partition).map_err(|code| format!("{code:?}"))?;
-        for (send, nth) in sends.into_iter().zip(0..) {
-            self.around.recorder.sent(send, Outcome::Acknowledged(Some(first.plus(nth))));
-        }
-        Ok(())
+        crowd::write(&self.around, &mut self.client, &mut self.author, partition).await
     }
 
     /// Finds a share partition's state by its key, as Kafka's brokers do.
@@ -253,7 +251,7 @@ impl Operator {
         }
     }
 
-    async fn start_offsets(&mut self) -> Result<BTreeMap<i32, Offset>, String> {
+    async fn standings(&mut self) -> Result<BTreeMap<i32, Standing>, String> {
         let group = DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None };
         let request = DescribeShareGroupOffsetsRequest { groups: vec![group] };
         let coordinator = find_coordinator(&mut self.client).await.ok_or("no coordinator")?;
@@ -262,6 +260,11 @@ impl Operator {
         let group = response.groups.first().ok_or("no group")?;
         let parts = || group.topics.iter().flat_map(|topic| &topic.partitions);
         all_well([group.error_code].into_iter().chain(parts().map(|part| part.error_code)))?;
-        Ok(parts().map(|part| (part.partition_index, Offset(part.start_offset))).collect())
+        let standings = parts().map(|part| {
+            let (start_offset, sleepers) =
+                (Offset(part.start_offset), part.sleeping + part.due_sleepers);
+            (part.partition_index, Standing { start_offset, sleepers })
+        });
+        Ok(standings.collect())
     }
 }

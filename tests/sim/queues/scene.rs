@@ -41,10 +41,22 @@ pub struct Progress {
     pub members: u32,
     /// The numbers that members and sessions have taken.
     numbers: u32,
-    /// The group's start offsets after the faults and the reset, as far as they are known.
-    pub start_offsets: BTreeMap<i32, Offset>,
+    /// True while a crowd is being written.
+    pub is_crowd_growing: bool,
+    /// The highest log end that any leader has had, by partition.
+    pub log_ends: BTreeMap<i32, Offset>,
+    /// The group's state after the faults and the reset, as far as it is known.
+    pub standings: BTreeMap<i32, Standing>,
     /// The last reason why the operator could not go on.
     pub operator_waits_for: String,
+}
+
+/// How far the group has come in one partition, as its share coordinator says.
+#[derive(Debug, Clone, Copy)]
+pub struct Standing {
+    pub start_offset: Offset,
+    /// The records before it that are not finished.
+    pub sleepers: i64,
 }
 
 impl Scene {
@@ -63,6 +75,10 @@ impl Scene {
         while !self.is(&is_so) {
             tokio::time::sleep(LOOK_AGAIN).await;
         }
+    }
+
+    pub fn log_end(&self, partition: i32) -> Offset {
+        self.progress.lock().log_ends.get(&partition).copied().unwrap_or_default()
     }
 
     /// Returns a number that no other member or session has.

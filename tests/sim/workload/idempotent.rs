@@ -215,7 +215,6 @@ impl Producer {
         partition: i32,
         address: &HostPort,
     ) -> turmoil::Result {
-        let now = self.around.timestamp();
         let retry_at = self.now() + RETRY_PAUSE;
         let connected = self.client.connect(address).await;
         let lane = self.lanes.entry(partition).or_default();
@@ -226,7 +225,8 @@ impl Producer {
         };
         for pending in lane.pending.iter_mut().filter(|pending| !pending.under_way) {
             let batches = std::slice::from_ref(&pending.batch);
-            let Ok(answer) = connection.send(&produce::request(topic_id, Acks::All, batches, now)?)
+            let Ok(answer) =
+                connection.send(&produce::request(&self.around, topic_id, Acks::All, batches)?)
             else {
                 lane.again_at = Some(retry_at);
                 break;

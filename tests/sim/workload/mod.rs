@@ -9,11 +9,12 @@
 //! - [`leader_moves`]: moves leaders; [`reassigner`]: moves replicas
 //! - [`feature_levels`]: raises features, and lowers them; [`voters`]: changes the quorum
 //! - [`producer_ids`]: asks for producer ids
-//! - [`produce`]: the records of producers, their requests and the answers
+//! - [`produce`]: the records of producers, their requests and the answers; [`extras`]: their keys and delays
 
 pub mod admin;
 pub mod clients;
 pub mod consumer;
+pub mod extras;
 pub mod feature_levels;
 pub mod idempotent;
 pub mod leader_moves;

@@ -3,6 +3,7 @@
 use ottla::types::Random;
 use ottla::types::random::{SeededRandom, mix};
 
+use super::extras::Extras;
 use super::member::Protocol;
 use super::transactional::Generation;
 
@@ -47,6 +48,7 @@ pub struct Plan {
     pub visits_kafka: bool,
     /// The factor by which producers pause longer than usual.
     pub leisure: u64,
+    pub extras: Extras,
 }
 
 impl Plan {
@@ -88,6 +90,7 @@ impl Plan {
             votes: mix(seed ^ 0x70fe).is_multiple_of(4),
             visits_kafka: false,
             leisure: 1,
+            extras: Extras::default(),
         }
     }
 
@@ -110,6 +113,7 @@ impl Plan {
             votes: false,
             visits_kafka: false,
             leisure: 1,
+            extras: Extras::default(),
         }
     }
 

@@ -6,7 +6,7 @@ use ottla::protocol::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
 use ottla::record::{BatchBuilder, RecordError};
-use ottla::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Random, TimestampMs};
+use ottla::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Random};
 use uuid::Uuid;
 
 use super::recorder::{OperationIndex, written};
@@ -25,13 +25,19 @@ pub struct Author {
     process: Process,
     random: Arc<dyn Random>,
     written: u32,
+    /// The number of records in each batch; none if it is drawn.
+    batch_records: Option<u32>,
 }
 
 impl Author {
     /// Makes the author with that number, which acts as the client called `name`.
     pub fn new(around: &Surroundings, name: &str, number: u32, random: &Arc<dyn Random>) -> Author {
         let (process, random) = (around.recorder.process(name), Arc::clone(random));
-        Author { number, process, random, written: 0 }
+        Author { number, process, random, written: 0, batch_records: None }
+    }
+
+    pub fn with_batches_of(self, records: u32) -> Author {
+        Author { batch_records: Some(records), ..self }
     }
 
     /// Returns the values of one batch, and the places in the history where their sends begin.
@@ -57,7 +63,8 @@ impl Author {
         transaction: Option<TransactionId>,
     ) -> (Vec<Value>, Vec<OperationIndex>) {
         let log = around.recorder.log(topic_id, partition);
-        let count = 1 + u32::try_from(self.random.below(RECORDS)).unwrap_or(0);
+        let drawn = 1 + u32::try_from(self.random.below(RECORDS)).unwrap_or(0);
+        let count = self.batch_records.unwrap_or(drawn);
         let numbers = self.written..self.written + count;
         self.written += count;
         let upper = u64::from(self.number) << 32;
@@ -98,31 +105,32 @@ pub fn number(acks: Acks) -> i16 {
 
 /// Makes a request with the batches for the topic of that id.
 pub fn request(
+    around: &Surroundings,
     topic_id: Uuid,
     acks: Acks,
     batches: &[Batch],
-    now: TimestampMs,
 ) -> Result<ProduceRequest, RecordError> {
-    make(topic_id, acks, batches, now, None)
+    make(around, topic_id, acks, batches, None)
 }
 
 /// Makes a request with batches in a transaction of that id.
 pub fn transactional(
+    around: &Surroundings,
     transactional_id: &str,
     topic_id: Uuid,
     batches: &[Batch],
-    now: TimestampMs,
 ) -> Result<ProduceRequest, RecordError> {
-    make(topic_id, Acks::All, batches, now, Some(transactional_id))
+    make(around, topic_id, Acks::All, batches, Some(transactional_id))
 }
 
 fn make(
+    around: &Surroundings,
     topic_id: Uuid,
     acks: Acks,
     batches: &[Batch],
-    now: TimestampMs,
     transactional_id: Option<&str>,
 ) -> Result<ProduceRequest, RecordError> {
+    let (now, extras) = (around.timestamp(), around.plan.extras);
     let mut partition_data = Vec::new();
     for batch in batches {
         let mut builder = BatchBuilder::new(Offset::ZERO);
@@ -133,7 +141,9 @@ fn make(
             builder = builder.transactional();
         }
         for value in &batch.values {
-            builder.push(now, None, Some(&written(*value)), &[])?;
+            let (key, delay) = (extras.key(*value), extras.delay(*value, now));
+            let key = key.as_ref().map(String::as_bytes);
+            builder.push(now, key, Some(&written(*value)), delay.as_slice())?;
         }
         let records = Some(builder.build()?);
         partition_data.push(PartitionProduceData { index: batch.partition, records });

@@ -104,8 +104,7 @@ impl Producer {
         if acks == Acks::Zero {
             return self.send_without_response(topic_id, &address, &batch, &places).await;
         }
-        let now = self.around.timestamp();
-        let request = produce::request(topic_id, acks, std::slice::from_ref(&batch), now)?;
+        let request = produce::request(&self.around, topic_id, acks, std::slice::from_ref(&batch))?;
         let sent = Sent { address, topic_id, acks, batch, places };
         *self.in_flight.entry(sent.address.clone()).or_default() += 1;
         let sending = match self.client.connect(&sent.address).await {
@@ -128,7 +127,7 @@ impl Producer {
         places: &[OperationIndex],
     ) -> turmoil::Result {
         let batches = std::slice::from_ref(batch);
-        let request = produce::request(topic_id, Acks::Zero, batches, self.around.timestamp())?;
+        let request = produce::request(&self.around, topic_id, Acks::Zero, batches)?;
         let sent = match self.client.connect(address).await {
             Ok(connection) => connection.send_without_response(&request).await,
             Err(error) => Err(error),

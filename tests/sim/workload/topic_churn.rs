@@ -143,8 +143,8 @@ impl Founder {
         let (values, places) = self.author.write(&self.around, topic_id, 0, Acks::All, None);
         let count = i64::try_from(values.len())?;
         let batch = Batch { partition: 0, values, sequence: None };
-        let now = self.around.timestamp();
-        let request = produce::request(topic_id, Acks::All, std::slice::from_ref(&batch), now)?;
+        let request =
+            produce::request(&self.around, topic_id, Acks::All, std::slice::from_ref(&batch))?;
         let outcome = match self.client.ask(&address, &request).await {
             Ok(answer) => match produce::answer(&answer, 0) {
                 Ok(base_offset) => {

@@ -290,8 +290,7 @@ impl Transactional {
             return Ok(Err(Setback::Refused(ErrorCode::NotEnoughReplicas)));
         };
         let batches = std::slice::from_ref(batch);
-        let now = self.around.timestamp();
-        let request = produce::transactional(&self.name, topic_id, batches, now)?;
+        let request = produce::transactional(&self.around, &self.name, topic_id, batches)?;
         let version = if self.generation == Generation::Old { 11 } else { 13 };
         let answer = match self.client.connect(&leader).await {
             Ok(connection) => connection.call_at(version, &request).await,

@@ -47,6 +47,12 @@ impl Skew {
         self.wall_ms.store(ahead_ms, Ordering::Relaxed);
     }
 
+    /// Returns the time by which the wall clock is ahead `now`.
+    pub fn ahead_ms(&self, now: Duration) -> i64 {
+        let millis = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+        millis(self.drift.lock().at(now)) - millis(now) + self.wall_ms.load(Ordering::Relaxed)
+    }
+
     /// Makes both clocks too fast by `ppm` parts per million, from `now` on.
     pub fn set_drift(&self, ppm: i64, now: Duration) {
         let mut drift = self.drift.lock();

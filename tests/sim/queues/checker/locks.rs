@@ -1,14 +1,13 @@
 //! Finds records that two members hold, locks that end too soon or too late, and deliveries beyond the limit.
 //! A lock ends by an acknowledgement, by its time, with its session, or with the leader epoch.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::sessions::doubtful;
-use super::trail::{Acquired, Era, Trail, Trails};
+use super::trail::{Era, Trail, Trails};
 use super::{Anomaly, Findings};
 use crate::checker::history::Outcome;
-use crate::queues::history::{Exchange, History, NOT_HELD, RecordId, Verdict};
+use crate::queues::history::{Change, Exchange, History, NOT_HELD, RecordId, Verdict};
 
 /// The longest time from the end of a lock to the next delivery, in a calm cluster. The partition may belong
 /// to a member that has stalled or died: the group has to find that out, and the others have to hear of it.
@@ -16,20 +15,14 @@ const REDELIVERY: Duration = Duration::from_secs(3);
 
 struct Locks<'a> {
     history: &'a History,
-    /// The time until which each session has lived for certain. A member does not see the moment at which
-    /// the broker loses its connection.
-    alive_until: BTreeMap<u32, Duration>,
 }
 
 pub fn check(history: &History, trails: &Trails<'_>, findings: &mut Findings) {
-    let doubtful = doubtful(history);
-    let is_proof = |it: &&Exchange| it.is_in_session() && !doubtful.contains(&it.session);
-    let proofs = history.exchanges.iter().filter(is_proof);
-    let locks = Locks { history, alive_until: proofs.map(|it| (it.session, it.invoked)).collect() };
+    let locks = Locks { history };
     for (&(record, era), trail) in trails {
         locks.held_twice(record, trail, findings);
         locks.too_often(record, trail, findings);
-        if era == Era::Last && !history.is_deleted(record) {
+        if era == Era::Last && !history.is_deleted(record) && !history.has_crowd {
             locks.late(record, trail, findings);
         }
     }
@@ -41,19 +34,9 @@ pub fn check(history: &History, trails: &Trails<'_>, findings: &mut Findings) {
 impl Locks<'_> {
     /// Of two locks in one leader epoch, one has ended before the other began.
     fn held_twice(&self, record: RecordId, trail: &Trail<'_>, findings: &mut Findings) {
-        let held_until = |acquired: &Acquired<'_>| {
-            let alive = self.alive_until.get(&acquired.exchange.session).copied();
-            let end =
-                trail.earliest_end(self.history, acquired, None).min(alive.unwrap_or_default());
-            end.max(acquired.exchange.invoked)
-        };
         for (at, one) in trail.deliveries.iter().enumerate() {
-            let is_rival = |other: &&Acquired<'_>| {
-                one.reign().is_some_and(|reign| other.reign() == Some(reign))
-                    && held_until(one) > other.exchange.completed
-                    && held_until(other) > one.exchange.completed
-            };
-            if let Some(other) = trail.deliveries[at + 1..].iter().find(is_rival) {
+            if let Some(other) = trail.deliveries[at + 1..].iter().find(|other| one.overlaps(other))
+            {
                 let text =
                     format!("{record} is held by {} and by {}", one.exchange, other.exchange);
                 findings.add(Anomaly::HeldTwice, text);
@@ -102,6 +85,12 @@ impl Locks<'_> {
 
     /// Each delivery follows the one before in time. That the last one comes is the concern of `records`.
     fn late(&self, record: RecordId, trail: &Trail<'_>, findings: &mut Findings) {
+        let longest_pause_ms = self.history.settings.backoff_ms.iter().copied().max();
+        // The operator wakes those that got their time from a clock which had jumped far ahead.
+        if self.history.alterations_of(record, Change::Wake).next().is_some() {
+            return;
+        }
+        let pause = Duration::from_millis(longest_pause_ms.unwrap_or(0));
         let mut times: Vec<_> = trail.deliveries.iter().map(|it| it.exchange.completed).collect();
         times.sort_unstable();
         for pair in times.windows(2) {
@@ -111,7 +100,7 @@ impl Locks<'_> {
                 .filter(|it| it.verdict == Verdict::Renew && it.outcome != Outcome::Failed);
             let renewed = renewals.map(|it| it.exchange.invoked).filter(|at| *at < pair[1]).max();
             let since = pair[0].max(renewed.unwrap_or_default()).max(self.history.calm_since);
-            if pair[1] > since + self.history.settings.lock_duration + REDELIVERY {
+            if pair[1] > since + self.history.settings.lock_duration + pause + REDELIVERY {
                 let (before, after) = (pair[0].as_secs_f64(), pair[1].as_secs_f64());
                 let text = format!("{record} came at {before:.3}, and again only at {after:.3}");
                 findings.add(Anomaly::Late, text);

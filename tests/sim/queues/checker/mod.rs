@@ -6,25 +6,28 @@
 //! - `trail`: the deliveries and acknowledgements of each record, sorted for the checks
 //! - `records`: records that are lost, come again, or should never have come; dead letters
 //! - `locks`: who holds a record, how often, and how soon the next one gets it
+//! - `times`: records that come before their time; `keys`: the order of each key
 //! - `sessions`: errors, limits and waits of single requests
 //! - `tests`: each anomaly, and a near miss
 
+mod keys;
 mod locks;
 mod records;
 mod sessions;
 #[cfg(test)]
 mod tests;
+mod times;
 mod trail;
 
 use super::history::History;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Anomaly {
-    /// A record is delivered after it was accepted or rejected.
+    /// A record is delivered after it was accepted, rejected or cancelled.
     Redelivered,
     /// Two members that held one record are both told that they have accepted or rejected it.
     SettledTwice,
-    /// In the end a record is not accepted, and has no dead letter.
+    /// In the end a record is neither accepted nor cancelled, and has no dead letter.
     Lost,
     /// A delivered value is not the one in the log.
     Phantom,
@@ -34,6 +37,12 @@ pub enum Anomaly {
     WrongStart,
     /// A dead letter has no reason, or not its record's value.
     WrongDeadLetter,
+    /// A record is delivered before its delay or its back-off is over, and nobody has woken it.
+    Early,
+    /// A record is delivered before an earlier one of its key is finished for good.
+    Overtaken,
+    /// Two records of one key are held at the same time.
+    KeyInFlightTwice,
     /// A record is acquired while a member holds it.
     HeldTwice,
     /// A member that holds records may not acknowledge them.
@@ -72,6 +81,8 @@ pub fn check(history: &History) -> Vec<Finding> {
     let mut findings = Findings::default();
     let trails = trail::gather(history);
     records::check(history, &trails, &mut findings);
+    times::check(history, &trails, &mut findings);
+    keys::check(history, &trails, &mut findings);
     locks::check(history, &trails, &mut findings);
     sessions::check(history, &mut findings);
     findings.0.sort_by_key(|finding| finding.anomaly);

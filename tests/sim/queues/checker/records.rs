@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use super::trail::{Acknowledgement, Acquired, Era, Trail, Trails};
 use super::{Anomaly, Findings};
-use crate::queues::history::{DeadLetter, History, RecordId, Verdict};
+use crate::queues::history::{Alteration, Change, DeadLetter, History, RecordId, Verdict};
 
 pub fn check(history: &History, trails: &Trails<'_>, findings: &mut Findings) {
     for (&(record, era), trail) in trails {
         settled(history, record, trail, findings);
+        cancelled(history, (record, era), trail, findings);
         for acquired in &trail.deliveries {
             foreign(history, era, acquired, findings);
         }
@@ -52,6 +53,27 @@ fn settled(history: &History, record: RecordId, trail: &Trail<'_>, findings: &mu
     }
 }
 
+/// Returns a request that has cancelled the record in that era, for certain.
+fn cancellation(history: &History, (record, era): (RecordId, Era)) -> Option<&Alteration> {
+    let is_in_era = |it: &Alteration| Era::at(history, it.invoked, record.partition) == era;
+    history.alterations_of(record, Change::Cancel).find(|it| it.is_certain() && is_in_era(it))
+}
+
+/// Once the operator is told that a record is cancelled, only a deposed leader may hand it out.
+fn cancelled(history: &History, key: (RecordId, Era), trail: &Trail<'_>, findings: &mut Findings) {
+    let Some(by) = cancellation(history, key) else { return };
+    let reigns = history.reigns_during(by.node, by.partition, by.invoked..by.completed);
+    let epoch = reigns.iter().map(|reign| reign.epoch).max();
+    let is_again = |it: &&Acquired<'_>| {
+        by.completed < it.exchange.invoked && it.reigns.iter().all(|it| Some(it.epoch) >= epoch)
+    };
+    if let Some(again) = trail.deliveries.iter().find(is_again) {
+        let (record, at) = (key.0, by.completed.as_secs_f64());
+        let text = format!("{record}: cancelled at {at:.3}, then acquired by {}", again.exchange);
+        findings.add(Anomaly::Redelivered, text);
+    }
+}
+
 /// Finds a delivery of something that the group is not to get.
 fn foreign(history: &History, era: Era, acquired: &Acquired<'_>, findings: &mut Findings) {
     let (record, by) = (acquired.delivery.record, acquired.exchange);
@@ -81,6 +103,10 @@ fn passed_over(history: &History, trails: &Trails<'_>, start: RecordId) -> Optio
     let (&offset, _) =
         history.contents.get(&start.partition)?.records.range(start.offset..).next()?;
     let record = RecordId { offset, ..start };
+    // Sleepers come beside the window, in no order with its records.
+    if history.settings.orders_keys || !history.contents[&start.partition].due.is_empty() {
+        return None;
+    }
     let first = trails.get(&(record, Era::Last))?.deliveries.first()?;
     let reign = first.reign().filter(|_| first.delivery.count == 1)?;
     let later = trails.iter().filter(|((other, era), _)| *other > record && *era == Era::Last);
@@ -90,7 +116,7 @@ fn passed_over(history: &History, trails: &Trails<'_>, start: RecordId) -> Optio
     Some(format!("{} gets {} after a reset to {start}", sooner.exchange, sooner.delivery.record))
 }
 
-/// Every record from the group's start on was accepted, or has its dead letter.
+/// Every record from the group's start on was accepted or cancelled, or has its dead letter.
 fn lost(history: &History, trails: &Trails<'_>, findings: &mut Findings) {
     let dead: BTreeSet<RecordId> = history.dead_letters.iter().map(|it| it.record).collect();
     let never = Trail::default();
@@ -100,7 +126,10 @@ fn lost(history: &History, trails: &Trails<'_>, findings: &mut Findings) {
             let record = RecordId { partition, offset };
             let trail = trails.get(&(record, Era::Last)).unwrap_or(&never);
             let is_accepted = trail.may_have(Verdict::Accept) && !trail.has(Verdict::Reject);
-            if !is_accepted && !dead.contains(&record) {
+            let since = Era::Last.since(history, partition);
+            let is_cancelled =
+                || history.alterations_of(record, Change::Cancel).any(|it| it.completed > since);
+            if !is_accepted && !dead.contains(&record) && !is_cancelled() {
                 let times = trail.deliveries.len();
                 let text = format!("{record}: {times} deliveries, not accepted, no dead letter");
                 findings.add(Anomaly::Lost, text);
@@ -126,9 +155,10 @@ fn fault_of(history: &History, trails: &Trails<'_>, letter: &DeadLetter) -> Opti
         // Deliveries may have been lost on their way, so only the letter knows their number.
         let has_failed =
             trail.may_have(Verdict::Reject) || letter.delivery_count >= settings.delivery_limit;
-        has_failed && !trail.has(Verdict::Accept)
+        has_failed && !trail.has(Verdict::Accept) && cancellation(history, (record, era)).is_none()
     };
     let is_reset = history.reset_of(record.partition).is_some();
     let is_justified = has_reason(Era::Last) || (is_reset && has_reason(Era::BeforeReset));
-    (!is_justified).then_some("is of a record that was accepted, or had deliveries left")
+    (!is_justified)
+        .then_some("is of a record that was accepted or cancelled, or had deliveries left")
 }

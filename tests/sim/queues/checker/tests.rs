@@ -8,16 +8,20 @@
 //! - `a1 200 accepts 0`, and likewise `releases`, `rejects`, `renews`
 //! - a last word: `lost`, `hangs`, an error, or `x2` for a delivery count
 //! - `reset 300 1`, `letter 0 2` with its delivery count, `calm 300`, `short` faults, `committed`, `deleted 1`
+//! - `due 0 500`: the record has a delay until 500 ms; `backoff`: of 300 ms
+//! - `clock 1 -50 200`: the least and the most by which the clock of n1 was ahead
+//! - `wake 300 0`, `cancel 300 all`, on n1, with a last word: `lost`, or `nothing` if no sleeper was changed
 
 use std::time::Duration;
 
-use ottla::types::{ErrorCode, LeaderEpoch, Offset};
+use bytes::Bytes;
+use ottla::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::Anomaly::{self, *};
 use crate::checker::history::Value;
 use crate::queues::history::{
-    Contents, DeadLetter, Delivery, Exchange, Fetch, History, RecordId, Reign, Reply, Request,
-    Reset, Response, Settings, Verdict,
+    Ahead, Alteration, Change, Chosen, Contents, DeadLetter, Delivery, Exchange, Fetch, History,
+    RecordId, Reign, Reply, Request, Reset, Response, Settings, Verdict, wall_ms,
 };
 
 /// Each story ends with this, so that offset 1 is not lost.
@@ -86,12 +90,96 @@ const STORIES: &[(&str, &[Anomaly])] = &[
     ("letter 0 2; a1 100 gets - unknown", &[WrongError]),
     ("letter 0 2; a1 100 gets -; a1 200 gets - forgotten", &[WrongError]),
     ("letter 0 2; a1 100 gets - lost; a2 200 gets -; a2 300 gets - forgotten", &[]),
+    // Delays.
+    ("letter 0 2; due 0 500; a1 100 gets 0", &[Early]),
+    ("letter 0 2; due 0 500; a1 100-500 gets 0", &[]),
+    ("letter 0 2; due 0 500; clock 1 0 400; a1 100 gets 0", &[]),
+    ("letter 0 2; due 0 500; clock 2 0 400; a1 100 gets 0", &[Early]),
+    ("letter 0 2; due 0 500; clock 1 -50 -50; a1 510 gets 0", &[Early]),
+    ("letter 0 2; due 0 61000; clock 1 0 20000; a5 60000 gets 0", &[]),
+    ("letter 0 2; due 0 500; wake 50 0; a1 100 gets 0", &[]),
+    ("letter 0 2; due 0 500; wake 50 all lost; a1 100 gets 0", &[]),
+    ("letter 0 2; due 0 500; wake 50 0 nothing; a1 100 gets 0", &[Early]),
+    ("letter 0 2; due 0 500; wake 50 1; a1 100 gets 0", &[Early]),
+    ("letter 0 2; due 0 500; wake 200 0; a1 100 gets 0", &[Early]),
+    ("letter 0 2; due 0 500; wake 50 0; reset 80 0; a1 100 gets 0", &[Early]),
+    // Back-off.
+    ("letter 0 2; backoff; a1 100 gets 0; a1 200 releases 0; b2 400 gets 0 x2", &[Early]),
+    ("letter 0 2; backoff; a1 100 gets 0; a1 200 releases 0; b2 500 gets 0 x2", &[]),
+    ("letter 0 2; backoff; a1 100 gets 0; a1 200 releases 0; wake 300 0; b2 400 gets 0 x2", &[]),
+    ("letter 0 2; backoff; wake 50 0; a1 100 gets 0; a1 200 releases 0; b2 400 gets 0", &[Early]),
+    ("letter 0 2; backoff; a1 100 gets 0; a1 1150 gets -; b2 1200 gets 0 x2", &[Early]),
+    ("letter 0 2; backoff; a1 100 gets 0; b2 1200 gets 0 x2", &[]),
+    ("letter 0 2; backoff; a1 49100 gets 0; a1 49200 releases 0; b5 49300 gets 0", &[Early]),
+    ("letter 0 2; backoff; a1 49100 gets 0; a1 49200 releases 0 lost; b5 49300 gets 0", &[]),
+    ("letter 0 2; backoff; clock 1 -90 0; a1 100 gets 0; a1 200 releases 0; b2 410 gets 0 x2", &[]),
+    ("letter 0 2; backoff; calm 0; a1 100 gets 0; b2 4200 gets 0 x2", &[]),
+    ("letter 0 2; backoff; calm 0; a1 100 gets 0; b2 4500 gets 0 x2", &[Late]),
+    // Cancellations.
+    ("due 0 500", &[Lost]),
+    ("due 0 500; cancel 100 0", &[]),
+    ("due 0 500; cancel 100 all lost", &[]),
+    ("due 0 500; cancel 100 0 nothing", &[Lost]),
+    ("due 0 500; cancel 100 0; reset 300 0", &[Lost]),
+    ("cancel 100 all", &[Lost]),
+    ("due 0 500; cancel 100 0; a1 600 gets 0", &[Redelivered]),
+    ("due 0 500; cancel 100 0 lost; a1 600 gets 0", &[]),
+    ("due 0 500; cancel 100 0; letter 0 2", &[WrongDeadLetter]),
+];
+
+/// These have no other ending, and both records have one key.
+const STORIES_OF_A_KEY: &[(&str, &[Anomaly])] = &[
+    ("a1 100 gets 0; a1 200 accepts 0; b2 150-210 gets 1; b2 300 accepts 1", &[]),
+    ("a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; b2 400 accepts 0", &[Overtaken]),
+    (
+        "a1 100 gets 0; b2 200 gets 1; a1 300 accepts 0; b2 400 accepts 1",
+        &[Overtaken, KeyInFlightTwice],
+    ),
+    // A release does not free the key, but the limit and a cancellation do.
+    ("a1 100 gets 0; a1 200 releases 0; b2 300 gets 1; b2 400 accepts 1; letter 0 2", &[]),
+    ("a1 100 gets 0; b2 1300 gets 1; b2 1400 accepts 1; c3 1500 gets 0; letter 0 2", &[Overtaken]),
+    ("backoff; a1 100 gets 0; cancel 1200 0; b2 1300 gets 1; b2 1400 accepts 1", &[]),
+    ("backoff; a1 100 gets 0; b2 1300 gets 1; b2 1400 accepts 1; cancel 1500 0", &[Overtaken]),
+    // The acceptance was not durable. A deposed leader may know no better.
+    (
+        "a1 100 gets 0; a1 200 accepts 0 lost; b2 300 gets 1; b2 400 accepts 1 lost; c5 60000 gets 0",
+        &[Overtaken],
+    ),
+    (
+        "a5 49100 gets 0; a5 49200 accepts 0; a5 49300 gets 1; a5 49400 accepts 1; b1 49500 gets 0",
+        &[],
+    ),
+    // A delayed record takes its place when it is due.
+    ("due 0 250; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; b2 400 accepts 0", &[]),
+    ("due 1 50; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; b2 400 accepts 0", &[Overtaken]),
+    ("due 0 60; due 1 50; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; letter 0 2", &[]),
+    (
+        "due 0 50; due 1 50; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; letter 0 2",
+        &[Overtaken],
+    ),
+    (
+        "due 0 50; due 1 50; wake 9 1; a1 100 gets 1; a1 200 accepts 1; b2 300 gets 0; letter 0 2",
+        &[],
+    ),
+    (
+        "due 0 50; a1 100 gets 0; b2 1200 gets 1; b2 1300 accepts 1; c3 1400 gets 0; letter 0 2",
+        &[Overtaken],
+    ),
+    (
+        "due 0 500; due 1 50; a1 100 gets 1; a1 200 releases 1; b2 600 gets 0; b2 700 accepts 0; \
+         c3 800 gets 1; c3 900 accepts 1",
+        &[Overtaken],
+    ),
+    // A reset begins anew.
+    ("reset 50 1; a1 100 gets 1; a1 200 accepts 1", &[]),
 ];
 
 #[test]
 fn stories_have_their_anomalies_and_no_others() {
-    for (story, expected) in STORIES {
-        let findings = super::check(&history(story));
+    let ended = STORIES.iter().map(|(story, found)| (format!("{story}; {ENDING}"), found));
+    let keyed = STORIES_OF_A_KEY.iter().map(|(story, found)| (format!("keyed; {story}"), found));
+    for (story, expected) in ended.chain(keyed) {
+        let findings = super::check(&history(&story));
         let mut found: Vec<_> = findings.iter().map(|finding| finding.anomaly).collect();
         found.dedup();
         assert_eq!(found, *expected, "{story}\n{}", super::explain(&findings));
@@ -106,7 +194,7 @@ fn dead_letter_has_the_value_only_if_records_are_copied() {
         (true, None, false),
         (false, Some(0), false),
     ] {
-        let mut history = history("letter 0 2");
+        let mut history = history(&format!("letter 0 2; {ENDING}"));
         history.settings.copies_records = copies_records;
         history.dead_letters[0].value = value.map(Value);
         assert_eq!(super::check(&history).is_empty(), is_right, "{copies_records} {value:?}");
@@ -122,20 +210,39 @@ fn record(offset: &str) -> RecordId {
 }
 
 fn history(story: &str) -> History {
-    let reign =
-        |node, from, until| Reign { node, partition: 0, epoch: LeaderEpoch(node), from, until };
+    let reign = |node, from, until| {
+        let (epoch, ahead_ms) = (LeaderEpoch(node), Ahead::default());
+        Reign { node, partition: 0, epoch, from, until, ahead_ms }
+    };
     let records = [(Offset(0), Value(0)), (Offset(1), Value(1))].into();
     let mut history = History {
         settings: Settings { lock_duration: ms("1000"), delivery_limit: 2, ..Settings::default() },
         reigns: vec![reign(1, Duration::ZERO, ms("50000")), reign(2, ms("49000"), Duration::MAX)],
         calm_since: ms("80000"),
-        contents: [(0, Contents { start: Offset::ZERO, records })].into(),
+        contents: [(0, Contents { records, ..Contents::default() })].into(),
         ..History::default()
     };
-    for sentence in story.split(';').chain(ENDING.split(';')) {
+    for sentence in story.split(';') {
         match sentence.split_whitespace().collect::<Vec<_>>()[..] {
             ["committed"] => history.settings.read_committed = true,
             ["short"] => history.has_only_short_faults = true,
+            ["backoff"] => history.settings.backoff_ms = &[300],
+            ["keyed"] => {
+                history.settings.orders_keys = true;
+                let keys = [0, 1].map(|offset| (Offset(offset), Bytes::from_static(b"k")));
+                history.contents.get_mut(&0).unwrap().keys = keys.into();
+            }
+            ["due", offset, at] => {
+                let due = &mut history.contents.get_mut(&0).unwrap().due;
+                due.insert(record(offset).offset, TimestampMs(wall_ms(ms(at))));
+            }
+            ["clock", node, least, most] => {
+                let (least, most) = (least.parse().unwrap(), most.parse().unwrap());
+                history.reigns[usize::from(node == "2")].ahead_ms = Ahead { least, most };
+            }
+            [verb @ ("wake" | "cancel"), at, what, ref end @ ..] => {
+                history.alterations.push(alteration(verb, ms(at), what, end));
+            }
             ["calm", at] => history.calm_since = ms(at),
             ["deleted", before] => {
                 let contents = history.contents.get_mut(&0).unwrap();
@@ -159,6 +266,20 @@ fn history(story: &str) -> History {
         }
     }
     history
+}
+
+fn alteration(verb: &str, invoked: Duration, what: &str, end: &[&str]) -> Alteration {
+    let change = if verb == "wake" { Change::Wake } else { Change::Cancel };
+    let chosen = match what {
+        "all" => Chosen::Before(Offset(2)),
+        offset => Chosen::Named([record(offset).offset].into()),
+    };
+    let (completed, altered) = match end {
+        ["lost"] => (Duration::MAX, None),
+        ["nothing"] => (invoked + ms("10"), Some(0)),
+        _ => (invoked + ms("10"), Some(1)),
+    };
+    Alteration { change, node: 1, partition: 0, chosen, invoked, completed, altered }
 }
 
 fn exchange(who: &str, when: &str, verb: &str, what: &str, end: &str) -> Exchange {

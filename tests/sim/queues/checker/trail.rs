@@ -33,6 +33,8 @@ pub struct Acquired<'a> {
     pub delivery: Delivery,
     /// It was acquired in one of these.
     pub reigns: Vec<Reign>,
+    /// Its lock has not ended before this time, unless its reign has.
+    pub held_until: Duration,
 }
 
 #[derive(Debug)]
@@ -47,10 +49,20 @@ pub struct Acknowledgement<'a> {
 
 impl Era {
     pub fn of(history: &History, exchange: &Exchange, partition: i32) -> Era {
+        Era::at(history, exchange.invoked, partition)
+    }
+
+    pub fn at(history: &History, time: Duration, partition: i32) -> Era {
         match history.reset_of(partition) {
-            Some((at, _)) if exchange.invoked < at => Era::BeforeReset,
+            Some((at, _)) if time < at => Era::BeforeReset,
             Some(_) | None => Era::Last,
         }
+    }
+
+    /// Returns the time at which it began.
+    pub fn since(self, history: &History, partition: i32) -> Duration {
+        let reset = history.reset_of(partition).filter(|_| self == Era::Last);
+        reset.map_or(Duration::ZERO, |(at, _)| at)
     }
 }
 
@@ -61,6 +73,23 @@ impl Acquired<'_> {
             [only] => Some(only),
             _ => None,
         }
+    }
+
+    /// True if one leader had both locks at the same time, for certain.
+    pub fn overlaps(&self, other: &Acquired<'_>) -> bool {
+        self.held_until > other.exchange.completed
+            && other.held_until > self.exchange.completed
+            && self.reign().is_some_and(|reign| other.reign() == Some(reign))
+    }
+
+    /// True if it came before `other` for certain. All that a deposed leader delivers counts as earlier than
+    /// what its successor delivers.
+    pub fn precedes(&self, other: &Acquired<'_>) -> bool {
+        let last = self.reigns.iter().map(|reign| reign.epoch).max();
+        let first = other.reigns.iter().map(|reign| reign.epoch).min();
+        last.zip(first).is_some_and(|(last, first)| {
+            last < first || (last == first && self.exchange.completed < other.exchange.invoked)
+        })
     }
 }
 
@@ -146,12 +175,23 @@ pub fn gather(history: &History) -> Trails<'_> {
         }
         for &delivery in exchange.response().iter().flat_map(|response| &response.deliveries) {
             let reigns = history.reigns_of(exchange, delivery.record.partition);
-            let acquired = Acquired { exchange, delivery, reigns };
+            let acquired = Acquired { exchange, delivery, reigns, held_until: exchange.invoked };
             trails.entry(key(delivery.record)).or_default().deliveries.push(acquired);
         }
     }
     let doubtful = doubtful(history);
+    // The time until which each session has lived for certain. A member does not see the moment at which
+    // the broker loses its connection.
+    let is_proof = |it: &&Exchange| it.is_in_session() && !doubtful.contains(&it.session);
+    let proofs = history.exchanges.iter().filter(is_proof);
+    let alive_until: BTreeMap<_, _> = proofs.map(|it| (it.session, it.invoked)).collect();
     for trail in trails.values_mut() {
+        for at in 0..trail.deliveries.len() {
+            let acquired = &trail.deliveries[at];
+            let alive = alive_until.get(&acquired.exchange.session).copied().unwrap_or_default();
+            let end = trail.earliest_end(history, acquired, None).min(alive);
+            trail.deliveries[at].held_until = end.max(acquired.exchange.invoked);
+        }
         for at in 0..trail.acknowledgements.len() {
             let exchange = trail.acknowledgements[at].exchange;
             trail.acknowledgements[at].is_by_holder =

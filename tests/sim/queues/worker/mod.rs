@@ -6,7 +6,7 @@
 //! - [`wire`]: the session's requests and responses in the protocol's form
 
 pub mod heartbeats;
-mod member;
+pub mod member;
 mod session;
 mod wire;
 

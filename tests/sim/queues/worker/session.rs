@@ -14,6 +14,7 @@ use crate::checker::history::Value;
 use crate::mirror::plan::pick;
 use crate::queues::history::{Fetch, RecordId, Reply, Request, Response, Verdict};
 use crate::queues::plan::LOCK;
+use crate::workload::extras::is_of_crowd;
 use crate::world::network::SimNetwork;
 
 /// The epochs that open a session, and that close it.
@@ -176,7 +177,9 @@ impl<'a> Session<'a> {
     }
 
     fn fetch_of(&self, partitions: BTreeSet<i32>, max_wait: Duration) -> Fetch {
-        let max_records = pick(&*self.member.random, &[2, 7, 30, 200]);
+        let sizes =
+            if self.member.scene.plan.has_crowd { [7, 200, 700, 2_000] } else { [2, 7, 30, 200] };
+        let max_records = pick(&*self.member.random, &sizes);
         Fetch { partitions, max_records, is_strict: self.member.is_strict, max_wait }
     }
 
@@ -245,6 +248,8 @@ impl<'a> Session<'a> {
     fn judge(&self, value: Option<Value>) -> Verdict {
         match (value, self.member.random.below(30)) {
             (None, _) => Verdict::Gap,
+            // A crowd's failures alone would make the run long.
+            (Some(value), _) if is_of_crowd(value) && !self.member.one_of(30) => Verdict::Accept,
             (Some(value), _) if value.0.is_multiple_of(POISON) => Verdict::Release,
             (_, 0) => Verdict::Reject,
             (_, 1 | 2) => Verdict::Release,
