@@ -104,7 +104,7 @@ async fn delays_and_back_off_outlast_a_restart() {
 async fn sleepers_whose_records_were_deleted_are_reported_also_after_a_restart() {
     let queue = Queue::start().await;
     queue.produce(&[after(10), after(10), after(10), after(8 * DAY_MS)]).await;
-    assert!(says(&queue.sleepers().await, "offset 3 has a delay of 691200000 ms"));
+    assert!(says(&queue.sleepers().await, "offset 3 has to wait for 691200000 ms"));
     assert_eq!(delete(&queue.admin, TOPIC, &[(0, 2)]).await, [(2, 0)]);
     queue.move_clock(10);
     let mut member = queue.member("a").await;
