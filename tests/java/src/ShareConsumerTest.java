@@ -17,15 +17,18 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.ShareGroupDescription;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.GroupState;
+import org.apache.kafka.common.InvalidRecordException;
 import org.apache.kafka.common.errors.GroupIdNotFoundException;
 import org.apache.kafka.common.errors.GroupNotEmptyException;
 import org.apache.kafka.common.errors.InvalidRecordStateException;
+import org.apache.kafka.common.serialization.LongSerializer;
 
 /** KafkaShareConsumer in each of its modes. The cases mostly wait, so they run beside each other, each on a queue of its own. */
 public class ShareConsumerTest {
@@ -52,6 +55,10 @@ public class ShareConsumerTest {
             Map.entry("by-duration", ShareConsumerTest::byDurationSkipsOlderRecords),
             Map.entry("dead-headers", name -> deadLettersSayWhereAndWhy(name, false)),
             Map.entry("dead-copies", name -> deadLettersSayWhereAndWhy(name, true)),
+            Map.entry("delays", ShareConsumerTest::delayedRecordsOfEveryCodecComeWhenDue),
+            Map.entry("bad-delays", ShareConsumerTest::producerIsToldWhatIsWrongWithADelay),
+            Map.entry("back-off", ShareConsumerTest::releasedRecordComesAfterGrowingPauses),
+            Map.entry("key-order", ShareConsumerTest::heldKeyWaitsWhileOthersGoOn),
             Map.entry("admin", ShareConsumerTest::emptyGroupIsResetAndDeleted)));
         ExecutorService threads = Executors.newCachedThreadPool();
         Map<String, Future<?>> running = new TreeMap<>();
@@ -297,6 +304,109 @@ public class ShareConsumerTest {
             Queue.ADMIN.deleteShareGroups(List.of(name)).all().get();
             Brokers.refused(GroupIdNotFoundException.class, describe(name), "the description of a deleted group");
             Brokers.same(queue.accept(queue.worker(Queue.EXPLICIT), 4), List.of("0#1", "1#1", "2#1", "3#1"), "what a new group of that name gets");
+        }
+    }
+
+    private static void delayedRecordsOfEveryCodecComeWhenDue(String name) throws Exception {
+        try (Queue queue = new Queue(name, Map.of())) {
+            var worker = queue.worker(Queue.EXPLICIT);
+            List<Long> dues = new ArrayList<>();
+            // On a busy machine all may be due before the first fetch.
+            Brokers.until(() -> {
+                List<String> expected = new ArrayList<>();
+                for (String codec : List.of("none", "gzip", "snappy", "lz4", "zstd"))
+                    expected.addAll(sendDelayed(name, codec, dues));
+                List<String> seen = queue.work(worker, expected.size(), record -> {
+                    long early = dues.get((int) record.offset()) - System.currentTimeMillis();
+                    Brokers.check(early <= 0, "offset " + record.offset() + " came " + early + " ms early");
+                    Brokers.same(record.value(), "value " + record.offset(), "the value");
+                    return ACCEPT;
+                });
+                Brokers.same(seen.stream().sorted().toList(), expected.stream().sorted().toList(), "the records that are due");
+                return seen.equals(expected);
+            }, ascend -> !ascend, "a record comes below an offset that has come");
+            queue.lags(0);
+        }
+    }
+
+    /**
+     * One batch has a record for tomorrow, three that are due soon, the last of them first, and one without a delay.
+     * Adds their times to `dues`, and returns the deliveries that are to come today.
+     */
+    private static List<String> sendDelayed(String topic, String codec, List<Long> dues) throws Exception {
+        List<String> today = new ArrayList<>();
+        List<Future<?>> sent = new ArrayList<>();
+        try (var producer = Brokers.producer(Map.of("compression.type", codec, "linger.ms", 60_000))) {
+            producer.partitionsFor(topic);
+            long now = System.currentTimeMillis();
+            for (long delay : List.of(86_400_000L, 1200L, 800L, 800L, 0L)) {
+                int offset = dues.size();
+                ProducerRecord<String, String> record = new ProducerRecord<>(topic, 0, now, null, "value " + offset);
+                if (delay > 0 && offset % 2 == 0)
+                    record.headers().add("ottla.delay.ms", Long.toString(delay).getBytes(StandardCharsets.UTF_8));
+                else if (delay > 0)
+                    record.headers().add("ottla.deliver.at", new LongSerializer().serialize(topic, now + delay));
+                sent.add(producer.send(record));
+                dues.add(now + delay);
+                if (delay < 60_000)
+                    today.add(offset + "#1");
+            }
+        }
+        for (Future<?> one : sent)
+            one.get();
+        return today;
+    }
+
+    private static void producerIsToldWhatIsWrongWithADelay(String name) throws Exception {
+        record Fault(String header, String value, String told) {}
+        try (Queue queue = new Queue(name, Map.of())) {
+            for (Fault fault : List.of(new Fault("ottla.delay.ms", "soon", "soon"), new Fault("ottla.deliver.at", "1800000000", "1970"),
+                new Fault("ottla.deliver.at", "1800000000000000", "microseconds"))) {
+                ProducerRecord<String, String> record = new ProducerRecord<>(name, "value");
+                record.headers().add(fault.header(), fault.value().getBytes(StandardCharsets.UTF_8));
+                try {
+                    queue.send(List.of(record));
+                    throw new AssertionError(fault + " was taken");
+                } catch (ExecutionException refusal) {
+                    String sentence = refusal.getCause().getMessage();
+                    Brokers.check(refusal.getCause() instanceof InvalidRecordException && sentence.contains(fault.header())
+                        && sentence.contains(fault.told()), fault + " was refused with " + refusal.getCause());
+                }
+            }
+            queue.send(1);
+            Brokers.same(queue.accept(queue.worker(Queue.EXPLICIT), 1), List.of("0#1"), "what follows the refused records");
+        }
+    }
+
+    private static void releasedRecordComesAfterGrowingPauses(String name) throws Exception {
+        try (Queue queue = new Queue(name, Map.of("ottla.share.backoff.ms", "200,900"))) {
+            queue.send(1);
+            List<Long> times = new ArrayList<>();
+            Brokers.same(queue.work(queue.worker(Queue.EXPLICIT), 4, record -> {
+                times.add(System.currentTimeMillis());
+                return times.size() <= 3 ? RELEASE : ACCEPT;
+            }), List.of("0#1", "0#2", "0#3", "0#4"), "the deliveries");
+            List<Long> pauses = List.of(200L, 900L, 900L);
+            for (int i = 0; i < pauses.size(); i++)
+                Brokers.check(times.get(i + 1) - times.get(i) >= pauses.get(i), "the deliveries came at " + times);
+            queue.lags(0);
+        }
+    }
+
+    private static void heldKeyWaitsWhileOthersGoOn(String name) throws Exception {
+        try (Queue queue = new Queue(name, Map.of("ottla.share.order", "key", "ottla.share.backoff.ms", "300"))) {
+            queue.send(Stream.of("a", "b", "a", "b", "a").map(key -> new ProducerRecord<>(name, key, "value")).toList());
+            var first = queue.worker(Map.of("share.acknowledgement.mode", "explicit", "share.acquire.mode", "record_limit", "max.poll.records", 1));
+            List<ConsumerRecord<String, String>> held = queue.next(first);
+            Brokers.same(Queue.deliveries(held), List.of("0#1"), "what the first worker holds");
+            var second = queue.worker(Queue.EXPLICIT);
+            for (String delivery : List.of("1#1", "3#1"))
+                Brokers.same(queue.accept(second, 1), List.of(delivery), "the other key");
+            first.acknowledge(held.get(0), RELEASE);
+            queue.commit(first);
+            for (String delivery : List.of("0#2", "2#1", "4#1"))
+                Brokers.same(queue.accept(second, 1), List.of(delivery), "the key of the released record");
+            queue.lags(0);
         }
     }
 
