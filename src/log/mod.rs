@@ -51,6 +51,7 @@ mod trim;
 pub use append::AppendInfo;
 pub use append::leading::{COPIED_BYTES, Prepared};
 pub use append::mirrored::{MirrorAppendError, SourceRecords, Taken, UnfitBatch};
+pub(crate) use batches::unpacking::unpack;
 pub use batches::validate::AppendOrigin;
 pub use compact::{CleanError, Cleanable, Cleaned, Cleaning, PassLimits, Step};
 pub use directory::free_space::kept_bytes;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::notices::sentences;
 use super::partition::{State, rules};
 use super::partitions::SharePartitions;
 use crate::metadata::share_settings::ShareSettings;
@@ -31,10 +30,13 @@ struct Ends {
     high_watermark: Offset,
     /// The last stable offset, for a group that reads what is committed.
     readable: Offset,
+    /// For a share partition that is not loaded. It has the sleepers that are due, too.
+    stored_lag: i64,
 }
 
 impl SharePartitions {
-    /// Describes a partition that this broker leads. `stored_start` counts only if it is not loaded.
+    /// Describes a partition that this broker leads. The stored start offset and lag count only
+    /// if it is not loaded.
     ///
     /// # Errors
     /// This broker does not lead it.
@@ -42,7 +44,7 @@ impl SharePartitions {
         &self,
         group: &Arc<str>,
         name: &TopicPartition,
-        stored_start: Option<Offset>,
+        (stored_start, stored_lag): (Option<Offset>, i64),
         settings: &ShareSettings,
     ) -> Result<DescribedSharePartition, ErrorCode> {
         let replica = self.context.replicas.partition(name)?;
@@ -50,7 +52,7 @@ impl SharePartitions {
         let (high_watermark, stable) =
             (replica.log().high_watermark(), replica.log().last_stable_offset());
         let readable = if settings.read_committed { stable } else { high_watermark };
-        let ends = Ends { high_watermark, readable };
+        let ends = Ends { high_watermark, readable, stored_lag };
         let (group, topic_id) = (Arc::clone(group), replica.topic_id());
         let loaded = self.find(&SharePartitionKey { group, topic_id, partition: name.partition });
         let mut start = stored_start.unwrap_or(Offset::UNKNOWN);
@@ -60,8 +62,8 @@ impl SharePartitions {
                 let mut described = self.describe_state(&state, stored_start, ends, settings);
                 if let Some(queue) = &state.queue {
                     start = queue.first_unfinished();
-                    described.notices =
-                        sentences(&state.notices, queue.losses(), &replica.log().config());
+                    let (config, now) = (replica.log().config(), self.context.clock.wall());
+                    described.notices = state.notices.sentences(queue, &config, now);
                 }
                 described
             }
@@ -187,7 +189,7 @@ fn standstill(
     }
     let waiting = match &state.queue {
         Some(queue) => queue.waiting(ends.high_watermark, now),
-        None => ends.high_watermark.since(start),
+        None => ends.high_watermark.since(start).max(ends.stored_lag),
     };
     if waiting == 0 {
         return None;

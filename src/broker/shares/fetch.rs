@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::acquire::{Attempt, Room};
-use super::partition::{Attachment, Closed, WaitingFetch, rules};
+use super::partition::{Attachment, Closed, SharePartition, WaitingFetch, rules};
 use super::partitions::{SharePartitions, key_of};
 use super::session::ShareSession;
 use crate::metadata::share_settings::ShareSettings;
@@ -257,7 +257,12 @@ impl ShareFetch {
                     context.try_acquire(partition, session, offsets, room, settings).await
                 }
                 Ok(Some(Offer::Sleepers)) => {
-                    Box::pin(context.try_acquire_sleepers(partition, session, room, settings)).await
+                    // Reading them may take long. Meanwhile the next fetch is woken too.
+                    self.set_takes_any(partition, false);
+                    let attempt = context.try_acquire_sleepers(partition, session, room, settings);
+                    let attempt = Box::pin(attempt).await;
+                    self.set_takes_any(partition, self.limits.min_bytes <= 1);
+                    attempt
                 }
                 Ok(None) => return Ok(Attempt::Nothing),
                 // The next round finds out what takes its place.
@@ -269,6 +274,12 @@ impl ShareFetch {
             }
         }
         Ok(Attempt::Passed)
+    }
+
+    fn set_takes_any(&self, partition: &SharePartition, takes_any: bool) {
+        if let Some(number) = self.number {
+            partition.state().fetches.entry(number).and_modify(|it| it.takes_any = takes_any);
+        }
     }
 
     /// True if the response should not wait: it has records or a new error, or nothing is left to wait for.

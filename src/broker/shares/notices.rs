@@ -1,9 +1,10 @@
 //! What a group's page says about delays that went wrong.
 
 use crate::protocol::codec::Str;
+use crate::replication::share::{ShareQueue, UNREADABLE_PAUSE_MS};
 use crate::topic_config::TopicConfig;
-use crate::types::Offset;
 use crate::types::sleepers::SleeperLosses;
+use crate::types::{Offset, TimestampMs};
 
 /// What the leader has met since it loaded the share partition.
 #[derive(Debug, Default)]
@@ -13,39 +14,67 @@ pub(super) struct Notices {
     pub unusable_count: u64,
     /// The last record that may be removed before it is due, and its delay in milliseconds.
     pub beyond_retention: Option<(Offset, i64)>,
+    /// The last sleeper whose record could not be read, and when that was.
+    pub unreadable: Option<(Offset, TimestampMs)>,
     pub has_logged_loss: bool,
 }
 
-pub(super) fn sentences(
-    notices: &Notices,
-    losses: SleeperLosses,
-    config: &TopicConfig,
-) -> Vec<Str> {
-    let SleeperLosses { count, offset, at } = losses;
-    let lost = (count > 0).then(|| {
-        let records = if count == 1 { "1 record was".to_owned() } else { format!("{count} records were") };
-        format!(
-            "{records} never delivered, because retention or compaction came first. The last loss was offset \
-             {offset}, on {} at {} UTC. Keep records for longer than their delays and back-offs.",
-            at.date(),
-            at.time_of_day()
-        )
-    });
-    let retention_ms =
-        config.retention_ms.filter(|_| config.cleanup_delete).map(|it| it.as_millis());
-    // It is said only until the topic is mended.
-    let beyond = notices.beyond_retention.zip(retention_ms);
-    let beyond =
-        beyond.filter(|((_, delay_ms), kept_ms)| u128::from(delay_ms.unsigned_abs()) > *kept_ms);
-    let beyond = beyond.map(|((offset, delay_ms), kept_ms)| {
-        format!(
-            "The record at offset {offset} has a delay of {delay_ms} ms, but the topic keeps records for \
+impl Notices {
+    pub fn sentences(
+        &self,
+        queue: &ShareQueue,
+        config: &TopicConfig,
+        now: TimestampMs,
+    ) -> Vec<Str> {
+        let is_recent = |(_, at): &(Offset, TimestampMs)| now.0 - at.0 <= 2 * UNREADABLE_PAUSE_MS;
+        let unreadable = self.unreadable.filter(is_recent).map(|(offset, _)| {
+            format!(
+                "The record at offset {offset} cannot be read. It is tried again, and other records go on. \
+                 The leader's log says why. Cancel it if the log cannot be mended."
+            )
+        });
+        let unusable = self.unusable.as_ref().map(|last| match self.unusable_count {
+            0 | 1 => last.clone(),
+            count => format!("{last} So far {count} records had such a header."),
+        });
+        let all = [lost(queue.losses()), unreadable, self.outlasting(queue, config, now), unusable];
+        all.iter().flatten().map(|sentence| sentence.as_str().into()).collect()
+    }
+
+    /// It is said until the topic is mended.
+    fn outlasting(
+        &self,
+        queue: &ShareQueue,
+        config: &TopicConfig,
+        now: TimestampMs,
+    ) -> Option<String> {
+        let kept_ms = retention_ms(config)?;
+        // What an earlier load has scanned is not known here, but its last sleeper is.
+        let last = queue.last_sleeper().map(|last| (last.offset, last.due.0.saturating_sub(now.0)));
+        let mut delays = self.beyond_retention.into_iter().chain(last);
+        let (offset, delay_ms) = delays.find(|(_, delay_ms)| *delay_ms > kept_ms)?;
+        Some(format!(
+            "The record at offset {offset} has to wait for {delay_ms} ms, but the topic keeps records for \
              {kept_ms} ms. It may be gone when it is due. Raise the topic's retention.ms."
-        )
-    });
-    let unusable = notices.unusable.as_ref().map(|last| match notices.unusable_count {
-        0 | 1 => last.clone(),
-        count => format!("{last} So far {count} records had such a header."),
-    });
-    [lost, beyond, unusable].iter().flatten().map(|sentence| sentence.as_str().into()).collect()
+        ))
+    }
+}
+
+/// The time after which a topic's records are deleted; none if they are not.
+pub(super) fn retention_ms(config: &TopicConfig) -> Option<i64> {
+    i64::try_from(config.retention_ms.filter(|_| config.cleanup_delete)?.as_millis()).ok()
+}
+
+fn lost(SleeperLosses { count, offset, at }: SleeperLosses) -> Option<String> {
+    let records = match count {
+        ..=0 => return None,
+        1 => "1 record was".to_owned(),
+        _ => format!("{count} records were"),
+    };
+    Some(format!(
+        "{records} never delivered, because retention or compaction came first. The last loss was offset \
+         {offset}, on {} at {} UTC. Keep records for longer than their delays and back-offs.",
+        at.date(),
+        at.time_of_day()
+    ))
 }

@@ -42,7 +42,14 @@ impl ShareContext {
     pub(super) async fn keep_paging(&self, partition: &SharePartition) -> Closed {
         loop {
             let paged = self.page_once(partition).await;
-            partition.state().paging_error = paged.as_ref().err().map(|error| error.code);
+            let error = paged.as_ref().err().map(|error| error.code);
+            let before = std::mem::replace(&mut partition.state().paging_error, error);
+            let is_damage =
+                matches!(error, Some(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError));
+            if let Some(error) = error.filter(|it| is_damage && before != Some(*it)) {
+                let (key, error) = (&partition.key, error.name());
+                tracing::warn!(%key, error, "the next sleepers of a share partition cannot be read");
+            }
             match paged {
                 Ok(true) => tokio::task::yield_now().await,
                 Ok(false) => partition.wake_paging.notified().await,

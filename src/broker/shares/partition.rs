@@ -45,7 +45,8 @@ impl Closed {
 #[derive(Debug, Clone)]
 pub(super) struct WaitingFetch {
     pub wake: Arc<Notify>,
-    /// False if it may leave records to others, as they are fewer than its `min_bytes`.
+    /// False if it may leave records to others, as they are fewer than its `min_bytes`, or as it reads
+    /// sleepers.
     pub takes_any: bool,
 }
 

@@ -9,6 +9,7 @@ use tokio::time::sleep;
 
 use super::acquire::{log_batches, skip_removed};
 use super::context::ShareContext;
+use super::notices::retention_ms;
 use super::partition::{SharePartition, rules};
 use crate::log::{AbortedTransaction, unpack};
 use crate::metadata::share_settings::ShareSettings;
@@ -60,7 +61,7 @@ impl ShareContext {
         if let Some(stored) = stored {
             return Ok(matches!(stored.await, Ok(Ok(()))));
         }
-        let _turn = self.scans.acquire().await;
+        let _turn = self.unpacking.acquire().await;
         let read = self.read(partition, from, READ_BYTES, None, &settings).await;
         if !read.error.is_none() {
             return skip_removed(partition, from, read.error, &settings);
@@ -93,11 +94,9 @@ impl ShareContext {
             }
             state.notices.unusable = Some(notice);
         }
-        let retention = config.retention_ms.filter(|_| config.cleanup_delete);
-        if let (Some((offset, delay_ms)), Some(retention)) = (faults.longest, retention)
-            && u128::from(delay_ms.unsigned_abs()) > retention.as_millis()
-        {
-            state.notices.beyond_retention = Some((offset, delay_ms));
+        let kept_ms = retention_ms(&config).unwrap_or(i64::MAX);
+        if let Some(longest) = faults.longest.filter(|(_, delay_ms)| *delay_ms > kept_ms) {
+            state.notices.beyond_retention = Some(longest);
         }
     }
 }

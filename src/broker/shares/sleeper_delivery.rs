@@ -8,7 +8,7 @@ use super::session::ShareSession;
 use crate::metadata::share_settings::ShareSettings;
 use crate::protocol::codec::Records;
 use crate::replication::share::{Acquired, AcquiredSleeper, Reading, ShareQueue};
-use crate::types::{ErrorCode, Offset};
+use crate::types::{ErrorCode, Offset, TimestampMs};
 
 /// The most bytes of re-encoded records in a fetch that has nothing else. They are held in memory.
 const HELD_BYTES: usize = 256 << 10;
@@ -22,7 +22,7 @@ impl ShareContext {
         room: Room,
         settings: &ShareSettings,
     ) -> Result<Attempt, ErrorCode> {
-        let bounds = (room.limits.max_records, partition.ends(settings).readable);
+        let ends = partition.ends(settings);
         let acquired = {
             let mut state = partition.state();
             // Under the lock: the end of a session releases its records only once.
@@ -30,18 +30,25 @@ impl ShareContext {
                 return Ok(Attempt::Nothing);
             }
             let (member, now) = (&session.member, self.clock.monotonic());
+            let bounds = (room.limits.max_records, ends.readable);
             let acquire = |queue: &mut ShareQueue| {
                 queue.acquire_sleepers(member, bounds, room.is_empty, rules(settings), now)
             };
-            partition.change(&mut state, settings, acquire).unwrap_or_default()
+            let acquired = partition.change(&mut state, settings, acquire).unwrap_or_default();
+            if acquired.is_empty() {
+                // Another fetch was quicker, and the window may have something.
+                return Ok(if room.is_empty { Attempt::Passed } else { Attempt::Nothing });
+            }
+            if state.offer(ends, settings).is_some() {
+                state.wake_next_fetch();
+            }
+            acquired
         };
-        if acquired.is_empty() {
-            return Ok(Attempt::Nothing);
-        }
         let offsets = acquired.iter().map(|sleeper| sleeper.offset).collect();
         let read = self.read_sleepers(partition, offsets, room, settings).await;
         let readings = read.as_ref().map_or(&[][..], |(_, readings)| readings);
-        let has_losses = readings.contains(&Reading::Gone);
+        let has_passed =
+            readings.iter().any(|it| matches!(it, Reading::Gone | Reading::Unreadable));
         let now = self.clock.wall();
         let note = |queue: &mut ShareQueue| {
             let readings = readings.iter().copied().chain(std::iter::repeat(Reading::Left));
@@ -52,14 +59,14 @@ impl ShareContext {
         };
         let delivered =
             partition.change(&mut partition.state(), settings, note).unwrap_or_default();
-        if has_losses && !std::mem::replace(&mut partition.state().notices.has_logged_loss, true) {
-            let (group, partition) = (&*partition.key.group, partition.replica.topic_partition());
-            tracing::warn!(group, %partition, "records were removed before they were due: `ottla share-groups --describe --sleepers` counts them");
+        if has_passed {
+            let unreadable = acquired.first().filter(|_| readings == [Reading::Unreadable]);
+            note_passed(partition, unreadable.map(|sleeper| (sleeper.offset, now)));
         }
         let (records, _) = read?;
         Ok(match delivered.is_empty() {
             false => Attempt::Delivered(records, delivered),
-            true if has_losses => Attempt::Passed,
+            true if has_passed => Attempt::Passed,
             true => Attempt::Nothing,
         })
     }
@@ -74,11 +81,15 @@ impl ShareContext {
         let first = offsets.first().copied().unwrap_or_default();
         let max_bytes =
             room.max_bytes.min(if room.is_empty { HELD_BYTES } else { room.held_bytes });
-        let read = self.replicas.single_records(&partition.replica, offsets, max_bytes).await?;
+        let turn = self.unpacking.acquire().await;
+        let read = self.replicas.single_records(&partition.replica, offsets, max_bytes).await;
+        drop(turn);
         // A follower's log may have been cut or replaced. What it lacks is not lost.
         if partition.replica.leadership_epoch() != Some(partition.leader_epoch) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
+        let unreadable = || Ok((Records::default(), vec![Reading::Unreadable]));
+        let Ok(read) = read else { return unreadable() };
         if !read.readings.is_empty() || !room.is_empty {
             return Ok((read.records.into(), read.readings));
         }
@@ -89,9 +100,21 @@ impl ShareContext {
                 Ok((Records { held: read.records, unread: read.unread }, vec![Reading::Found]))
             }
             ErrorCode::FencedLeaderEpoch => Err(ErrorCode::NotLeaderOrFollower),
-            ErrorCode::None | ErrorCode::OffsetOutOfRange => Err(ErrorCode::KafkaStorageError),
+            ErrorCode::None | ErrorCode::OffsetOutOfRange | ErrorCode::KafkaStorageError => {
+                unreadable()
+            }
             error => Err(error),
         }
+    }
+}
+
+fn note_passed(partition: &SharePartition, unreadable: Option<(Offset, TimestampMs)>) {
+    let mut state = partition.state();
+    state.notices.unreadable = unreadable.or(state.notices.unreadable);
+    let has_lost = state.queue.as_ref().is_some_and(|queue| queue.totals().lost > 0);
+    if has_lost && !std::mem::replace(&mut state.notices.has_logged_loss, true) {
+        let (group, partition) = (&*partition.key.group, partition.replica.topic_partition());
+        tracing::warn!(group, %partition, "records were removed before they were due: `ottla share-groups --describe --sleepers` counts them");
     }
 }
 

@@ -7,7 +7,6 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::notices::sentences;
 use super::partition::{Attachment, Closed, SharePartition, WaitingFetch, rules};
 use super::partitions::SharePartitions;
 use crate::metadata::share_settings::ShareSettings;
@@ -126,7 +125,8 @@ impl SharePartitions {
             holds_key: sleeper.holds_key(),
         });
         let (first, last) = census.dues.unwrap_or((TimestampMs::NONE, TimestampMs::NONE));
-        let config = partition.replica.log().config();
+        let (config, state) = (partition.replica.log().config(), partition.state());
+        let notices = state.queue.as_ref().map(|it| state.notices.sentences(it, &config, now));
         Ok(DescribeSleepersResponse {
             now_ms: now.0,
             counts: census.counts.to_vec(),
@@ -134,7 +134,7 @@ impl SharePartitions {
             last_due_ms: last.0,
             unread_offset,
             lost: losses.count,
-            notices: sentences(&partition.state().notices, losses, &config),
+            notices: notices.unwrap_or_default(),
             sleepers: sleepers.collect(),
             ..Default::default()
         })

@@ -20,6 +20,8 @@ message! {
         partition: i32 [0..];
         /// From DescribeShareGroupOffsets; -1: none. The leader knows it only while members fetch.
         start_offset: i64 [0..] = -1;
+        /// From there too. It includes the sleepers that are due, which lie before the start offset.
+        lag: i64 [0.., tag 0];
     }
 
     /// The partitions, in the order of the request.

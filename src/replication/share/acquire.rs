@@ -75,7 +75,7 @@ impl Selection {
 impl ShareWindow {
     /// The offset from which the next fetch reads; none while the window is full.
     pub fn fetch_offset(&self, rules: DeliveryRules) -> Option<Offset> {
-        let has_room = self.end.since(self.start) < rules.max_record_locks;
+        let has_room = self.end.since(self.start) < self.max_span(rules);
         (self.first_available < self.end || has_room).then_some(self.first_available)
     }
 
@@ -181,10 +181,10 @@ impl ShareWindow {
                 }
                 selection.without_records.push(offsets);
             }
-            let full_at = Offset(start.0.saturating_add(rules.max_record_locks)).max(self.end);
+            let full_at = Offset(start.0.saturating_add(self.max_span(rules))).max(self.end);
             let limit = match is_exact || at.max(first) >= full_at {
                 true => full_at,
-                false => Offset(start.0.saturating_add(rules.max_record_locks + MAX_OVERSHOOT)),
+                false => Offset(start.0.saturating_add(self.max_span(rules) + MAX_OVERSHOOT)),
             };
             let end = batch.offsets.end.min(limit.max(self.end));
             for (offsets, deliveries) in self.available_in(at.max(first)..end) {

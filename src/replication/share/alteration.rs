@@ -6,6 +6,9 @@ use super::sleepers::{Loose, Phase, Sleepers};
 use crate::types::sleepers::{PageHeader, Sleeper, SleeperPage};
 use crate::types::{Offset, TimestampMs};
 
+/// The most pages that one cancellation drops unread: they go into one write.
+const MAX_PAGES_DROPPED: usize = 10_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SleeperAction {
     Wake,
@@ -52,7 +55,17 @@ impl Sleepers {
         let chosen: Vec<Offset> = chosen.map(|loose| loose.sleeper.offset).collect();
         chosen.iter().for_each(|offset| self.alter(*offset, alteration));
         let pages = self.pages.headers().filter(|page| alteration.may_apply_to(page));
-        (chosen.len() as u64, pages.copied().collect())
+        let (mut altered, mut pages): (u64, Vec<PageHeader>) =
+            (chosen.len() as u64, pages.copied().collect());
+        if alteration.action == SleeperAction::Cancel && alteration.offsets.is_none() {
+            // Without reading them, so that this is also the way out if one is damaged.
+            for page in pages.drain(..pages.len().min(MAX_PAGES_DROPPED)) {
+                self.pages.remove(&page);
+                self.totals.cancelled += u64::from(page.count);
+                altered += u64::from(page.count);
+            }
+        }
+        (altered, pages)
     }
 
     /// Alters the sleepers of a page that was read. Returns their number.

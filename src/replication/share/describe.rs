@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::queue::ShareQueue;
 use super::sleepers::{MAX_HOLDING_KEYS, Phase};
 use super::window::{DeliveryRules, Run, State};
-use crate::types::sleepers::SleeperLosses;
+use crate::types::sleepers::{DuePosition, SleeperLosses};
 use crate::types::{Monotonic, Offset, TimestampMs};
 
 /// The numbers of records in a window and beside it now.
@@ -151,6 +151,13 @@ impl ShareQueue {
             true => Some(Crowding::TooManyInBackoff),
             false => self.busy_keys(1).first().map(|_| Crowding::WaitingForKeys),
         }
+    }
+
+    /// The sleeper that is due last.
+    pub fn last_sleeper(&self) -> Option<DuePosition> {
+        let loose =
+            [&self.sleepers.asleep, &self.sleepers.holding_keys].map(|it| it.last().copied());
+        self.sleepers.pages.headers().map(|page| page.last).chain(loose.into_iter().flatten()).max()
     }
 
     pub fn losses(&self) -> SleeperLosses {

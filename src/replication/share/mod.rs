@@ -52,6 +52,6 @@ pub use describe::{BusyKey, Crowding, Holder, WindowCounts};
 pub use paging::Paging;
 pub use queue::{LogEnds, Offer, ShareQueue, Supply};
 pub use scan::{DelayFaults, Found, Scan};
-pub use sleeper_locks::{AcquiredSleeper, Reading};
+pub use sleeper_locks::{AcquiredSleeper, Reading, UNREADABLE_PAUSE_MS};
 pub use sleepers::{MAX_HOLDING_KEYS, Sleepers};
 pub use window::{DeathCause, DeliveryRules, ShareError, ShareTotals, ShareWindow};

@@ -2,8 +2,8 @@
 //!
 //! Pages may overlap in time. When that time comes, all of them have to be read. So eight pages of one level
 //! that overlap in one point become eight pages of the next level that do not overlap. A sleeper is written
-//! again once for each level, and the levels grow with the logarithm of the sleepers' number. Records that
-//! all have the same delay never overlap, and are written once.
+//! again once for each level, and the levels grow with the logarithm of the sleepers' number. Pages of
+//! records that all have the same delay seldom overlap.
 
 use std::collections::BTreeMap;
 

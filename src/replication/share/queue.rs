@@ -149,10 +149,16 @@ impl ShareQueue {
         }
         let turn = self.sleepers.next_turn(key.filter(|_| is_due), rules);
         self.sleepers.totals.delayed += u64::from(due.is_some());
-        let due = due.unwrap_or(Sleeper::AT_ONCE);
+        // It was released from the window after the order was switched on.
+        let pause = rules.backoff.due(delivery_count, now).filter(|_| rules.orders_keys && is_due);
+        let phase = if is_due && pause.is_none() { Phase::Awake } else { Phase::Asleep };
+        let due = pause.or(due).unwrap_or(Sleeper::AT_ONCE);
         let sleeper = Sleeper { due, offset, delivery_count, key, turn, is_dead: false };
-        self.sleepers.insert(sleeper, if is_due { Phase::Awake } else { Phase::Asleep });
+        self.sleepers.insert(sleeper, phase);
         self.window.archive_available(offsets);
+        if !rules.orders_keys {
+            self.window.note_delayed(offset);
+        }
         self.window.settle();
         true
     }

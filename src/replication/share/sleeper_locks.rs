@@ -11,6 +11,9 @@ use crate::types::machine::Now;
 use crate::types::sleepers::Sleeper;
 use crate::types::{ErrorCode, Monotonic, Offset, TimestampMs};
 
+/// The time until a record that cannot be read is tried again.
+pub const UNREADABLE_PAUSE_MS: i64 = 5_000;
+
 /// A sleeper that a member has acquired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AcquiredSleeper {
@@ -25,6 +28,8 @@ pub enum Reading {
     Found,
     /// Retention or compaction has removed it.
     Gone,
+    /// The log is damaged there. It sleeps a little, so that the others go on.
+    Unreadable,
     /// The fetch has no room for it, or has failed.
     Left,
 }
@@ -85,6 +90,9 @@ impl Sleepers {
             _ if !is_still_held => return false,
             Reading::Found => self.totals.acquired += 1,
             Reading::Gone => self.lose(acquired.offset, now),
+            Reading::Unreadable => self.change(acquired.offset, |sleeper, phase| {
+                (sleeper.due, *phase) = (TimestampMs(now.0 + UNREADABLE_PAUSE_MS), Phase::Asleep);
+            }),
             Reading::Left => self.change(acquired.offset, |_, phase| *phase = Phase::Awake),
         }
         reading == Reading::Found
@@ -134,7 +142,10 @@ impl Sleepers {
             let (start, end) =
                 (first.offsets.start, before.next_back().unwrap_or(first).offsets.end);
             if self.pages.headers().any(|it| it.lowest_offset < end && it.highest_offset >= start) {
-                return Err(refusal(start, NOT_HELD));
+                return Err(refusal(
+                    start,
+                    "the member does not hold it: it is done, or it sleeps",
+                ));
             }
         }
         Ok(split)

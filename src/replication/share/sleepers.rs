@@ -62,6 +62,8 @@ pub struct Sleepers {
     pub(super) losses: SleeperLosses,
     pub(super) totals: ShareTotals,
     last_turn: Turn,
+    /// True if the durable state may have a sleeper without a turn. One that is cancelled stays there for a while.
+    has_had_delayed: bool,
     sequence: WriteSequence,
     /// What the next write has.
     changed: BTreeSet<Offset>,
@@ -77,6 +79,7 @@ impl Sleepers {
         let mut sleepers = Sleepers {
             pages: Pages::restored(&stored.pages),
             losses: stored.losses,
+            has_had_delayed: !stored.pages.is_empty(),
             last_turn: stored.loose.iter().filter_map(|it| it.turn).max().unwrap_or_default(),
             sequence: WriteSequence { writer, number: stored.sequence.number },
             ..Sleepers::default()
@@ -130,9 +133,10 @@ impl Sleepers {
         Some(loose.sleeper)
     }
 
-    /// Ends a sleeper whose record is gone.
+    /// Ends a sleeper whose record is gone. One that only waited for its key is passed over without a word,
+    /// as in the window.
     pub(super) fn lose(&mut self, offset: Offset, now: TimestampMs) {
-        if self.remove(offset).is_some() {
+        if self.remove(offset).is_some_and(|sleeper| sleeper.has_time()) {
             self.losses = SleeperLosses { count: self.losses.count + 1, offset, at: now };
             self.totals.lost += 1;
             self.has_new_losses = true;
@@ -155,8 +159,7 @@ impl Sleepers {
         let key = key.filter(|_| rules.orders_keys)?;
         // Unless its turn is durable when it is delivered, the next leader may wake another record of the key
         // first. One that follows others waits for a write in any case.
-        let has_delayed = !self.asleep.is_empty() || self.pages.first().is_some();
-        if has_delayed && !self.order.has_records(key) {
+        if self.has_had_delayed && !self.order.has_records(key) {
             self.stop_until_stored(Some(key));
         }
         self.last_turn = Turn(self.last_turn.0.saturating_add(1));
@@ -265,7 +268,7 @@ impl Sleepers {
             (Phase::Asleep, Some(_)) => set(&mut self.holding_keys, position, enters),
             (Phase::Asleep, None) => {
                 set(&mut self.asleep, position, enters);
-                self.paging_hint = true;
+                (self.paging_hint, self.has_had_delayed) = (true, true);
             }
             (Phase::Awake, Some(_)) => {}
             (Phase::Awake, None) => set(&mut self.order.ready, offset, enters),

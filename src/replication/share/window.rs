@@ -1,7 +1,7 @@
 //! The offsets from the first unfinished to the last delivered one, as runs of offsets that have the
 //! same state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::{AddAssign, Range};
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,6 +148,10 @@ pub struct ShareWindow {
     pub(super) has_unwritten: bool,
     /// In a group with a back-off: what was released, and has yet to leave the window.
     pub(super) released: Vec<Range<Offset>>,
+    /// The offsets after the start that have left for their delays, and their number. They take no room, or
+    /// one slow record would stop all that come after a few thousand reminders.
+    delayed: VecDeque<Range<Offset>>,
+    delayed_count: i64,
     pub(super) totals: ShareTotals,
 }
 
@@ -162,6 +166,8 @@ impl ShareWindow {
             next_expiry: None,
             has_unwritten: true,
             released: Vec::new(),
+            delayed: VecDeque::new(),
+            delayed_count: 0,
             totals: ShareTotals::default(),
         }
     }
@@ -243,7 +249,22 @@ impl ShareWindow {
 
     /// The offset up to which the window may grow now.
     pub(super) fn full_at(&self, rules: DeliveryRules) -> Offset {
-        Offset(self.start.0.saturating_add(rules.max_record_locks)).max(self.end)
+        Offset(self.start.0.saturating_add(self.max_span(rules))).max(self.end)
+    }
+
+    /// No new record is acquired while the window spans this many offsets.
+    pub(super) fn max_span(&self, rules: DeliveryRules) -> i64 {
+        rules.max_record_locks + self.delayed_count
+    }
+
+    /// Notes that an offset has left for its delay. Call [`Self::settle`] afterwards.
+    pub(super) fn note_delayed(&mut self, offset: Offset) {
+        match self.delayed.back_mut() {
+            Some(last) if last.end > offset => return,
+            Some(last) if last.end == offset => last.end = offset.plus(1),
+            Some(_) | None => self.delayed.push_back(offset..offset.plus(1)),
+        }
+        self.delayed_count += 1;
     }
 
     /// The number of offsets in the runs that `counts`.
@@ -293,6 +314,9 @@ impl ShareWindow {
     pub(super) fn settle(&mut self) {
         while let Some(first) = self.runs.first_entry().filter(|it| it.get().state.is_complete()) {
             (self.start, self.has_unwritten) = (first.remove().end, true);
+        }
+        while let Some(passed) = self.delayed.pop_front_if(|it| it.start < self.start) {
+            self.delayed_count -= passed.end.since(passed.start);
         }
         let from = self.first_available.max(self.start);
         let found = self.runs_in(from..self.end).find(|(_, run)| run.state == State::Available);

@@ -32,6 +32,7 @@ impl Handler for DescribeSharePartitions {
             for requested in request.partitions {
                 let name = TopicPartition::new(&*requested.topic, requested.partition);
                 let start = (requested.start_offset >= 0).then_some(Offset(requested.start_offset));
+                let start = (start, requested.lag);
                 if !seen.insert(name.clone()) {
                     continue;
                 }
