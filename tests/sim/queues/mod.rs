@@ -157,7 +157,8 @@ impl Queue {
         let mut history = self.scene.record(|history, _| std::mem::take(history));
         history.reigns.clone_from(&self.leaders.reigns);
         history.calm_since = self.leaders.calm_since;
-        history.has_only_short_faults = self.scene.plan.deposes;
+        // With sleepers the coordinators move too, and a new one may wait long for a follower that is cut off.
+        history.has_only_short_faults = self.scene.plan.deposes && !self.scene.plan.has_sleepers();
         history.has_crowd = self.scene.plan.has_crowd;
         history.dead_letters = logs::dead_letters(machines)?;
         for (partition, log) in logs::of_leaders(machines, TOPIC) {
