@@ -5,7 +5,8 @@
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dlq`], [`dump_log`], [`log_dirs`], [`timeline`],
 //!   [`storage`], [`takeover`], [`mirror`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
-//! - [`connection`]: flags that tools have in common; [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
+//! - [`connection`]: flags that tools have in common; [`search_args`]: those that search records;
+//!   [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
 //!   by Kafka's names; [`container`]: a node in the place of Kafka's container
 //! - [`perf`], [`date_format`], [`table`], [`quorum_table`]: formatting of output only
@@ -53,6 +54,7 @@ mod producer_perf;
 mod quorum_table;
 mod reassign_partitions;
 mod schemas;
+mod search_args;
 mod share_groups;
 mod storage;
 mod table;

@@ -139,7 +139,7 @@ impl Cluster {
     }
 
     /// Sends a request to a partition's leader. Retries while there is none or it has moved.
-    async fn call_leader<T, F: Future<Output = Result<T, ClientFailure>>>(
+    pub(super) async fn call_leader<T, F: Future<Output = Result<T, ClientFailure>>>(
         &self,
         topic_partition: &TopicPartition,
         call: impl Fn(Arc<BrokerClient>, LeaderEpoch) -> F,

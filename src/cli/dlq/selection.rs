@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use crate::broker::schemas::search_decoded_by;
+use crate::cli::search_args::SearchArgs;
 use crate::client::Cluster;
 use crate::client::dead_letters::scan::{Extent, Scan, Selection};
 use crate::client::options::ConsumerOptions;
-use crate::record::{Search, SearchIn, SearchQuery};
+use crate::record::Search;
 use crate::types::{TimestampMs, TopicName};
 
 /// Whose letters are meant.
@@ -37,18 +38,8 @@ impl QueueArgs {
 /// Which of them.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct FilterArgs {
-    /// Only letters whose record has this text. The originals of letters are searched too
-    #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
-    search: Option<String>,
-    /// The part of the record to search (default: all)
-    #[arg(long = "in", value_name = "PART", requires = "search", conflicts_with = "json_path")]
-    part: Option<SearchedPart>,
-    /// Only JSON values that have this path, such as customer.name; --search looks there
-    #[arg(long, value_name = "PATH")]
-    json_path: Option<String>,
-    /// Do not ignore case
-    #[arg(long, requires = "search")]
-    match_case: bool,
+    #[command(flatten)]
+    content: SearchArgs,
     /// Only letters that came from this topic
     #[arg(long, value_name = "TOPIC")]
     source: Option<String>,
@@ -58,30 +49,6 @@ pub(super) struct FilterArgs {
     /// Also letters that were sent back before
     #[arg(long)]
     include_redriven: bool,
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum SearchedPart {
-    Key,
-    Value,
-    Header,
-}
-
-impl FilterArgs {
-    fn query(&self) -> Option<SearchQuery> {
-        (self.search.is_some() || self.json_path.is_some()).then(|| SearchQuery {
-            text: self.search.clone().unwrap_or_default(),
-            ignores_case: !self.match_case,
-            place: match self.part {
-                None => SearchIn::Any,
-                Some(SearchedPart::Key) => SearchIn::Key,
-                Some(SearchedPart::Value) => SearchIn::Value,
-                Some(SearchedPart::Header) => SearchIn::Headers,
-            },
-            json_path: self.json_path.clone(),
-            from: None,
-        })
-    }
 }
 
 /// The letters of a group, or of a topic.
@@ -133,7 +100,7 @@ impl Letters {
     }
 
     async fn search(&self, filter: &FilterArgs) -> anyhow::Result<Option<Search>> {
-        let Some(query) = filter.query() else { return Ok(None) };
+        let Some(query) = filter.content.query() else { return Ok(None) };
         let search = Search::new(&query)?;
         let registry = self.cluster.schemas(&self.reading).await;
         let registry =

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use anyhow::bail;
-use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use crate::cli::consumer_groups::reset::scope::{self, TopicArg};
+use crate::cli::search_args::SearchArgs;
 use crate::client::shares::sleepers::{SleeperAction, SleeperChange, SleeperChoice};
 use crate::client::{ClientFailure, Cluster};
-use crate::record::{SearchIn, SearchQuery};
 use crate::types::{Offset, TopicPartition};
 
 const DEFAULT_LISTED: u16 = 20;
@@ -25,25 +24,8 @@ pub(in crate::cli::share_groups) struct SleeperArgs {
     /// All sleepers of --topic, with --wake or --cancel
     #[arg(long)]
     all_sleepers: bool,
-    /// The sleepers whose record has this text, with --wake or --cancel
-    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
-    search: Option<String>,
-    /// The part of the record to search (default: all)
-    #[arg(long = "in", value_name = "PART", requires = "search", conflicts_with = "json_path")]
-    part: Option<SearchedPart>,
-    /// Only JSON values that have this path, such as customer.name; --search looks there
-    #[arg(long, value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
-    json_path: Option<String>,
-    /// Do not ignore case
-    #[arg(long, requires = "search")]
-    match_case: bool,
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum SearchedPart {
-    Key,
-    Value,
-    Header,
+    #[command(flatten)]
+    content: SearchArgs,
 }
 
 /// What `--describe --sleepers` shows.
@@ -72,8 +54,8 @@ impl SleeperArgs {
             ("offset", self.offset.is_some(), either),
             ("max-sleepers", self.max_sleepers.is_some(), (describes, "--describe --sleepers")),
             ("all-sleepers", self.all_sleepers, alter),
-            ("search", self.search.is_some(), alter),
-            ("json-path", self.json_path.is_some(), alter),
+            ("search", self.content.search.is_some(), alter),
+            ("json-path", self.content.json_path.is_some(), alter),
         ]
     }
 
@@ -100,7 +82,7 @@ impl SleeperArgs {
         let Some(topic) = one_topic(topics)? else {
             bail!("--wake and --cancel take the following options: --group, --topic");
         };
-        let choice = match (self.record(Some(&topic))?, self.query(), self.all_sleepers) {
+        let choice = match (self.record(Some(&topic))?, self.content.query(), self.all_sleepers) {
             (Some(offset), None, false) => SleeperChoice::Named(BTreeSet::from([offset])),
             (None, Some(query), false) => SleeperChoice::Found(query),
             (None, None, true) => SleeperChoice::All,
@@ -124,21 +106,6 @@ impl SleeperArgs {
             bail!("--offset needs one partition: name it as in --topic {name}:0");
         }
         Ok(Some(Offset(offset)))
-    }
-
-    fn query(&self) -> Option<SearchQuery> {
-        (self.search.is_some() || self.json_path.is_some()).then(|| SearchQuery {
-            text: self.search.clone().unwrap_or_default(),
-            ignores_case: !self.match_case,
-            place: match self.part {
-                None => SearchIn::Any,
-                Some(SearchedPart::Key) => SearchIn::Key,
-                Some(SearchedPart::Value) => SearchIn::Value,
-                Some(SearchedPart::Header) => SearchIn::Headers,
-            },
-            json_path: self.json_path.clone(),
-            from: None,
-        })
     }
 }
 

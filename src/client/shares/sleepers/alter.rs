@@ -201,7 +201,7 @@ impl Work<'_> {
         };
         let mut progressed = cluster.clock().monotonic();
         loop {
-            let response = cluster.ask_leader(&partition, &request, check).await?;
+            let response = cluster.call_about_sleepers(&partition, &request, check).await?;
             self.done.count += response.altered;
             if !response.has_more {
                 return Ok(known_offset(response.unread_offset));

@@ -138,7 +138,7 @@ impl Cluster {
                         after_offset,
                         ..request(group, &partition)
                     };
-                    let outcome = self.ask_leader(&partition, &request, check).await;
+                    let outcome = self.call_about_sleepers(&partition, &request, check).await;
                     listing.lock().add(partition, outcome);
                 }
             });
@@ -178,7 +178,7 @@ impl Cluster {
     ) -> Result<DescribeSleepersResponse, ClientFailure> {
         let offsets = (!offsets.is_empty()).then(|| offsets.iter().map(|it| it.0).collect());
         let request = DescribeSleepersRequest { offsets, ..request(group, partition) };
-        self.ask_leader(partition, &request, check).await
+        self.call_about_sleepers(partition, &request, check).await
     }
 
     pub(super) async fn end_of(&self, partition: &TopicPartition) -> Result<Offset, ClientFailure> {

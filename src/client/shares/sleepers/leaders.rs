@@ -59,7 +59,7 @@ impl Cluster {
 
     /// Sends a request to a partition's leader, and follows it when it moves. `check` finds the
     /// error in a response.
-    pub(super) async fn ask_leader<R: Request>(
+    pub(super) async fn call_about_sleepers<R: Request>(
         &self,
         partition: &TopicPartition,
         request: &R,
@@ -67,35 +67,18 @@ impl Cluster {
     ) -> Result<R::Response, ClientFailure> {
         self.topic(&partition.topic, false).await?;
         let closings = AtomicU32::new(0);
-        let attempt = || async {
-            let outcome = self.ask_once(partition, request).await;
-            if !matches!(outcome, Err(ClientFailure::Connection(ClientError::Closed { .. }))) {
+        let closings = &closings;
+        self.call_leader(partition, |connection, _| async move {
+            let outcome = connection.call_at(0, request).await;
+            if !matches!(outcome, Err(ClientError::Closed { .. })) {
                 closings.store(0, Ordering::Relaxed);
             } else if closings.fetch_add(1, Ordering::Relaxed) >= MAX_CLOSINGS {
                 return Err(ClientFailure::Unsupported("sleepers: it closes the connection"));
             }
-            let outcome = outcome.and_then(|response| check(&response).map(|()| response));
-            if outcome.as_ref().is_err_and(ClientFailure::is_retriable) {
-                self.refresh(Some(std::slice::from_ref(&partition.topic)), false).await?;
-            }
-            outcome
-        };
-        self.retry(&format!("the sleepers of {partition}"), attempt).await
-    }
-
-    async fn ask_once<R: Request>(
-        &self,
-        partition: &TopicPartition,
-        request: &R,
-    ) -> Result<R::Response, ClientFailure> {
-        let known = self.partition(&partition.topic, partition.partition);
-        let Some(leader) = known.and_then(|known| known.leader) else {
-            return Err(refused(
-                ErrorCode::LeaderNotAvailable,
-                format!("{partition} has no leader"),
-            ));
-        };
-        Ok(self.broker(leader).await?.call_at(0, request).await?)
+            let response = outcome?;
+            check(&response).map(|()| response)
+        })
+        .await
     }
 }
 
