@@ -27,6 +27,9 @@ use crate::net::Network;
 use crate::storage::Offload;
 use crate::types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition, watch};
 
+/// They run on the threads for which acknowledgements wait too, and leave most of them free.
+const SINGLE_READS_AT_ONCE: usize = 2;
+
 /// The parts that the replicas of a node need.
 pub struct ReplicasParts {
     pub node: NodeId,
@@ -70,6 +73,8 @@ pub struct Replicas {
     pub(super) peers: Arc<Peers>,
     pub(super) repairer: Repairer,
     pub(super) offload: Arc<dyn Offload>,
+    /// Each read of single records holds a permit.
+    pub(super) single_reads: Arc<tokio::sync::Semaphore>,
     pub(super) hosted: RwLock<BTreeMap<TopicPartition, Hosted>>,
     pub(super) proposals: mpsc::UnboundedSender<Proposed>,
     /// The other end of `proposals`, until the tasks start.
@@ -123,6 +128,7 @@ impl Replicas {
             metadata: parts.metadata,
             alter_isr: parts.alter_isr,
             offload: parts.offload,
+            single_reads: Arc::new(tokio::sync::Semaphore::new(SINGLE_READS_AT_ONCE)),
             hosted: RwLock::default(),
             proposals,
             proposed: Mutex::new(Some(receiver)),

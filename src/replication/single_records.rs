@@ -9,7 +9,7 @@ use super::replicas::Replicas;
 use super::share::Reading;
 use crate::log::{Log, ReadError, unpack};
 use crate::record::{Batch, RecordError, Retained, batches, raw_records};
-use crate::storage::offload_bulk;
+use crate::storage::offload;
 use crate::types::{ErrorCode, Offset};
 
 /// After so many bytes that were read or unpacked, the records that were found are sent.
@@ -39,9 +39,15 @@ impl Replicas {
         offsets: Vec<Offset>,
         max_bytes: usize,
     ) -> Result<SingleRecords, ErrorCode> {
+        let turn = Arc::clone(&self.single_reads).acquire_owned().await;
         let log = partition.log();
-        let read = move || Collector { offsets, max_bytes, ..Collector::default() }.read(&log);
-        let read = offload_bulk(&*self.offload, read).await;
+        let read = move || {
+            // The job goes on if its caller leaves, so it keeps the turn.
+            let _turn = turn;
+            Collector { offsets, max_bytes, ..Collector::default() }.read(&log)
+        };
+        // Not as bulk work: those threads get no processor while producers keep the broker busy.
+        let read = offload(&*self.offload, read).await;
         read.map_err(|_| ErrorCode::KafkaStorageError)?
             .map_err(|error| partition.unreadable(&error))
     }

@@ -13,7 +13,7 @@ use crate::storage::Offload;
 use crate::types::machine::Now;
 use crate::types::{Clock, ErrorCode, LeaderEpoch, Offset};
 
-const UNPACKING_AT_ONCE: usize = 4;
+const SCANS_AT_ONCE: usize = 4;
 
 /// The parts of a broker that its share partitions use.
 pub(crate) struct ShareContext {
@@ -22,8 +22,8 @@ pub(crate) struct ShareContext {
     pub clock: Arc<dyn Clock>,
     pub offload: Arc<dyn Offload>,
     pub defaults: ShareDefaults,
-    /// Whoever unpacks batches holds a permit. They are fewer than the threads for bulk work.
-    pub(super) unpacking: Semaphore,
+    /// A scan holds a permit while it holds records. They are fewer than the threads for bulk work.
+    pub(super) scans: Semaphore,
 }
 
 impl ShareContext {
@@ -33,14 +33,7 @@ impl ShareContext {
         (clock, offload): (Arc<dyn Clock>, Arc<dyn Offload>),
         defaults: ShareDefaults,
     ) -> Self {
-        Self {
-            replicas,
-            state,
-            clock,
-            offload,
-            defaults,
-            unpacking: Semaphore::new(UNPACKING_AT_ONCE),
-        }
+        Self { replicas, state, clock, offload, defaults, scans: Semaphore::new(SCANS_AT_ONCE) }
     }
 
     pub(super) fn now(&self) -> Now {

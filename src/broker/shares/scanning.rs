@@ -61,7 +61,7 @@ impl ShareContext {
         if let Some(stored) = stored {
             return Ok(matches!(stored.await, Ok(Ok(()))));
         }
-        let _turn = self.unpacking.acquire().await;
+        let _turn = self.scans.acquire().await;
         let read = self.read(partition, from, READ_BYTES, None, &settings).await;
         if !read.error.is_none() {
             return skip_removed(partition, from, read.error, &settings);

@@ -81,9 +81,7 @@ impl ShareContext {
         let first = offsets.first().copied().unwrap_or_default();
         let max_bytes =
             room.max_bytes.min(if room.is_empty { HELD_BYTES } else { room.held_bytes });
-        let turn = self.unpacking.acquire().await;
         let read = self.replicas.single_records(&partition.replica, offsets, max_bytes).await;
-        drop(turn);
         // A follower's log may have been cut or replaced. What it lacks is not lost.
         if partition.replica.leadership_epoch() != Some(partition.leader_epoch) {
             return Err(ErrorCode::NotLeaderOrFollower);
