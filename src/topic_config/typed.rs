@@ -85,6 +85,11 @@ impl Default for TopicConfig {
 }
 
 impl TopicConfig {
+    /// The time after which records are deleted; none if they are not deleted for their age.
+    pub fn deleted_after(&self) -> Option<Duration> {
+        self.retention_ms.filter(|_| self.cleanup_delete)
+    }
+
     /// The configuration of a topic with `overrides` on a broker configured with `broker`, which
     /// has broker-level keys. An invalid value counts as not set; the controller never lets one
     /// pass.

@@ -62,7 +62,7 @@ impl Notices {
 
 /// The time after which a topic's records are deleted; none if they are not.
 pub(super) fn retention_ms(config: &TopicConfig) -> Option<i64> {
-    i64::try_from(config.retention_ms.filter(|_| config.cleanup_delete)?.as_millis()).ok()
+    i64::try_from(config.deleted_after()?.as_millis()).ok()
 }
 
 fn lost(SleeperLosses { count, offset, at }: SleeperLosses) -> Option<String> {

@@ -28,8 +28,9 @@ impl Log {
 
     /// Warns if retention may delete a record before its `delay` is over.
     pub(super) fn warn_of_long_delay(&self, config: &TopicConfig, delay: Duration) {
-        let retention = config.retention_ms.filter(|_| config.cleanup_delete);
-        let Some(retention) = retention.filter(|retention| delay > *retention) else { return };
+        let Some(retention) = config.deleted_after().filter(|retention| delay > *retention) else {
+            return;
+        };
         if !self.may_warn(&self.delay_warnings.long_ms, LONG_DELAY_INTERVAL) {
             return;
         }

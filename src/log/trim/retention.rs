@@ -65,7 +65,7 @@ impl Log {
             .filter(|_| config.cleanup_delete)
             .map_or(0, |limit| self.size_bytes().saturating_sub(limit));
         let too_old = |segment: &Segment, is_active: bool| {
-            let limit = config.retention_ms.filter(|_| config.cleanup_delete);
+            let limit = config.deleted_after();
             let newest = if is_active { segment.max_timestamp() } else { segment.newest() };
             limit.is_some_and(|limit| is_older(newest, limit, now))
         };

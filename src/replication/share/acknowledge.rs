@@ -131,13 +131,11 @@ impl ShareWindow {
         Acknowledgement { offsets, kind }: &Acknowledgement,
         rules: DeliveryRules,
     ) -> Result<(), ShareError> {
-        let refusal = |message: String| ShareError::new(ErrorCode::InvalidRecordState, message);
         // Kafka ignores these too, and so tells a member of a lock or a dead letter that it does not get.
         if offsets.start < self.start
             && !matches!(kind, AcknowledgeType::Accept | AcknowledgeType::Gap)
         {
-            let offset = offsets.start;
-            return Err(refusal(format!("Offset {offset} cannot be acknowledged: it is done.")));
+            return Err(refusal(offsets.start, "it is done"));
         }
         if offsets.end <= self.start {
             return Ok(());
@@ -153,15 +151,12 @@ impl ShareWindow {
         for (part, run) in self.runs_in(offsets.clone()) {
             let reason = match &run.state {
                 State::Acquired { member: holder, .. } if **holder == *member => continue,
-                State::Acquired { .. } => "another member holds it",
-                State::Available => "it was released, or its lock has expired",
+                State::Acquired { .. } => HELD_BY_ANOTHER,
+                State::Available => NOT_HELD,
                 State::Acknowledged => "it was accepted before",
-                State::Archiving(_) | State::Archived => "it is not delivered any more",
+                State::Archiving(_) | State::Archived => GIVEN_UP,
             };
-            return Err(refusal(format!(
-                "Offset {} cannot be acknowledged: {reason}.",
-                part.start
-            )));
+            return Err(refusal(part.start, reason));
         }
         if *kind == AcknowledgeType::Renew && !rules.allows_renewal {
             return Err(renewal_refused());
@@ -225,6 +220,16 @@ impl ShareWindow {
             State::Available | State::Acknowledged | State::Archiving(_) | State::Archived => None,
         })
     }
+}
+
+/// The reasons for a [`refusal`] that the window and the sleepers both have.
+pub(super) const HELD_BY_ANOTHER: &str = "another member holds it";
+pub(super) const NOT_HELD: &str = "it was released, or its lock has expired";
+pub(super) const GIVEN_UP: &str = "it is not delivered any more";
+
+pub(super) fn refusal(offset: Offset, reason: &str) -> ShareError {
+    let message = format!("Offset {offset} cannot be acknowledged: {reason}.");
+    ShareError::new(ErrorCode::InvalidRecordState, message)
 }
 
 pub(super) fn renewal_refused() -> ShareError {

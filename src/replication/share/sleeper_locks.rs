@@ -3,13 +3,16 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::acknowledge::{AcknowledgeType, Acknowledgement, DeadRecords, renewal_refused};
+use super::acknowledge::{
+    AcknowledgeType, Acknowledgement, DeadRecords, GIVEN_UP, HELD_BY_ANOTHER, NOT_HELD, refusal,
+    renewal_refused,
+};
 use super::acquire::suspects_share;
 use super::sleepers::{Phase, Sleepers};
 use super::window::{DeathCause, DeliveryRules, ShareError};
 use crate::types::machine::Now;
 use crate::types::sleepers::Sleeper;
-use crate::types::{ErrorCode, Monotonic, Offset, TimestampMs};
+use crate::types::{Monotonic, Offset, TimestampMs};
 
 /// The time until a record that cannot be read is tried again.
 pub const UNREADABLE_PAUSE_MS: i64 = 5_000;
@@ -121,10 +124,10 @@ impl Sleepers {
                 match &loose.phase {
                     Phase::Acquired { member: holder, .. } if **holder == *member => {}
                     Phase::Acquired { .. } => {
-                        return Err(refusal(*offset, "another member holds it"));
+                        return Err(refusal(*offset, HELD_BY_ANOTHER));
                     }
                     Phase::Asleep | Phase::Awake => return Err(refusal(*offset, NOT_HELD)),
-                    Phase::Dead(_) => return Err(refusal(*offset, "it is not delivered any more")),
+                    Phase::Dead(_) => return Err(refusal(*offset, GIVEN_UP)),
                 }
                 if *kind == AcknowledgeType::Renew && !rules.allows_renewal {
                     return Err(renewal_refused());
@@ -261,11 +264,4 @@ impl Sleepers {
             (sleeper.is_dead, sleeper.turn, *phase) = (true, None, Phase::Dead(cause));
         });
     }
-}
-
-const NOT_HELD: &str = "it was released, or its lock has expired";
-
-fn refusal(offset: Offset, reason: &str) -> ShareError {
-    let message = format!("Offset {offset} cannot be acknowledged: {reason}.");
-    ShareError::new(ErrorCode::InvalidRecordState, message)
 }

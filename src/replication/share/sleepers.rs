@@ -86,10 +86,7 @@ impl Sleepers {
         };
         for sleeper in stored.loose.iter().copied() {
             let phase = match sleeper.is_dead {
-                true if sleeper.delivery_count >= rules.delivery_count_limit => {
-                    Phase::Dead(DeathCause::DeliveryLimit)
-                }
-                true => Phase::Dead(DeathCause::Rejected),
+                true => Phase::Dead(DeathCause::restored(sleeper.delivery_count, rules)),
                 false if sleeper.has_time() => Phase::Asleep,
                 false => Phase::Awake,
             };

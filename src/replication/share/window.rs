@@ -50,6 +50,16 @@ pub enum DeathCause {
     DeliveryLimit,
 }
 
+impl DeathCause {
+    /// The likely cause for a record that was stored as dead. Kafka's form does not store it.
+    pub(super) fn restored(delivery_count: i16, rules: DeliveryRules) -> DeathCause {
+        match delivery_count >= rules.delivery_count_limit {
+            true => DeathCause::DeliveryLimit,
+            false => DeathCause::Rejected,
+        }
+    }
+}
+
 /// The numbers of records since the window was loaded.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ShareTotals {
@@ -186,11 +196,9 @@ impl ShareWindow {
                 DeliveryState::Available => State::Available,
                 DeliveryState::Acknowledged => State::Acknowledged,
                 DeliveryState::Archived => State::Archived,
-                // Kafka's form does not store the cause.
-                DeliveryState::Archiving if delivery_count >= rules.delivery_count_limit => {
-                    State::Archiving(DeathCause::DeliveryLimit)
+                DeliveryState::Archiving => {
+                    State::Archiving(DeathCause::restored(delivery_count, rules))
                 }
-                DeliveryState::Archiving => State::Archiving(DeathCause::Rejected),
             };
             window.extend_to(first);
             window.runs.insert(first, Run { end, state, delivery_count, is_unwritten: false });
