@@ -303,13 +303,6 @@ impl History {
         if !serves || ends.high_watermark >= self.committed || self.two_answer_since.is_some() {
             return Ok(());
         }
-        // After a planned move the old leader answers on, also while its successors hand over to each other.
-        let is_deposed =
-            partition.leadership_epoch() < self.leaders_by_epoch.keys().last().copied();
-        let registered = moment.newest.and_then(|image| image.broker(NodeId(node)));
-        if is_deposed && registered.is_some_and(|broker| !broker.fenced) {
-            return Ok(());
-        }
         let latest = ListOffset {
             timestamp: ListOffset::LATEST,
             current_leader_epoch: LeaderEpoch::NONE,
