@@ -101,11 +101,16 @@ func (o *delayOptions) newQueue(c *cluster, name string) *queue {
 	q := newQueue(c.brokers, name, int32(o.partitions), nil,
 		kgo.ProducerBatchMaxBytes(int32(o.batchBytes)), kgo.ProducerBatchCompression(codecs[o.compression]))
 	var last int32
-	for _, partition := range must(q.described()).Partitions {
-		if partition.Partition == 0 {
-			last = partition.Replicas[2]
+	// Each request may go to another broker, and that one may not have heard of the topic yet.
+	until("the replicas of "+name, func() error {
+		topic, err := q.described()
+		for _, partition := range topic.Partitions {
+			if partition.Partition == 0 {
+				last = partition.Replicas[2]
+			}
 		}
-	}
+		return err
+	})
 	for attempt := 1; attempt < 100 && nodeOf("share coordinator", q.shareCoordinator) != last; attempt++ {
 		q.group = fmt.Sprintf("%s-%d", name, attempt)
 	}
