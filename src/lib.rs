@@ -12,6 +12,7 @@
 //! - [`kraft`]: Apache Kafka's own metadata files, read into an image and written from one
 //! - [`metadata`]: what the whole cluster agrees on: image, records, placement, election
 //! - [`log`]: one partition's log and the data directory that holds it
+//! - [`remote_store`]: the object store of tiered topics: S3, a folder, and their twin in memory
 //! - [`client`]: a Kafka client for the tools and the console
 //! - [`net`]: frames, connections and listeners; the client to other brokers
 //! - [`meters`]: what is counted where it happens, for metrics
@@ -36,6 +37,7 @@ pub mod meters;
 pub mod net;
 pub mod protocol;
 pub mod record;
+pub mod remote_store;
 pub mod replication;
 pub mod schema;
 pub mod security;

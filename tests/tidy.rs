@@ -30,6 +30,7 @@ const FLOORS: &[(&str, u8)] = &[
     ("net", 3),
     ("client", 4),
     ("log", 4),
+    ("remote_store", 4),
     ("metadata", 5),
     ("controller", 6),
     ("kraft", 6),
@@ -53,6 +54,8 @@ const PURE: &[&str] = &[
     "log/compact/hash",
     "log/compact/offset_map",
     "log/compact/range",
+    "log/object/footer",
+    "log/object/snapshot",
     "metadata",
     "kraft",
     "controller/machine",
@@ -61,6 +64,7 @@ const PURE: &[&str] = &[
     "replication/share",
     "coordinator/group",
     "coordinator/history",
+    "coordinator/remote",
     "coordinator/share",
     "coordinator/transaction",
 ];
@@ -83,6 +87,7 @@ const SEAMS: &[&str] = &[
     "types/clock.rs",
     "types/random.rs",
     "storage/offload.rs",
+    "remote_store/threads.rs",
     // openraft requires a method `thread_rng`; ours draws from types::Random.
     "controller/raft/runtime.rs",
 ];

@@ -53,7 +53,8 @@ pub use memory_catalog::MemoryCatalog;
 pub use memory_disk::{DeviceWait, MemoryDisk, Operation};
 pub use mounted_disks::MountedDisks;
 pub use offload::{
-    InlineOffload, Offload, OffloadError, ThreadOffload, cores, offload, offload_bulk,
+    InlineOffload, Offload, OffloadError, ThreadOffload, cores, lower_priority, offload,
+    offload_bulk,
 };
 pub use share::share_out;
 pub use sled_catalog::SledCatalog;

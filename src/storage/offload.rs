@@ -140,7 +140,7 @@ impl ThreadOffload {
 }
 
 /// Lowers the priority of the calling thread. Other systems than Linux would lower that of the whole process.
-fn lower_priority() {
+pub fn lower_priority() {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::nice(10) {
         tracing::debug!(%error, "a thread for bulk jobs keeps its priority");

@@ -42,6 +42,7 @@ const TARGETS: &[&str] = &[
     "ottla::net",
     "ottla::protocol",
     "ottla::record",
+    "ottla::remote_store",
     "ottla::replication",
     "ottla::schema",
     "ottla::security",
