@@ -18,8 +18,9 @@
 //! - `auto_create`, `reported_deletions`: topics that are created on first use; `producer_ids`:
 //!   ids for idempotent producers
 //! - `shares`: the part of brokers in share groups: sessions, records in flight, dead letters
+//! - `tiering`: copies segments into a bucket, reads them back, and deletes them there
 //! - `transactions`: the part of brokers in transactions beside their coordinator's; `connections`: to
-//!   other brokers; [`own_client`]: a whole client
+//!   other brokers; `coordinator_route`: to the coordinator of a key; [`own_client`]: a whole client
 //! - [`unsafe_recovery`]: makes a stopped controller the only survivor of its quorum
 
 mod activity;
@@ -27,6 +28,7 @@ mod auto_create;
 mod background;
 pub mod config;
 mod connections;
+mod coordinator_route;
 mod handlers;
 pub mod health;
 pub mod history;
@@ -44,6 +46,7 @@ pub mod start;
 pub mod takeover;
 #[cfg(test)]
 pub(crate) mod tests;
+mod tiering;
 pub mod to_kafka;
 mod transactions;
 pub mod unsafe_recovery;

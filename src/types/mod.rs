@@ -7,6 +7,7 @@
 //! - [`guarded_bytes`]: bytes that keep their share of a limit
 //! - [`bandwidth`]: how busy a partition is; [`share`]: the durable state of a share partition
 //! - [`sleepers`]: the records of a share partition that wait for a time, or for their key
+//! - [`remote`]: segments in remote storage, and the keys of their objects
 //! - [`datetime`]: dates as text; [`text`]: text in any encoding; [`properties`]: Java's properties files
 
 pub mod bandwidth;
@@ -18,6 +19,7 @@ pub mod ids;
 pub mod machine;
 pub mod properties;
 pub mod random;
+pub mod remote;
 pub mod share;
 pub mod sleepers;
 pub mod text;

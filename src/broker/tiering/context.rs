@@ -1,0 +1,65 @@
+//! What all tiered partitions of a broker use: the bucket, the coordinators, and the limits of uploads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+
+use super::cache::ChunkCache;
+use super::metadata_client::RemoteMetadataClient;
+use crate::broker::config::LiveConfig;
+use crate::remote_store::Bucket;
+use crate::replication::{Pace, Replicas};
+use crate::storage::Offload;
+use crate::types::{Clock, Random};
+
+/// The parts of a broker that tiering needs.
+pub(crate) struct TieringParts {
+    pub replicas: Arc<Replicas>,
+    pub bucket: Arc<Bucket>,
+    pub cache: Arc<ChunkCache>,
+    pub metadata: Arc<RemoteMetadataClient>,
+    pub live: LiveConfig,
+    pub clock: Arc<dyn Clock>,
+    pub random: Arc<dyn Random>,
+    pub offload: Arc<dyn Offload>,
+}
+
+pub(super) struct TieringContext {
+    pub parts: TieringParts,
+    /// Each upload holds a permit, and a part in memory.
+    pub copies: Semaphore,
+    copy_quota: Pace,
+}
+
+impl TieringContext {
+    pub fn new(parts: TieringParts) -> Self {
+        let copies = parts.live.current().remote.copies_at_once.clamp(1, Semaphore::MAX_PERMITS);
+        Self { parts, copies: Semaphore::new(copies), copy_quota: Pace::default() }
+    }
+
+    /// Waits until `remote.log.manager.copy.max.bytes.per.second` allows more, and counts `bytes` against it.
+    pub async fn await_copy_quota(&self, bytes: usize) {
+        loop {
+            let rate = self.parts.live.current().remote.copy_bytes_per_second;
+            let now = self.parts.clock.monotonic();
+            match self.copy_quota.wait(rate, now) {
+                Some(pause) => tokio::time::sleep(pause).await,
+                None => return self.copy_quota.pass(bytes, rate, now),
+            }
+        }
+    }
+
+    /// The pause after the `failures`-th failure in a row.
+    pub fn backoff(&self, failures: u32) -> Duration {
+        let config = self.parts.live.current();
+        let doubled = config.remote.retry_backoff.saturating_mul(1 << failures.clamp(1, 16)) / 2;
+        self.jittered(doubled.min(config.remote.retry_backoff_max))
+    }
+
+    /// Shortens a pause by up to a fifth, so that partitions that began together do not stay together.
+    pub fn jittered(&self, pause: Duration) -> Duration {
+        let share = 1.0 - self.parts.random.below(200) as f64 / 1_000.0;
+        (pause.min(Duration::from_secs(u64::from(u32::MAX)))).mul_f64(share)
+    }
+}

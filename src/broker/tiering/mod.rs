@@ -1,0 +1,50 @@
+//! Tiered storage: the leader of a partition copies its sealed segments into a bucket, reads them back, and
+//! deletes them there. `coordinator::remote` decides which objects exist. Read `leader` first.
+//!
+//! The leader:
+//! - `partitions`: [`Tiering`], a task for each tiered partition that this broker leads; `leader`: that task
+//! - `claim`: a partition in one leader epoch, and its changes at the coordinator
+//! - `inventory`: its objects, and which of them have the log's records (no I/O); `view`: the same for readers
+//! - `copy`: uploads a segment; `expiry`: moves the log start, and deletes objects
+//! - `sweep`: removes objects that the cluster does not know
+//! - `context`: what all partitions use
+//!
+//! Reading:
+//! - `reader`: finds a partition's records in its objects; `cache`: keeps chunks of objects on the disk
+//! - `download`: reads an object's footer and sections; `verify`: checks every checksum of an object
+//!
+//! Others:
+//! - `follower`: learns what a follower may delete, and begins its log behind an object
+//! - `metadata_client`: reaches the coordinators; `deleted_topics`: removes the objects of deleted topics
+
+pub(crate) mod cache;
+mod claim;
+mod context;
+mod copy;
+pub(crate) mod deleted_topics;
+mod download;
+mod expiry;
+pub(crate) mod follower;
+pub(crate) mod inventory;
+mod leader;
+pub(crate) mod metadata_client;
+mod partitions;
+pub(crate) mod reader;
+mod sweep;
+pub(crate) mod verify;
+pub(crate) mod view;
+
+use std::sync::Arc;
+
+use crate::coordinator::remote_coordinator::RemoteCoordinator;
+
+pub(crate) use context::TieringParts;
+pub(crate) use partitions::Tiering;
+
+/// What a broker does for tiered storage.
+#[derive(Clone)]
+pub(crate) struct RemoteServices {
+    pub coordinator: Arc<RemoteCoordinator>,
+    /// None if the broker has no store.
+    pub tiering: Option<Arc<Tiering>>,
+}
