@@ -47,7 +47,10 @@ impl<M: ShardMachine> Shard<M> {
             Ok(Some((active, record_count))) => {
                 let took = self.seams.clock.monotonic().since(started);
                 let partition = self.partition.topic_partition();
-                tracing::info!(%partition, leader_epoch = %self.leader_epoch, record_count, ?took, "this broker coordinates the partition");
+                // Most partitions are empty, and their lines would crowd out the one that took long.
+                if record_count > 0 {
+                    tracing::info!(%partition, leader_epoch = %self.leader_epoch, record_count, ?took, "this broker coordinates the partition");
+                }
                 self.become_state(State::Active(Box::new(active)));
             }
             Ok(None) => return self.close(),
