@@ -48,6 +48,10 @@ impl Locks<'_> {
     fn lost(&self, exchange: &Exchange, trails: &Trails<'_>, findings: &mut Findings) {
         let results = exchange.response().into_iter().flat_map(|response| &response.acknowledged);
         for (&partition, _) in results.filter(|(_, code)| NOT_HELD.contains(code)) {
+            // A deposed leader learns it when the coordinator fences it, and drops its locks then.
+            if self.may_be_deposed(exchange, partition) {
+                continue;
+            }
             let is_held = |record: &RecordId| {
                 let trail = &trails[&(*record, Era::of(self.history, exchange, partition))];
                 trail
@@ -62,6 +66,14 @@ impl Locks<'_> {
                 findings.add(Anomaly::LockLost, text);
             }
         }
+    }
+
+    /// True if a later leader of the partition may have begun before the response.
+    fn may_be_deposed(&self, exchange: &Exchange, partition: i32) -> bool {
+        let reigns = self.history.reigns.iter().filter(|reign| reign.partition == partition);
+        let newest =
+            reigns.filter(|it| it.may_have_begun(exchange.completed)).max_by_key(|it| it.epoch);
+        newest.is_some_and(|reign| reign.node != exchange.node)
     }
 
     /// A new leader does not know the deliveries that were under way, so it may count them again.

@@ -68,6 +68,7 @@ const STORIES: &[(&str, &[Anomaly])] = &[
     ("a1 49100 gets 0; b5 49200 gets 0; a1 49300 accepts 0 moved", &[]),
     ("letter 0 2; a1 100 gets 0; a1 200 accepts 0 refused", &[LockLost]),
     ("letter 0 2; a1 100 gets 0; a1 1100 accepts 0 refused", &[]),
+    ("letter 0 2; a1 49100 gets 0; a1 49200 accepts 0 refused", &[]),
     // The delivery limit.
     ("letter 0 2; a1 100 gets 0 x3", &[TooOften]),
     ("letter 0 2; a1 100 gets 0; b2 2000 gets 0; c3 4000 gets 0", &[TooOften]),
