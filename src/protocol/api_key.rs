@@ -134,6 +134,9 @@ api_keys! {
     10009 DescribeSharePartitions;
     10010 DescribeSleepers;
     10011 AlterSleepers;
+    10012 RemoteLogMetadata;
+    10013 DescribeRemoteLogs;
+    10014 VerifyRemoteLog;
 }
 
 impl ApiKey {

@@ -14,6 +14,8 @@
 //! - `share_groups`: the members and offsets of share groups; `share_records`: their fetches and
 //!   acknowledgements; `share_state`: their durable state, between brokers
 //! - `mirrors`: mirrors of other clusters
+//! - `remote_logs`: what leaders keep in remote storage
+//! - `remote_metadata`: the lists of objects in remote storage, between brokers
 //!
 //! What the folders share:
 //!
@@ -41,6 +43,8 @@ mod operations;
 mod parts;
 mod records;
 mod refusals;
+mod remote_logs;
+mod remote_metadata;
 mod schemas;
 mod share_groups;
 mod share_records;
@@ -77,6 +81,8 @@ impl Parts {
         rows.extend(logs::rows(self, work));
         rows.extend(mirrors::rows(work));
         rows.extend(records::rows(self, work, searches));
+        rows.extend(remote_metadata::rows(self, work));
+        rows.extend(remote_logs::rows(self, work));
         rows.extend(schemas::rows(self, work));
         rows.extend(share_groups::rows(self, work));
         rows.extend(share_records::rows(self, work));

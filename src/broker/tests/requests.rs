@@ -372,6 +372,14 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
         own::verify_mirror::VerifyMirrorRequest::default()
     });
     table.row(Some(ErrorCode::TopicAuthorizationFailed), |_| {
+        use own::describe_remote_logs::{DescribeRemoteLogsRequest, RequestedRemoteLog};
+        let partitions = vec![RequestedRemoteLog { topic: "t".into(), ..Default::default() }];
+        DescribeRemoteLogsRequest { partitions }
+    });
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), |_| {
+        own::verify_remote_log::VerifyRemoteLogRequest::default()
+    });
+    table.row(Some(ErrorCode::TopicAuthorizationFailed), |_| {
         own::search_records::SearchRecordsRequest { topic: "t".into(), ..Default::default() }
     });
     table.row(Some(ErrorCode::TopicAuthorizationFailed), |_| {
@@ -407,5 +415,8 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
     table.row(None, |_| api_versions::ApiVersionsRequest::default());
     table.row(None, |_| sasl_handshake::SaslHandshakeRequest::default());
     table.row(None, |_| sasl_authenticate::SaslAuthenticateRequest::default());
+    table.row(Some(ErrorCode::ClusterAuthorizationFailed), move |_| {
+        own::remote_log_metadata::RemoteLogMetadataRequest { topic_id, ..Default::default() }
+    });
     super::share_requests::fill(table, topic_id);
 }

@@ -113,6 +113,20 @@ fn each_api_is_refused_to_those_without_its_rights_and_to_nobody_else() {
 }
 
 #[test]
+fn only_who_may_describe_the_cluster_learns_the_url_of_the_store() {
+    use own::describe_remote_logs::{DescribeRemoteLogsRequest, DescribeRemoteLogsResponse};
+    for (resource_type, learns) in [(ResourceType::Topic, false), (ResourceType::Cluster, true)] {
+        let rights = rights(&[(Operation::Describe, resource_type)], &[]);
+        let store_url = Some("s3://bucket".into());
+        let mut response = DescribeRemoteLogsResponse { store_url, ..Default::default() };
+        if let Verdict::Amend(complete) = DescribeRemoteLogsRequest::default().guard(0, &rights) {
+            complete(&mut response);
+        }
+        assert_eq!(response.store_url.is_some(), learns, "{resource_type:?}");
+    }
+}
+
+#[test]
 fn every_served_api_has_a_row_in_the_table_of_requests() {
     let own = ApiKey::ALL.iter().filter(|api| api.is_ottlas_own()).map(|api| api.code());
     let served: BTreeSet<i16> = documented().into_keys().chain(own).collect();

@@ -115,7 +115,7 @@ pub(super) const STARTING: [i16; 3] = [
 ];
 
 /// These cannot succeed on this connection to a single node with one disk. Other tests have them succeed.
-const NEVER_SUCCEEDING: [ApiKey; 11] = [
+const NEVER_SUCCEEDING: [ApiKey; 12] = [
     ApiKey::AddRaftVoter,
     ApiKey::RemoveRaftVoter,
     ApiKey::UnregisterBroker,
@@ -127,6 +127,7 @@ const NEVER_SUCCEEDING: [ApiKey; 11] = [
     ApiKey::AlterSchemas,
     ApiKey::AlterMirrors,
     ApiKey::VerifyMirror,
+    ApiKey::VerifyRemoteLog,
 ];
 
 const PATIENCE: Duration = Duration::from_secs(60);

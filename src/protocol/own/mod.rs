@@ -11,18 +11,23 @@
 //! - [`verify_mirror`]: compares a mirrored partition with its source, on its leader
 //! - [`describe_share_partitions`]: what a share group has in flight
 //! - [`describe_sleepers`]: its records that wait for a time; [`alter_sleepers`]: wakes or cancels them
+//! - [`remote_log_metadata`]: a leader reads and changes the list of its partition's objects
+//! - [`describe_remote_logs`]: what of a log lies in remote storage; [`verify_remote_log`]: checks one object there
 
 pub mod alter_mirrors;
 pub mod alter_schemas;
 pub mod alter_sleepers;
 pub mod describe_activity;
 pub mod describe_mirrors;
+pub mod describe_remote_logs;
 pub mod describe_share_partitions;
 pub mod describe_sleepers;
 pub mod describe_timeline;
+pub mod remote_log_metadata;
 pub mod search_records;
 pub mod verify_logs;
 pub mod verify_mirror;
+pub mod verify_remote_log;
 
 /// The topic that keeps the rebalances of groups.
 pub const GROUP_HISTORY: &str = "__ottla_group_history";
