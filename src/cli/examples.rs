@@ -90,6 +90,7 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
         "get-offsets" => &[
             "ottla get-offsets --topic orders",
             "ottla get-offsets --topic orders --time earliest",
+            "ottla get-offsets --topic orders --time earliest-local",
         ],
         "groups" => &[
             "ottla groups --list",
@@ -127,6 +128,11 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla mirror status --wait",
             "ottla mirror verify",
             "ottla mirror promote",
+        ],
+        "remote" => &[
+            "ottla remote --describe",
+            "ottla remote --describe --objects --topic orders --partitions 0",
+            "ottla remote --verify --topic orders",
         ],
         "dlq" => &[
             "ottla dlq list --group workers",

@@ -31,8 +31,8 @@ pub struct GetOffsetsArgs {
     /// Only these: TOPIC:NUMBER, TOPIC:FROM-BELOW, TOPIC:FROM-, TOPIC:-BELOW, with commas between them
     #[arg(long, value_name = "PATTERNS", conflicts_with_all = ["topic", "partitions"])]
     topic_partitions: Option<String>,
-    /// Which offset: latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), or that of the first
-    /// record since a time in milliseconds since 1970
+    /// Which offset: latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5),
+    /// earliest-pending-upload (-6), or that of the first record since a time in milliseconds since 1970
     #[arg(long, value_name = "TIME", default_value = "latest", allow_hyphen_values = true, value_parser = parse_time)]
     time: LogPoint,
     /// Leave internal topics out
@@ -154,18 +154,16 @@ fn range(text: &str) -> Option<Partitions> {
 fn parse_time(text: &str) -> Result<LogPoint, String> {
     match text {
         "latest" | "-1" => Ok(LogPoint::End),
-        // There is no tiered storage, so the earliest local offset is the earliest of all.
-        "earliest" | "-2" | "earliest-local" | "-4" => Ok(LogPoint::Start),
+        "earliest" | "-2" => Ok(LogPoint::Start),
         "max-timestamp" | "-3" => Ok(LogPoint::Youngest),
-        "latest-tiered" | "-5" | "earliest-pending-upload" | "-6" => {
-            Err("there is no tiered storage".to_owned())
-        }
+        "earliest-local" | "-4" => Ok(LogPoint::LocalStart),
+        "latest-tiered" | "-5" => Ok(LogPoint::LastTiered),
+        "earliest-pending-upload" | "-6" => Ok(LogPoint::PendingUpload),
         text => match text.parse() {
             Ok(time) if time >= 0 => Ok(LogPoint::At(TimestampMs(time))),
-            _ => Err(
-                "write latest, earliest, max-timestamp, earliest-local, or milliseconds since 1970"
-                    .to_owned(),
-            ),
+            _ => Err("write latest, earliest, max-timestamp, earliest-local, latest-tiered, \
+                 earliest-pending-upload, or milliseconds since 1970"
+                .to_owned()),
         },
     }
 }
@@ -208,7 +206,9 @@ mod tests {
             ("earliest", Some(LogPoint::Start)),
             ("-3", Some(LogPoint::Youngest)),
             ("1700000000000", Some(LogPoint::At(TimestampMs(1_700_000_000_000)))),
-            ("-5", None),
+            ("earliest-local", Some(LogPoint::LocalStart)),
+            ("-5", Some(LogPoint::LastTiered)),
+            ("earliest-pending-upload", Some(LogPoint::PendingUpload)),
             ("-7", None),
             ("yesterday", None),
         ] {

@@ -4,12 +4,12 @@
 //!   [`console_consumer`], [`console_share_consumer`], [`consumer_groups`], [`share_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dlq`], [`dump_log`], [`log_dirs`], [`timeline`],
-//!   [`storage`], [`takeover`], [`mirror`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
+//!   [`storage`], [`takeover`], [`mirror`], [`remote`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
 //! - [`connection`]: flags that tools have in common; [`search_args`]: those that search records;
 //!   [`known_cluster`]: where replicas lie; [`missing_topic`]: their warning of a missing
 //!   topic; [`examples`]: the end of each command's help; [`kafka_name`]: support for calling tools
 //!   by Kafka's names; [`container`]: a node in the place of Kafka's container
-//! - [`perf`], [`date_format`], [`table`], [`quorum_table`]: formatting of output only
+//! - [`perf`], [`date_format`], [`findings`], [`table`], [`quorum_table`]: formatting of output only
 //!
 //! Output goes to stdout as Kafka prints it. An error is one line on stderr that begins with
 //! `Error: ` and says what to do, and the exit code is 1. (An invalid configuration has one line
@@ -37,6 +37,7 @@ mod dlq;
 mod dump_log;
 mod examples;
 mod features;
+mod findings;
 mod get_offsets;
 mod groups;
 mod health;
@@ -53,6 +54,7 @@ mod perf;
 mod producer_perf;
 mod quorum_table;
 mod reassign_partitions;
+mod remote;
 mod schemas;
 mod search_args;
 mod share_groups;
@@ -142,6 +144,7 @@ enum Command {
     Storage(storage::StorageArgs),
     Takeover(takeover::TakeoverArgs),
     Mirror(mirror::MirrorArgs),
+    Remote(remote::RemoteArgs),
     Dlq(dlq::DlqArgs),
     #[command(alias = "kafka-dump-log")]
     DumpLog(dump_log::DumpLogArgs),
@@ -213,6 +216,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Storage(args) => storage::run(args).await,
         Command::Takeover(args) => takeover::run(&args),
         Command::Mirror(args) => mirror::run(args).await,
+        Command::Remote(args) => remote::run(args).await,
         Command::Dlq(args) => dlq::run(args).await,
         Command::DumpLog(args) => dump_log::run(&args),
         Command::LogDirs(args) => log_dirs::run(args).await,

@@ -24,6 +24,12 @@ pub enum LogPoint {
     Youngest,
     /// The first record with at least this timestamp.
     At(TimestampMs),
+    /// The first record on the leader's disk. Those before it are only in remote storage.
+    LocalStart,
+    /// The last record in remote storage.
+    LastTiered,
+    /// The first record that is not in remote storage yet.
+    PendingUpload,
 }
 
 impl LogPoint {
@@ -34,6 +40,22 @@ impl LogPoint {
             LogPoint::End => -1,
             LogPoint::Youngest => -3,
             LogPoint::At(timestamp) => timestamp.0.max(0),
+            LogPoint::LocalStart => -4,
+            LogPoint::LastTiered => -5,
+            LogPoint::PendingUpload => -6,
+        }
+    }
+
+    /// What to request in this version of ListOffsets. An older broker takes an unknown code for a time.
+    fn in_version(self, version: i16) -> Result<LogPoint, ClientFailure> {
+        match (self, version) {
+            // Such a broker has no tiers.
+            (LogPoint::LocalStart, ..8) => Ok(LogPoint::Start),
+            (LogPoint::LastTiered, ..9) => Err(ClientFailure::Unsupported("latest-tiered")),
+            (LogPoint::PendingUpload, ..11) => {
+                Err(ClientFailure::Unsupported("earliest-pending-upload"))
+            }
+            _ => Ok(self),
         }
     }
 }
@@ -58,8 +80,11 @@ impl Cluster {
             let (by_leader, missing) = self.by_leader(&pending).await?;
             pending.retain(|partition| !missing.contains(partition));
             for (leader, requested) in by_leader {
-                let request = request(&requested, point, is_read_committed);
-                let answer = async { Ok(self.broker(leader).await?.call(&request).await?) };
+                let answer = async {
+                    let broker = self.broker(leader).await?;
+                    let point = point.in_version(broker.version_of::<ListOffsetsRequest>()?)?;
+                    Ok(broker.call(&request(&requested, point, is_read_committed)).await?)
+                };
                 match answer.await {
                     Ok(response) => {
                         failure = settle(&response, &mut pending, &mut found)?.or(failure);

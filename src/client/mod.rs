@@ -14,6 +14,7 @@
 //!   for them
 //! - [`schemas`]: has the schema registry changed
 //! - [`mirrors`]: mirrors of other clusters
+//! - [`remote_logs`]: what lies in remote storage
 //! - [`timeline`]: the events in the cluster
 //! - [`log_offsets`]: the start and end offsets of logs, and offsets by time; [`log_dirs`]: their
 //!   directories; [`log_sizes`]: their sizes
@@ -53,6 +54,7 @@ pub mod producer;
 pub mod properties;
 pub mod reading;
 pub mod reassignments;
+pub mod remote_logs;
 pub mod schemas;
 pub mod shares;
 #[cfg(test)]

@@ -9,11 +9,15 @@ use crate::client::consumed::ConsumedRecord;
 use crate::client::consumer::decode::Decoder;
 use crate::client::consumer::fetcher::Fetched;
 use crate::client::error::ClientFailure;
+use crate::client::log_offsets::LogPoint;
 use crate::client::options::ConsumerOptions;
 use crate::net::client::BrokerClient;
 use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use crate::protocol::own::search_records::{SearchRecordsRequest, SearchRecordsResponse};
 use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicPartition};
+
+/// The longest wait of one fetch for records from remote storage.
+const REMOTE_WAIT_MS: i32 = 500;
 
 /// The most to read. At least one record is read, however large it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,15 +83,63 @@ impl Cluster {
         Ok(at)
     }
 
-    /// Fetches once from the partition's leader, without waiting for more records.
+    /// Fetches from the partition's leader. Waits for records that it loads from remote storage, but not for
+    /// new ones.
     async fn fetch(
         &self,
-        topic_partition: &TopicPartition,
+        partition: &TopicPartition,
         from: Offset,
         options: &ConsumerOptions,
     ) -> Result<Fetched, ClientFailure> {
+        let start = self.clock().monotonic();
+        let mut max_wait_ms = 0;
+        let failure = loop {
+            let (fetched, end) = match self.fetch_once(partition, from, max_wait_ms, options).await
+            {
+                Err(failure) if failure.code() == Some(ErrorCode::KafkaStorageError) => {
+                    break failure;
+                }
+                outcome => outcome?,
+            };
+            let is_withheld = fetched.records.is_empty() && from < end;
+            if !is_withheld || (max_wait_ms == 0 && !self.is_only_remote(partition, from).await?) {
+                return Ok(fetched);
+            }
+            let after = self.clock().monotonic().since(start);
+            if after >= self.options().api_timeout {
+                let what = format!("offset {from} of {partition} to come from remote storage");
+                break ClientFailure::TimedOut { what, after, reason: None };
+            }
+            max_wait_ms = REMOTE_WAIT_MS;
+        };
+        match self.is_only_remote(partition, from).await {
+            Ok(true) => Err(self.with_remote_notices(partition, failure).await),
+            Ok(false) | Err(_) => Err(failure),
+        }
+    }
+
+    async fn is_only_remote(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Result<bool, ClientFailure> {
+        let partitions = [partition.clone()].into();
+        let starts = self.log_offsets(&partitions, LogPoint::LocalStart, false).await?;
+        Ok(starts.get(partition).is_some_and(|local_start| offset < *local_start))
+    }
+
+    /// Returns the records, and the end of what this client may read.
+    async fn fetch_once(
+        &self,
+        topic_partition: &TopicPartition,
+        from: Offset,
+        max_wait_ms: i32,
+        options: &ConsumerOptions,
+    ) -> Result<(Fetched, Offset), ClientFailure> {
         let topic_id = self.topic(&topic_partition.topic, false).await?.id;
         let request = |leader_epoch: LeaderEpoch| FetchRequest {
+            max_wait_ms,
+            min_bytes: i32::from(max_wait_ms > 0),
             max_bytes: options.max_partition_fetch_bytes,
             isolation_level: i8::from(options.is_read_committed),
             topics: vec![FetchTopic {
@@ -104,7 +156,11 @@ impl Cluster {
             ..Default::default()
         };
         self.call_leader(topic_partition, |connection, leader_epoch| async move {
-            let response = connection.call(&request(leader_epoch)).await?;
+            let request = request(leader_epoch);
+            let response = match max_wait_ms {
+                0 => connection.call(&request).await?,
+                _ => connection.poll(&request).await?,
+            };
             ClientFailure::check(response.error_code, None)?;
             let topics = response.responses.into_iter();
             let data = topics.flat_map(|topic| topic.partitions).next();
@@ -113,12 +169,18 @@ impl Cluster {
             let aborted = data.aborted_transactions.unwrap_or_default();
             let aborted =
                 aborted.iter().map(|it| (ProducerId(it.producer_id), Offset(it.first_offset)));
-            Ok(Fetched {
+            let fetched = Fetched {
                 topic_partition: topic_partition.clone(),
                 from,
                 records: data.records.unwrap_or_default().held,
                 aborted: aborted.collect(),
-            })
+            };
+            let end = if options.is_read_committed {
+                data.last_stable_offset
+            } else {
+                data.high_watermark
+            };
+            Ok((fetched, Offset(end)))
         })
         .await
     }

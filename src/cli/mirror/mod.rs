@@ -2,9 +2,8 @@
 //! the work, so every command here may be interrupted and run again.
 //!
 //! - one file per action: [`start`], [`status`], [`promote`], [`verify`]; `stop` is here
-//! - [`patterns`]: names with `*`; [`output`]: lists, progress and exit codes
+//! - [`patterns`]: names with `*`
 
-mod output;
 mod patterns;
 mod promote;
 mod start;
@@ -20,6 +19,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 
 use crate::cli::connection::{self, ConnectionArgs, warn_of_unknown};
+use crate::cli::findings;
 use crate::client::properties::Properties;
 use crate::client::{ClientFailure, Cluster, ClusterOptions};
 use crate::types::text::printable;
@@ -83,7 +83,7 @@ async fn act(args: &MirrorArgs) -> anyhow::Result<ExitCode> {
         Action::Verify(wanted) => verify::run(&*args.connect().await?, wanted).await,
         Action::Stop { source } => {
             let id = args.connect().await?.stop_mirror(source.as_deref()).await?;
-            output::print(&format!(
+            findings::print(&format!(
                 "Stopped the mirror of cluster {}. Its groups' offsets are no longer copied.\n",
                 printable(&id)
             ))?;

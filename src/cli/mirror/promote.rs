@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::broker::takeover::{count, some_of};
-use crate::cli::mirror::output::{NOT_READY, Progress, list, print};
+use crate::cli::findings::{NOT_READY, Progress, list, print};
 use crate::cli::mirror::patterns;
 use crate::client::mirrors::{Promotion, PromotionProgress, PromotionReport};
 use crate::client::{ClientFailure, Cluster};

@@ -7,7 +7,7 @@ use clap::Args;
 
 use crate::broker::mirror::source::gather;
 use crate::broker::takeover::{count, some_of};
-use crate::cli::mirror::output::{list, print};
+use crate::cli::findings::{list, print};
 use crate::cli::mirror::patterns;
 use crate::cli::table::Table;
 use crate::client::Cluster;

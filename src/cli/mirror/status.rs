@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::broker::takeover::{count, some_of};
-use crate::cli::mirror::output::{NOT_READY, PROBLEM, Progress, list, print};
+use crate::cli::findings::{NOT_READY, PROBLEM, Progress, list, print};
 use crate::cli::mirror::patterns;
 use crate::cli::table::Table;
 use crate::client::Cluster;

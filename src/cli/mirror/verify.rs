@@ -10,7 +10,7 @@ use clap::Args;
 use futures::StreamExt;
 
 use crate::broker::takeover::{count, size};
-use crate::cli::mirror::output::{PROBLEM, Progress, list, print};
+use crate::cli::findings::{PROBLEM, Progress, list, print};
 use crate::cli::mirror::patterns;
 use crate::cli::table::Table;
 use crate::client::mirrors::Phase;

@@ -1,4 +1,4 @@
-//! What the actions print alike: lists of sentences, progress, and exit codes.
+//! What commands that look for problems print alike: lists of sentences, progress, and exit codes.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use crate::types::text::printable;
 use crate::types::{Clock, Monotonic};
 
-/// The exit code if `status` or `verify` has found a problem.
+/// The exit code if a command has found a problem.
 pub(super) const PROBLEM: u8 = 2;
 /// The exit code if something is still missing.
 pub(super) const NOT_READY: u8 = 3;
@@ -26,7 +26,7 @@ pub(super) fn print(text: &str) -> io::Result<()> {
     }
 }
 
-/// A heading and a line for each sentence; nothing if there are none. Sentences quote the source's names.
+/// A heading and a line for each sentence; nothing if there are none. Sentences may quote foreign text.
 pub(super) fn list<T: AsRef<str>>(heading: &str, sentences: impl IntoIterator<Item = T>) -> String {
     let line = |sentence: T| format!("  - {}\n", printable(sentence.as_ref()));
     let lines: String = sentences.into_iter().map(line).collect();
