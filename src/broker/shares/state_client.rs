@@ -1,21 +1,18 @@
 //! Reads and changes the durable state of share partitions, at whichever broker coordinates them.
 //!
-//! The metadata says which broker that is. Each call is one request, and they are pipelined: the
-//! coordinator decides each as it arrives, so calls that are under way together share their commits.
-//! Every operation may be repeated without harm. So a call goes to the next coordinator as soon as the
-//! metadata names one, without waiting for the last.
+//! Each call is one request, and they are pipelined: the coordinator decides each as it arrives, so calls
+//! that are under way together share their commits. Every operation may be repeated without harm.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use tokio::time::timeout;
+use futures::TryFutureExt;
 
-use crate::broker::auto_create::{AutoCreate, CREATION_WAIT};
+use crate::broker::auto_create::AutoCreate;
 use crate::broker::connections::BrokerConnections;
-use crate::coordinator::partition_of;
+use crate::broker::coordinator_route::{CoordinatorRoute, check};
 pub(crate) use crate::coordinator::share::command::ShareStateSummary;
 use crate::coordinator::share::command::{StateOperation, StateResponse};
-use crate::coordinator::share::sleeper_codec;
+use crate::coordinator::share::{ShareStateMachine, sleeper_codec};
 use crate::coordinator::share_coordinator::ShareCoordinator;
 use crate::metadata::{MetadataSource, topic_name};
 use crate::protocol::DecodeError;
@@ -36,22 +33,13 @@ use crate::protocol::messages::write_share_group_state::{
 };
 use crate::types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
 use crate::types::sleepers::{PageId, SleeperPage, SleeperSummary};
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicName};
-
-/// The longest time that a call takes.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// The pause after a failed attempt. It doubles up to [`MAX_PAUSE`], and ends with a new coordinator.
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
-const MAX_PAUSE: Duration = Duration::from_millis(50);
+use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 /// Calls the coordinators of share partitions. After a retriable error, a change may or may not have
 /// been made.
 pub(crate) struct ShareStateClient {
-    node_id: NodeId,
-    metadata: Arc<dyn MetadataSource>,
+    route: CoordinatorRoute<ShareStateMachine>,
     local: Arc<ShareCoordinator>,
-    connections: BrokerConnections,
-    auto_create: AutoCreate,
 }
 
 impl ShareStateClient {
@@ -62,12 +50,14 @@ impl ShareStateClient {
         connections: BrokerConnections,
         auto_create: AutoCreate,
     ) -> Arc<Self> {
-        Arc::new(Self { node_id, metadata, local, connections, auto_create })
+        let (topic, shards) = (topic_name::SHARE_GROUP_STATE, Arc::clone(local.shards()));
+        let route = CoordinatorRoute { topic, node_id, metadata, shards, connections, auto_create };
+        Arc::new(Self { route, local })
     }
 
     /// The connections to other brokers, for other requests about share groups.
     pub fn connections(&self) -> &BrokerConnections {
-        &self.connections
+        &self.route.connections
     }
 
     /// Makes the share partition, or resets it if `state_epoch` is a newer one.
@@ -166,44 +156,9 @@ impl ShareStateClient {
         key: &SharePartitionKey,
         operation: &StateOperation,
     ) -> Result<StateResponse, ErrorCode> {
-        let name = key.to_string();
-        let mut last_error = ErrorCode::CoordinatorNotAvailable;
-        // The broker whose response is awaited.
-        let mut awaited = None;
-        let attempts = async {
-            let mut pause = FIRST_PAUSE;
-            loop {
-                let coordinator = self.coordinator(&name);
-                let result = match coordinator {
-                    Some(node) if node == self.node_id => {
-                        self.call_here(key, &name, operation).await
-                    }
-                    Some(node) => {
-                        awaited = Some(node);
-                        let result = self.call_while_coordinator(node, key, &name, operation).await;
-                        awaited = None;
-                        result
-                    }
-                    None => {
-                        Box::pin(self.create_topic()).await;
-                        Err(ErrorCode::CoordinatorNotAvailable)
-                    }
-                };
-                match result {
-                    Err(error) if self.may_pass(key, error) => last_error = error,
-                    result => return result,
-                }
-                pause = match timeout(pause, self.coordinator_changed(&name, coordinator)).await {
-                    Ok(()) => FIRST_PAUSE,
-                    Err(_) => (pause * 2).min(MAX_PAUSE),
-                };
-            }
-        };
-        let ended = timeout(PATIENCE, attempts).await;
-        if let Some(silent) = awaited {
-            self.connections.forget(silent);
-        }
-        ended.unwrap_or(Err(last_error))
+        let here = || self.local.submit(key, operation.clone()).map_err(|error| error.code);
+        let at = |node| call_at(&self.route.connections, node, key, operation);
+        self.route.call(&key.to_string(), here, at, |error| self.may_pass(key, error)).await
     }
 
     /// True if another attempt may succeed.
@@ -218,65 +173,8 @@ impl ShareStateClient {
     }
 
     fn has_partition(&self, key: &SharePartitionKey) -> bool {
-        let image = self.metadata.image();
+        let image = self.route.metadata.image();
         image.topic_by_id(key.topic_id).is_some_and(|it| it.partition(key.partition).is_some())
-    }
-
-    fn coordinator(&self, name: &str) -> Option<NodeId> {
-        let image = self.metadata.image();
-        let topic = image.topic(topic_name::SHARE_GROUP_STATE)?;
-        let partition = partition_of(name, i32::try_from(topic.partitions.len()).ok()?)?;
-        topic.partition(partition)?.leader
-    }
-
-    /// Returns once the metadata names another coordinator than `known`.
-    async fn coordinator_changed(&self, name: &str, known: Option<NodeId>) {
-        let mut changes = self.metadata.subscribe();
-        while self.coordinator(name) == known {
-            if changes.changed().await.is_err() {
-                std::future::pending::<()>().await;
-            }
-        }
-    }
-
-    async fn create_topic(&self) {
-        let topic = TopicName::new(topic_name::SHARE_GROUP_STATE);
-        if self.metadata.image().topic(&topic).is_none() {
-            let context = self.connections.own_context();
-            self.auto_create.create(&[topic], &context, CREATION_WAIT).await;
-        }
-    }
-
-    async fn call_here(
-        &self,
-        key: &SharePartitionKey,
-        name: &str,
-        operation: &StateOperation,
-    ) -> Result<StateResponse, ErrorCode> {
-        let shards = self.local.shards();
-        if shards.may_be_taking_over() {
-            shards.await_takeover(&[name]).await;
-        }
-        self.local.submit(key, operation.clone()).await.map_err(|error| error.code)
-    }
-
-    async fn call_while_coordinator(
-        &self,
-        node: NodeId,
-        key: &SharePartitionKey,
-        name: &str,
-        operation: &StateOperation,
-    ) -> Result<StateResponse, ErrorCode> {
-        // Boxed, since it has the states of six requests, and most callers keep their futures.
-        let call = Box::pin(call_at(&self.connections, node, key, operation));
-        tokio::select! {
-            biased;
-            result = call => result,
-            () = self.coordinator_changed(name, Some(node)) => {
-                self.connections.forget(node);
-                Err(ErrorCode::NotCoordinator)
-            }
-        }
     }
 }
 
@@ -382,11 +280,4 @@ fn unreadable(error: DecodeError) -> ErrorCode {
 
 fn known(offset: i64) -> Option<Offset> {
     (offset >= 0).then_some(Offset(offset))
-}
-
-fn check(error_code: i16) -> Result<(), ErrorCode> {
-    match ErrorCode::from_code(error_code) {
-        Some(ErrorCode::None) => Ok(()),
-        error => Err(error.unwrap_or(ErrorCode::UnknownServerError)),
-    }
 }
