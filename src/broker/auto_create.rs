@@ -1,6 +1,7 @@
 //! Creates topics on first use: ordinary ones if `auto.create.topics.enable` allows it,
 //! `__consumer_offsets` with the first group, `__transaction_state` with the first transaction,
-//! `__share_group_state` with the first share group, `_schemas` with the first schema.
+//! `__share_group_state` with the first share group, `_schemas` with the first schema,
+//! `__remote_log_metadata` with the first tiered topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use crate::broker::config::{BrokerConfig, GroupsConfig, SharesConfig, Transactio
 use crate::broker::reported_deletions::ReportedDeletions;
 use crate::broker::start::controller_link::ControllerLink;
 use crate::controller::machine::{Command, NewTopic, Reply};
-use crate::metadata::{Image, topic_name};
+use crate::metadata::{Image, remote_topic, topic_name};
 use crate::net::server::RequestContext;
 use crate::types::{ErrorCode, Monotonic, TopicName};
 
@@ -34,6 +35,8 @@ pub(crate) struct AutoCreate {
     groups: Arc<GroupsConfig>,
     shares: Arc<SharesConfig>,
     transactions: Arc<TransactionsConfig>,
+    /// The partitions of a new `__remote_log_metadata`.
+    remote_partitions: i32,
     /// Partitions and replicas of a new topic. These are this broker's defaults, not the
     /// controller's.
     defaults: (i32, i16),
@@ -56,6 +59,7 @@ impl AutoCreate {
             groups: Arc::new(config.groups.clone()),
             shares: Arc::new(config.shares.clone()),
             transactions: Arc::new(config.transactions.clone()),
+            remote_partitions: config.remote.metadata_partitions,
             defaults: (config.num_partitions, config.default_replication_factor),
             internal: Arc::new(InternalReplicas::of(config)),
             deletions: Arc::default(),
@@ -185,6 +189,16 @@ impl AutoCreate {
                 let min_isr = self.internal.min_isr(topic, factor);
                 configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
                 (self.shares.topic_partitions, replicas)
+            }
+            topic_name::REMOTE_LOG_METADATA => {
+                configs = remote_topic::SETTINGS.map(|(key, it)| (key, it.to_owned())).into();
+                configs.push(("compression.type", "producer".to_owned()));
+                // Set, so that no small default of the broker's keeps out a batch of 500 segments.
+                configs.push(("max.message.bytes", (8 << 20).to_string()));
+                configs.push(("segment.bytes", (16 << 20).to_string()));
+                let min_isr = self.internal.min_isr(topic, factor);
+                configs.extend(min_isr.map(|it| ("min.insync.replicas", it.to_string())));
+                (self.remote_partitions, replicas)
             }
             name @ (topic_name::CONSUMER_OFFSETS | topic_name::GROUP_HISTORY) => {
                 configs.push(("compression.type", "producer".to_owned()));

@@ -8,6 +8,7 @@
 //! - [`transaction`]: transactions (no I/O); [`transaction_coordinator`]: the interface for handlers
 //! - [`share`]: the durable state of share partitions (no I/O); [`share_coordinator`]: the interface to it
 //! - `share_pages`: reads the pages of sleepers from its logs
+//! - [`remote`]: which objects are in remote storage (no I/O); [`remote_coordinator`]: the interface to it
 //! - [`history`]: the stored form of rebalances (no I/O)
 //! - `names`: the macro behind the types of ids that clients choose
 
@@ -15,6 +16,8 @@ pub mod group;
 pub mod group_coordinator;
 pub mod history;
 mod names;
+pub mod remote;
+pub mod remote_coordinator;
 pub mod shard;
 pub mod shards;
 pub mod share;

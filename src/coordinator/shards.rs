@@ -287,7 +287,8 @@ impl<M: ShardMachine> Coordinator<M> {
 
     /// Ends the shards whose leader epoch is over, and starts those of new ones.
     fn assume_roles(&self, image: &Image, tasks: &mut JoinSet<()>) {
-        let partitions = image.topic(&self.topic).map(|topic| topic.partitions.keys().copied());
+        let topic = image.topic(&self.topic).filter(|topic| M::is_own_topic(topic));
+        let partitions = topic.map(|topic| topic.partitions.keys().copied());
         let led: BTreeMap<PartitionId, (Arc<Partition>, LeaderEpoch)> = partitions
             .into_iter()
             .flatten()

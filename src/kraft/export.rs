@@ -18,7 +18,7 @@ use crate::metadata::features::{
     ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, TRANSACTION_VERSION,
 };
 use crate::metadata::timeline::Timeline;
-use crate::metadata::topic_name::SHARE_GROUP_STATE;
+use crate::metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
 use crate::metadata::{
     Access, BrokerRegistration, ConfigMap, ConfigResource, Image, Partition, Topic,
 };
@@ -68,6 +68,12 @@ impl Export {
         for source in image.mirrors.sources.keys() {
             let sentence = "Kafka has no mirrors, so groups' offsets are no longer copied";
             export.left_behind.say_of(sentence.to_owned(), format!("from cluster {source}"));
+        }
+        if image.topic(REMOTE_LOG_METADATA).is_some_and(|topic| topic.is_remote_metadata()) {
+            export.left_behind.say(format!(
+                "Kafka cannot use Ottla's {REMOTE_LOG_METADATA}: delete that topic before you switch \
+                 tiered storage on there"
+            ));
         }
         if image.timeline != Timeline::default() {
             export.left_behind.say("Kafka has no timeline of the cluster's events".to_owned());

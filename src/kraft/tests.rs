@@ -440,6 +440,21 @@ fn eligible_leaders_become_the_isr_where_kafka_has_none() {
 }
 
 #[test]
+fn snapshot_warns_of_ottlas_remote_log_metadata_only() {
+    let name = crate::types::TopicName::new(crate::metadata::topic_name::REMOTE_LOG_METADATA);
+    let (mut image, topic_id) = (Image::default(), crate::types::TopicId(TOPIC_ID));
+    image.apply(&MetadataRecord::Topic { name: name.clone(), topic_id }).unwrap();
+    let warnings =
+        |image: &Image| write_snapshot(image, &options(DEFAULT_LEVEL)).unwrap().left_behind;
+    for (key, value) in crate::metadata::remote_topic::SETTINGS {
+        assert_eq!(warnings(&image), Vec::<String>::new());
+        let (resource, value) = (ConfigResource::Topic(name.clone()), Some(value.to_owned()));
+        image.apply(&MetadataRecord::Config { resource, key: key.to_owned(), value }).unwrap();
+    }
+    assert!(warnings(&image)[0].starts_with("Kafka cannot use Ottla's __remote_log_metadata"));
+}
+
+#[test]
 fn large_snapshot_has_many_batches_and_no_keys_of_ottlas() {
     let mut image = Image::default();
     let keys = (0..3000).map(|number| format!("key{number}")).chain(["ottla.balance".to_owned()]);

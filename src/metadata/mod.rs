@@ -16,7 +16,7 @@
 //! - [`placement`]: chooses the brokers for new replicas; [`spread`]: gives partitions
 //!   others; [`balance`]: spreads them anew; `balancing`: what the cluster remembers of doing so by itself
 //! - [`layout`]: where all replicas lie; [`plan`]: moves them for an operator, and says what that costs
-//! - [`topic_name`]: the rules for a topic's name
+//! - [`topic_name`]: the rules for a topic's name; [`remote_topic`]: which `__remote_log_metadata` is the brokers'
 //! - [`group_config`], [`client_metrics_config`]: the settings of groups, and of subscriptions to
 //!   client metrics; [`share_settings`]: those in effect for a share group
 //!
@@ -44,6 +44,7 @@ mod partition;
 pub mod placement;
 pub mod plan;
 mod record;
+pub mod remote_topic;
 pub mod share_settings;
 mod snapshot;
 pub mod spread;

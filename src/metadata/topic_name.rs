@@ -45,6 +45,10 @@ pub const TRANSACTION_STATE: &str = "__transaction_state";
 /// The topic that stores how far share groups are with each partition.
 pub const SHARE_GROUP_STATE: &str = "__share_group_state";
 
+/// The topic that lists the objects in remote storage. A topic of this name may also be somebody else's, so
+/// only `Topic::is_internal` can tell.
+pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
+
 pub use crate::protocol::own::{GROUP_HISTORY, SCHEMAS};
 
 /// True for a topic that the list of all topics leaves out, because Kafka has no such topic and its

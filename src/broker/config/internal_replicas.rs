@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::broker::config::broker_config::BrokerConfig;
 use crate::controller::machine::balancing::growth::{
-    FULL_FACTOR, FULL_MIN_ISR, KEYS, OFFSETS_FACTOR, SHARES_FACTOR, SHARES_MIN_ISR, SetKeys,
-    TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR, factor_key, min_isr_key,
+    FULL_FACTOR, FULL_MIN_ISR, KEYS, OFFSETS_FACTOR, REMOTE_FACTOR, REMOTE_MIN_ISR, SHARES_FACTOR,
+    SHARES_MIN_ISR, SetKeys, TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR, factor_key, min_isr_key,
 };
 use crate::metadata::topic_name::SCHEMAS;
 
@@ -42,6 +42,8 @@ impl InternalReplicas {
             (TRANSACTIONS_MIN_ISR, count(config.transactions.topic_min_isr)),
             (SHARES_FACTOR, count(config.shares.topic_replication_factor.into())),
             (SHARES_MIN_ISR, count(config.shares.topic_min_isr)),
+            (REMOTE_FACTOR, count(config.remote.metadata_replication_factor.into())),
+            (REMOTE_MIN_ISR, count(config.remote.metadata_min_isr.into())),
         ]);
         values.retain(|key, _| set.contains(key));
         Self {
@@ -54,7 +56,8 @@ impl InternalReplicas {
 
     /// True if no topic can grow, whatever other nodes have set.
     pub fn are_all_set(&self) -> bool {
-        [OFFSETS_FACTOR, TRANSACTIONS_FACTOR, SHARES_FACTOR].iter().all(|it| self.set.contains(it))
+        let factors = [OFFSETS_FACTOR, TRANSACTIONS_FACTOR, SHARES_FACTOR, REMOTE_FACTOR];
+        factors.iter().all(|it| self.set.contains(it))
     }
 
     fn value(&self, key: Option<&str>) -> Option<usize> {
@@ -86,7 +89,7 @@ impl InternalReplicas {
         brokers.registered.max(least).clamp(1, FULL_FACTOR)
     }
 
-    /// The `min.insync.replicas` of a new `__transaction_state` or `__share_group_state`. None if it is
+    /// The `min.insync.replicas` of a new internal topic that has a key for it. None if it is
     /// to follow when the topic has grown: a value that a topic has is never changed, as somebody may
     /// have chosen it.
     pub fn min_isr(&self, topic: &str, factor: usize) -> Option<usize> {

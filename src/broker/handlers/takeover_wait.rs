@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 
 use crate::broker::handlers::dispatch::{DispatchRow, decode};
+use crate::coordinator::remote::command::shard_key;
 use crate::coordinator::shard::ShardMachine;
 use crate::coordinator::shards::Coordinator;
 use crate::protocol::messages::{
@@ -35,6 +36,7 @@ use crate::protocol::messages::{
     read_share_group_state_summary::ReadShareGroupStateSummaryRequest,
     write_share_group_state::WriteShareGroupStateRequest,
 };
+use crate::protocol::own::remote_log_metadata::RemoteLogMetadataRequest;
 use crate::protocol::{ApiKey, Request, Str};
 use crate::types::share::SharePartitionKey;
 use crate::types::{PartitionId, TopicId};
@@ -154,6 +156,8 @@ fn keys(api: ApiKey, body: &Bytes, version: i16) -> Option<Vec<Str>> {
         ApiKey::WriteShareGroupState => body.keys(shares!(WriteShareGroupStateRequest)),
         ApiKey::DeleteShareGroupState => body.keys(shares!(DeleteShareGroupStateRequest)),
         ApiKey::ReadShareGroupStateSummary => body.keys(shares!(ReadShareGroupStateSummaryRequest)),
+        ApiKey::RemoteLogMetadata => body
+            .keys(|it: RemoteLogMetadataRequest| vec![shard_key(it.topic_id_partition()).into()]),
         _ => return None,
     })
 }

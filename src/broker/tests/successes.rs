@@ -7,6 +7,7 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::versions::errors;
+use crate::metadata::topic_name::REMOTE_LOG_METADATA;
 use crate::net::client::Connection;
 use crate::protocol::messages::*;
 use crate::protocol::{ApiKey, Request, Str, own};
@@ -41,6 +42,9 @@ pub async fn in_each_version(connection: &Connection) -> BTreeSet<(i16, i16)> {
         if number <= 2 {
             round.share_group(topic_id).await;
             round.share_state(topic_id).await;
+        }
+        if number == 0 {
+            round.remote_metadata(topic_id).await;
         }
         let name = round.name.clone();
         let state =
@@ -142,6 +146,18 @@ impl Round<'_> {
         })
         .await;
         topic_id
+    }
+
+    async fn remote_metadata(&mut self, topic_id: Uuid) {
+        // Asking for the topic creates it, as a leader's first claim would.
+        let name = Some(REMOTE_LOG_METADATA.into());
+        let topics = Some(vec![metadata::MetadataRequestTopic { name, ..Default::default() }]);
+        self.call(metadata::MetadataRequest { topics, ..Default::default() }).await;
+        self.call(own::remote_log_metadata::RemoteLogMetadataRequest {
+            topic_id,
+            ..Default::default()
+        })
+        .await;
     }
 
     async fn groups(&mut self) {

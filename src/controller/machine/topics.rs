@@ -7,7 +7,7 @@ use crate::controller::machine::directories::DirectoryLoads;
 use crate::controller::machine::draft::Draft;
 use crate::controller::machine::{
     ControllerRefusal, CreatedPartitions, Decision, DeletedTopic, NewPartitions, Reply, Situation,
-    TopicRef, replicas,
+    TopicRef, remote_topic, replicas,
 };
 use crate::metadata::{Cause, MetadataRecord, Partition, Topic};
 use crate::types::{ErrorCode, PartitionId, TopicId};
@@ -35,11 +35,10 @@ pub(super) fn delete(situation: &Situation<'_>, topics: Vec<TopicRef>) -> Decisi
                 Some(topic) if deleted.contains(&topic.id) => {
                     Err(ControllerRefusal::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
                 }
-                Some(topic) => {
+                Some(topic) => remote_topic::check_deletion(situation.image, topic).map(|()| {
                     deleted.push(topic.id);
                     draft.push(MetadataRecord::TopicRemoved { topic_id: topic.id });
-                    Ok(())
-                }
+                }),
             };
             DeletedTopic { name, topic_id, result }
         })
@@ -106,6 +105,7 @@ fn plan<'a>(
         );
         return Err(ControllerRefusal::new(ErrorCode::PolicyViolation, message));
     }
+    remote_topic::check_growth(topic)?;
     let existing = topic.partitions.len();
     let added = i64::from(wanted.count) - i64::try_from(existing).unwrap_or(i64::MAX);
     if added <= 0 {

@@ -36,7 +36,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use crate::metadata::Image;
+use crate::metadata::{Image, Topic};
 use crate::protocol::DecodeError;
 use crate::record::{Compression, TransactionEnd};
 use crate::replication::Partition;
@@ -62,6 +62,11 @@ pub trait ShardMachine:
 {
     /// The response to a request.
     type Response: Send + 'static;
+
+    /// False if the topic only has the name of the machine's own. It gets no shards then.
+    fn is_own_topic(_: &Topic) -> bool {
+        true
+    }
 
     /// Encodes a record as key and value. A tombstone has no value.
     fn encode(record: &Self::Record) -> (Bytes, Option<Bytes>);

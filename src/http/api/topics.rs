@@ -14,7 +14,6 @@ use crate::http::api::cluster::count;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
-use crate::metadata::topic_name::is_internal;
 
 /// All topics.
 #[derive(Debug, Serialize, ToSchema)]
@@ -57,7 +56,7 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> Json<Topics> {
         let reported = activity.topics.get(&topic.name).filter(|_| activity.silent.is_empty());
         TopicSummary {
             name: topic.name.as_str().to_owned(),
-            internal: is_internal(topic.name.as_str()),
+            internal: topic.is_internal(),
             mirrored: image.mirrors.is_read_only(topic.id),
             partitions: counts.total,
             replication_factor: topic.replication_factor(),

@@ -12,7 +12,6 @@ use crate::http::node::Node;
 use crate::http::rest::error::RestError;
 use crate::http::rest::extract::InPath;
 use crate::http::rest::media::V2;
-use crate::metadata::topic_name::is_internal;
 use crate::metadata::{Image, Partition, Topic};
 use crate::types::{NodeId, PartitionId, TopicPartition};
 
@@ -75,8 +74,8 @@ impl Node {
 )]
 pub(super) async fn list(State(node): State<Arc<Node>>) -> V2<Vec<String>> {
     let image = node.image();
-    let names = image.topics.values().map(|topic| topic.name.as_str());
-    V2(names.filter(|name| !is_internal(name)).map(str::to_owned).collect())
+    let topics = image.topics.values().filter(|topic| !topic.is_internal());
+    V2(topics.map(|topic| topic.name.as_str().to_owned()).collect())
 }
 
 /// Shows a topic with its configuration and its partitions.

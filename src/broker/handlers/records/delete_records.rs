@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
-use crate::metadata::topic_name;
+use crate::metadata::{Image, topic_name};
 use crate::protocol::messages::delete_records::{
     DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
     DeleteRecordsTopicResult,
@@ -30,7 +30,7 @@ impl Handler for DeleteRecords {
         call: Call<DeleteRecordsRequest>,
     ) -> Outcome<DeleteRecordsResponse> {
         let timeout = Duration::from_millis(call.request.timeout_ms.max(0).unsigned_abs().into());
-        let (mut response, to_delete) = prepared(call.request);
+        let (mut response, to_delete) = prepared(&self.replicas.image(), call.request);
         let (positions, to_delete): (Vec<_>, Vec<_>) = to_delete.into_iter().unzip();
         let made = self.replicas.delete_records(to_delete).await;
         let mut waiting: Vec<Waiting> = Vec::new();
@@ -68,11 +68,15 @@ type PositionedDeletion = ((usize, usize), (TopicPartition, Offset));
 
 /// Returns the response with a place for every partition, and the deletions to make. Partitions of
 /// internal topics are refused.
-fn prepared(request: DeleteRecordsRequest) -> (DeleteRecordsResponse, Vec<PositionedDeletion>) {
+fn prepared(
+    image: &Image,
+    request: DeleteRecordsRequest,
+) -> (DeleteRecordsResponse, Vec<PositionedDeletion>) {
     let mut response = DeleteRecordsResponse::default();
     let mut to_delete = Vec::new();
     for (topic_position, topic) in request.topics.into_iter().enumerate() {
-        let is_internal = topic_name::is_internal(&topic.name);
+        let is_internal = topic_name::is_internal(&topic.name)
+            || image.topic(&topic.name).is_some_and(|it| it.is_remote_metadata());
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for (position, partition) in topic.partitions.into_iter().enumerate() {
             let index = partition.partition_index;

@@ -123,7 +123,7 @@ impl Page<'_> {
             error_code: ErrorCode::None.code(),
             name: Some(topic.name.as_str().into()),
             topic_id: topic.id.0,
-            is_internal: crate::metadata::topic_name::is_internal(&topic.name),
+            is_internal: topic.is_internal(),
             partitions,
             topic_authorized_operations: TOPIC_OPERATIONS,
         }

@@ -299,7 +299,7 @@ fn described(view: &View<'_>, topic: &Topic) -> MetadataResponseTopic {
         error_code: ErrorCode::None.code(),
         name: Some(topic.name.as_str().into()),
         topic_id: topic.id.0,
-        is_internal: crate::metadata::topic_name::is_internal(&topic.name),
+        is_internal: topic.is_internal(),
         partitions: topic.partitions.iter().map(|(id, p)| partition(view, *id, p)).collect(),
         topic_authorized_operations: view.operations,
     }

@@ -13,7 +13,8 @@ use crate::controller::machine::{
 use crate::metadata::placement::Candidate;
 use crate::metadata::spread::Spread;
 use crate::metadata::topic_name::{
-    CONSUMER_OFFSETS, GROUP_HISTORY, SCHEMAS, SHARE_GROUP_STATE, TRANSACTION_STATE,
+    CONSUMER_OFFSETS, GROUP_HISTORY, REMOTE_LOG_METADATA, SCHEMAS, SHARE_GROUP_STATE,
+    TRANSACTION_STATE,
 };
 use crate::metadata::{ConfigResource, Image, Partition, Topic};
 use crate::types::{NodeId, TopicId, TopicName, TopicPartition};
@@ -33,13 +34,30 @@ pub const TRANSACTIONS_MIN_ISR: &str = "transaction.state.log.min.isr";
 pub const SHARES_FACTOR: &str = "share.coordinator.state.topic.replication.factor";
 /// The key for the `min.insync.replicas` of `__share_group_state`.
 pub const SHARES_MIN_ISR: &str = "share.coordinator.state.topic.min.isr";
+/// The key for the replicas of `__remote_log_metadata`.
+pub const REMOTE_FACTOR: &str = "rlmm.config.remote.log.metadata.topic.replication.factor";
+/// The key for the `min.insync.replicas` of `__remote_log_metadata`.
+pub const REMOTE_MIN_ISR: &str = "rlmm.config.remote.log.metadata.topic.min.isr";
 /// The keys whose values, once set, are left as they are.
-pub const KEYS: [&str; 5] =
-    [OFFSETS_FACTOR, TRANSACTIONS_FACTOR, TRANSACTIONS_MIN_ISR, SHARES_FACTOR, SHARES_MIN_ISR];
+pub const KEYS: [&str; 7] = [
+    OFFSETS_FACTOR,
+    TRANSACTIONS_FACTOR,
+    TRANSACTIONS_MIN_ISR,
+    SHARES_FACTOR,
+    SHARES_MIN_ISR,
+    REMOTE_FACTOR,
+    REMOTE_MIN_ISR,
+];
 
 const MIN_ISR: &str = "min.insync.replicas";
-const TOPICS: [&str; 5] =
-    [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE, SCHEMAS, GROUP_HISTORY];
+const TOPICS: [&str; 6] = [
+    CONSUMER_OFFSETS,
+    TRANSACTION_STATE,
+    SHARE_GROUP_STATE,
+    SCHEMAS,
+    GROUP_HISTORY,
+    REMOTE_LOG_METADATA,
+];
 
 /// Those of [`KEYS`] that are set.
 pub type SetKeys = BTreeSet<&'static str>;
@@ -49,6 +67,7 @@ pub fn factor_key(topic: &str) -> Option<&'static str> {
     match topic {
         TRANSACTION_STATE => Some(TRANSACTIONS_FACTOR),
         SHARE_GROUP_STATE => Some(SHARES_FACTOR),
+        REMOTE_LOG_METADATA => Some(REMOTE_FACTOR),
         _ => TOPICS.contains(&topic).then_some(OFFSETS_FACTOR),
     }
 }
@@ -58,6 +77,7 @@ pub fn min_isr_key(topic: &str) -> Option<&'static str> {
     match topic {
         TRANSACTION_STATE => Some(TRANSACTIONS_MIN_ISR),
         SHARE_GROUP_STATE => Some(SHARES_MIN_ISR),
+        REMOTE_LOG_METADATA => Some(REMOTE_MIN_ISR),
         _ => None,
     }
 }
@@ -119,7 +139,7 @@ impl Reductions {
     /// Takes in what has changed since the last look.
     pub fn look(&mut self, image: &Image) {
         let before = std::mem::take(&mut self.seen);
-        for topic in TOPICS.iter().filter_map(|name| image.topic(name)) {
+        for topic in TOPICS.iter().filter_map(|name| own_topic(image, name)) {
             let old = before.get(&topic.id).filter(|old| !Arc::ptr_eq(old, topic));
             if old.is_some_and(|old| is_reduced(old, topic)) {
                 self.among.insert(topic.id, image.brokers.keys().copied().collect());
@@ -133,6 +153,11 @@ impl Reductions {
     }
 }
 
+/// Leaves out a topic that only has the name of an internal one.
+fn own_topic<'a>(image: &'a Image, name: &str) -> Option<&'a Arc<Topic>> {
+    image.topic(name).filter(|topic| name != REMOTE_LOG_METADATA || topic.is_remote_metadata())
+}
+
 fn is_reduced(old: &Topic, new: &Topic) -> bool {
     new.partitions.iter().any(|(index, now)| {
         old.partition(*index).is_some_and(|before| target(now).len() < target(before).len())
@@ -143,12 +168,12 @@ fn is_reduced(old: &Topic, new: &Topic) -> bool {
 pub fn growth(image: &Image, set: &SetKeys, reductions: &Reductions) -> Option<Growth> {
     let candidates = candidates(image);
     let is_free = |name: &&&str| factor_key(name).is_some_and(|key| !set.contains(key));
-    let topics = TOPICS.iter().filter(is_free).filter_map(|name| image.topic(name));
+    let topics = TOPICS.iter().filter(is_free).filter_map(|name| own_topic(image, name));
     let mut topics = topics.filter(|topic| !reductions.among.contains_key(&topic.id));
     topics.find_map(|topic| more_replicas(image, topic, &candidates)).or_else(|| {
         let is_open = |name: &&&str| min_isr_key(name).is_some_and(|key| !set.contains(key));
         let open = TOPICS.iter().filter(is_free).filter(is_open);
-        open.filter_map(|name| image.topic(name)).find_map(|topic| higher_minimum(topic))
+        open.filter_map(|name| own_topic(image, name)).find_map(|topic| higher_minimum(topic))
     })
 }
 
@@ -308,6 +333,19 @@ mod tests {
             let image = image("aaa", &[(topic, replicas)]);
             assert_eq!(step(&image, &[key], &Reductions::default()), expected, "{key}, {topic}");
         }
+    }
+
+    #[test]
+    fn remote_log_metadata_grows_only_if_it_is_the_brokers_own() {
+        let mut image = image("aaa", &[(REMOTE_LOG_METADATA, "i")]);
+        for (key, value) in crate::metadata::remote_topic::SETTINGS {
+            assert_eq!(step(&image, &[], &Reductions::default()), "");
+            let resource = ConfigResource::Topic(TopicName::new(REMOTE_LOG_METADATA));
+            let (key, value) = (key.to_owned(), Some(value.to_owned()));
+            image.apply(&MetadataRecord::Config { resource, key, value }).unwrap();
+        }
+        assert_eq!(step(&image, &[OFFSETS_FACTOR], &Reductions::default()), "123");
+        assert_eq!(step(&image, &[REMOTE_FACTOR], &Reductions::default()), "");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::coordinator::group::consumer::edit::Edit;
 use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::record::GroupRecord;
 use crate::coordinator::group::stored::ConsumerGroupRegularExpressionValue;
-use crate::metadata::{Image, topic_name};
+use crate::metadata::Image;
 use crate::protocol::Str;
 use crate::types::ErrorCode;
 
@@ -102,8 +102,8 @@ fn resolve(edit: &mut Edit<'_>, regex: &str, compiled: &Regex) -> bool {
 
 /// The topics whose whole names match, except internal ones.
 fn matching<'a>(compiled: &Regex, image: &'a Image) -> BTreeSet<&'a str> {
-    let names = image.topics.keys().map(|name| name.as_str());
-    names.filter(|name| !topic_name::is_internal(name) && compiled.is_match(name)).collect()
+    let names = image.topics.values().filter(|it| !it.is_internal()).map(|it| it.name.as_str());
+    names.filter(|name| compiled.is_match(name)).collect()
 }
 
 /// Compiles an expression that has to match whole names.

@@ -1,0 +1,118 @@
+//! Removes the objects of deleted topics. They have no leader any more, so their coordinator's broker does it.
+
+use std::sync::Arc;
+
+use futures::StreamExt;
+
+use crate::broker::config::LiveConfig;
+use crate::coordinator::remote::command::{Operation, Response};
+use crate::coordinator::remote_coordinator::RemoteCoordinator;
+use crate::remote_store::{Bucket, StoreError};
+use crate::types::remote::{RemoteSegment, RemoteSegmentId};
+use crate::types::{ErrorCode, TopicIdPartition};
+
+/// The objects that are removed at the same time.
+const REMOVALS_AT_ONCE: usize = 8;
+
+/// The reason why a partition is not cleaned up in this round.
+enum Failure {
+    Coordinator(ErrorCode),
+    /// The store keeps the object with this key.
+    Store(String, StoreError),
+}
+
+/// Looks for deleted topics once in every `remote.log.manager.task.interval.ms`, until it is dropped.
+pub(crate) async fn run(
+    coordinator: Arc<RemoteCoordinator>,
+    bucket: Arc<Bucket>,
+    live: LiveConfig,
+) {
+    let mut is_reported = false;
+    loop {
+        tokio::time::sleep(live.current().remote.task_interval).await;
+        let failure = clean_up(&coordinator, &bucket).await;
+        if let Some((key, error)) = &failure
+            && !is_reported
+        {
+            tracing::warn!(key, %error, "objects of a deleted topic cannot be removed; it is tried again");
+        }
+        is_reported = failure.is_some();
+    }
+}
+
+/// One round over all deleted partitions. Returns an object that the store has kept, with the reason.
+async fn clean_up(
+    coordinator: &RemoteCoordinator,
+    bucket: &Bucket,
+) -> Option<(String, StoreError)> {
+    let mut kept = None;
+    for partition in coordinator.deleted_partitions() {
+        let (topic_id, index) = (partition.topic_id, partition.partition);
+        match clean_up_partition(coordinator, bucket, partition).await {
+            Ok(0) => {}
+            Ok(objects) => {
+                tracing::info!(%topic_id, partition = %index, objects, "removed the objects of a deleted topic");
+            }
+            Err(Failure::Coordinator(error)) => {
+                tracing::debug!(%topic_id, partition = %index, error = error.name(), "the cleanup of a deleted topic is put off");
+            }
+            Err(Failure::Store(key, error)) if concerns_all(&error) => return Some((key, error)),
+            Err(Failure::Store(key, error)) => kept = Some((key, error)),
+        }
+    }
+    kept
+}
+
+/// True if the next object would fare no better.
+fn concerns_all(error: &StoreError) -> bool {
+    matches!(error, StoreError::Unavailable(_) | StoreError::NoBucket(_))
+}
+
+/// Returns the number of objects that were removed.
+async fn clean_up_partition(
+    coordinator: &RemoteCoordinator,
+    bucket: &Bucket,
+    partition: TopicIdPartition,
+) -> Result<usize, Failure> {
+    let submit = |operation| coordinator.submit(partition, operation);
+    let (mut after, mut count, mut kept) = (None, 0, None);
+    loop {
+        let started = submit(Operation::StartCleanup { after }).await;
+        let Response::Page(page) = started.map_err(Failure::Coordinator)? else {
+            return Err(Failure::Coordinator(ErrorCode::UnknownServerError));
+        };
+        after = page.next_after();
+        let (removed, failure) = remove(bucket, partition, page.segments).await;
+        // A store that refuses a whole page would refuse the others too, and each request costs money.
+        let goes_on =
+            !removed.is_empty() && !failure.as_ref().is_some_and(|it| concerns_all(&it.1));
+        count += removed.len();
+        submit(Operation::FinishCleanup(removed)).await.map_err(Failure::Coordinator)?;
+        kept = failure.or(kept);
+        if after.is_none() || !goes_on {
+            return kept.map_or(Ok(count), |(key, error)| Err(Failure::Store(key, error)));
+        }
+    }
+}
+
+/// Returns the segments whose objects are gone, and one that the store has kept.
+async fn remove(
+    bucket: &Bucket,
+    partition: TopicIdPartition,
+    segments: Vec<RemoteSegment>,
+) -> (Vec<RemoteSegmentId>, Option<(String, StoreError)>) {
+    let removals = futures::stream::iter(segments).map(|segment| async move {
+        let key = segment.key(partition);
+        (key, bucket.remove(&key, segment.upload_id.as_deref()).await)
+    });
+    let mut removals = removals.buffered(REMOVALS_AT_ONCE);
+    let (mut removed, mut kept) = (Vec::new(), None);
+    while let Some((key, result)) = removals.next().await {
+        match result {
+            Ok(()) => removed.push(key.id),
+            Err(error) if concerns_all(&error) => return (removed, Some((key.to_string(), error))),
+            Err(error) => kept = Some((key.to_string(), error)),
+        }
+    }
+    (removed, kept)
+}

@@ -1,0 +1,85 @@
+//! The decisions of one partition of `__remote_log_metadata`.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::coordinator::remote::command::{Command, RemoteResult};
+use crate::coordinator::remote::record::RemoteRecord;
+use crate::coordinator::remote::state::{Note, RemoteMachine};
+use crate::coordinator::remote::{encoding, operations};
+use crate::coordinator::shard::{RequestId, ShardMachine};
+use crate::metadata::{Image, Topic};
+use crate::protocol::DecodeError;
+use crate::types::Monotonic;
+use crate::types::machine::{Decision, Machine, Now};
+
+impl Machine for RemoteMachine {
+    type Command = Command;
+    type Record = RemoteRecord;
+    type Note = Note;
+    type Reply = (RequestId, RemoteResult);
+    type Effect = Infallible;
+
+    fn decide(
+        &self,
+        now: Now,
+        command: Command,
+    ) -> Decision<RemoteRecord, Note, Self::Reply, Infallible> {
+        let mut decision = Decision::default();
+        match command {
+            Command::Request(request_id, partition, operation) => {
+                let decided = operations::decide(self, now.wall, partition, &operation);
+                let result = decided.map(|(response, facts)| {
+                    (decision.records, decision.notes) = facts;
+                    response
+                });
+                decision.replies.push((request_id, result));
+            }
+            Command::MetadataChanged(image) => decision.notes.push(Note::Image(image)),
+            Command::Nothing => {}
+        }
+        decision
+    }
+
+    fn apply(&mut self, record: &RemoteRecord) {
+        self.apply_record(record);
+    }
+
+    fn note(&mut self, note: Note) {
+        self.apply_note(note);
+    }
+}
+
+impl ShardMachine for RemoteMachine {
+    type Response = RemoteResult;
+
+    fn is_own_topic(topic: &Topic) -> bool {
+        topic.is_remote_metadata()
+    }
+
+    fn encode(record: &RemoteRecord) -> (Bytes, Option<Bytes>) {
+        encoding::encode(record)
+    }
+
+    fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<RemoteRecord>, DecodeError> {
+        encoding::decode(key, value)
+    }
+
+    fn next_deadline(&self) -> Option<Monotonic> {
+        None
+    }
+
+    fn tick() -> Command {
+        Command::Nothing
+    }
+
+    fn loaded() -> Command {
+        Command::Nothing
+    }
+
+    fn metadata_changed(image: Arc<Image>) -> Command {
+        Command::MetadataChanged(image)
+    }
+}

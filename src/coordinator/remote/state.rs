@@ -1,0 +1,99 @@
+//! The claims and the segments in one partition of `__remote_log_metadata`.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use crate::coordinator::remote::command::{MAX_SEGMENTS, Page};
+use crate::coordinator::remote::record::{Claim, RemoteRecord};
+use crate::metadata::Image;
+use crate::types::TopicIdPartition;
+use crate::types::remote::{RemoteSegment, RemoteSegmentId};
+
+/// The number of deleted segments that a machine remembers, for requests that come late.
+const REMEMBERED: usize = 1024;
+
+/// What is known of one partition. It is never empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct PartitionState {
+    /// None only during a replay: after a compaction, segments may come before their claim.
+    pub claim: Option<Claim>,
+    /// Boxed, because the nodes of a map are a third empty.
+    pub segments: BTreeMap<RemoteSegmentId, Box<RemoteSegment>>,
+}
+
+impl PartitionState {
+    pub fn page(&self, after: Option<RemoteSegmentId>) -> Page {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let mut rest = self.segments.range((from, Bound::Unbounded));
+        let segments = rest.by_ref().take(MAX_SEGMENTS).map(|(_, it)| RemoteSegment::clone(it));
+        Page {
+            deleted_below: self.claim.as_ref().map(|it| it.deleted_below).unwrap_or_default(),
+            segments: segments.collect(),
+            has_more: rest.next().is_some(),
+        }
+    }
+}
+
+/// A fact that a failover loses.
+#[derive(Debug)]
+pub enum Note {
+    Image(Arc<Image>),
+    /// A leader is done with this segment, so a request to begin its copy is an old one.
+    Deleted(RemoteSegmentId),
+}
+
+/// The tiered partitions of one partition of `__remote_log_metadata`.
+#[derive(Debug, Default)]
+pub struct RemoteMachine {
+    pub(super) partitions: BTreeMap<TopicIdPartition, PartitionState>,
+    pub(super) image: Arc<Image>,
+    pub(super) recently_deleted: VecDeque<RemoteSegmentId>,
+}
+
+impl RemoteMachine {
+    /// The partitions of deleted topics that are not cleaned up yet.
+    pub fn deleted_partitions(&self) -> impl Iterator<Item = TopicIdPartition> {
+        self.partitions.keys().copied().filter(|partition| self.is_deleted(*partition))
+    }
+
+    pub(super) fn claim(&self, partition: TopicIdPartition) -> Option<&Claim> {
+        self.partitions.get(&partition)?.claim.as_ref()
+    }
+
+    /// True if the topic is gone for good. That an image lacks it is not enough: the coordinator that
+    /// stored the claim may have had a newer one.
+    pub(super) fn is_deleted(&self, partition: TopicIdPartition) -> bool {
+        self.image.topic_by_id(partition.topic_id).is_none()
+            && self.claim(partition).is_some_and(|it| it.metadata_offset <= self.image.offset())
+    }
+
+    pub(super) fn apply_record(&mut self, record: &RemoteRecord) {
+        let (RemoteRecord::Claim(partition, _)
+        | RemoteRecord::Segment { partition, .. }
+        | RemoteRecord::Removed(partition, _)) = record;
+        let state = self.partitions.entry(*partition).or_default();
+        match record {
+            RemoteRecord::Claim(_, claim) => state.claim.clone_from(claim),
+            RemoteRecord::Segment { segment, .. } => {
+                state.segments.insert(segment.id, Box::new(segment.clone()));
+            }
+            RemoteRecord::Removed(_, id) => _ = state.segments.remove(id),
+        }
+        if state.claim.is_none() && state.segments.is_empty() {
+            self.partitions.remove(partition);
+        }
+    }
+
+    pub(super) fn apply_note(&mut self, note: Note) {
+        match note {
+            Note::Image(image) => self.image = image,
+            Note::Deleted(id) => {
+                if self.recently_deleted.len() == REMEMBERED {
+                    self.recently_deleted.pop_front();
+                }
+                self.recently_deleted.push_back(id);
+            }
+        }
+    }
+}
