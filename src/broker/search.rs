@@ -92,7 +92,8 @@ impl Searches {
         Searches { offload, clock, rested }
     }
 
-    /// Searches a slice of `log`.
+    /// Searches a slice of `log`. It ends early at records that are on their way from remote storage, and fails with
+    /// [`ReadError::Loading`] if it begins with them.
     ///
     /// # Errors
     /// See [`SearchFailure`].
@@ -165,7 +166,7 @@ impl Scan {
         self.found
     }
 
-    /// True if the slice is searched to its end, or enough was found.
+    /// True if the slice is searched as far as it can be now, or enough was found.
     pub fn is_over(&self) -> bool {
         self.is_over
     }
@@ -195,7 +196,13 @@ impl Scan {
         self.is_over = self.read_to >= self.spec.to;
         if !self.is_over {
             let bound = self.spec.high_watermark;
-            let slice = self.log.read(self.read_to, bound, READ_BYTES, true)?;
+            let slice = match self.log.read(self.read_to, bound, READ_BYTES, true) {
+                Err(ReadError::Loading { .. }) if self.read_to > self.spec.from => {
+                    self.is_over = true;
+                    return Ok(());
+                }
+                slice => slice?,
+            };
             self.is_over = slice.records.is_empty();
             self.unread = batches(&slice.records);
             self.read_to = slice.next_offset;

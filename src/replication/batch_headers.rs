@@ -12,7 +12,8 @@ use crate::types::{ErrorCode, Offset};
 
 impl Replicas {
     /// Does the same as [`crate::log::Log::batch_headers`]: on this worker if the page cache has the
-    /// headers, otherwise off it.
+    /// headers, otherwise off it. There are none while they are on their way from remote storage: the partition's
+    /// readers are woken when they have come.
     ///
     /// # Errors
     /// OFFSET_OUT_OF_RANGE, or the log cannot be read.
@@ -32,6 +33,9 @@ impl Replicas {
             }
             headers => headers,
         };
-        headers.map_err(|error| partition.unreadable(&error))
+        match headers {
+            Err(ReadError::Loading { .. }) => Ok(Vec::new()),
+            headers => headers.map_err(|error| partition.unreadable(&error)),
+        }
     }
 }

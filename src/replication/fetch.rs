@@ -9,13 +9,10 @@ use smallvec::SmallVec;
 
 use super::gathered::{FetchSpec, Gathered};
 use super::idle::IdleWatch;
-use super::partition::{
-    FetchPartition, FetchedPartition, ListOffset, ListedOffset, Partition, Produced,
-};
+use super::partition::{FetchPartition, FetchedPartition, Partition, Produced};
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter, WaiterKey};
-use crate::storage::offload_bulk;
-use crate::types::{ErrorCode, TopicPartition};
+use crate::types::{ErrorCode, Monotonic};
 
 /// A waiter's entries in partitions, which are removed when the wait is over or given up.
 #[derive(Default)]
@@ -44,8 +41,9 @@ impl Drop for Entered {
 
 impl Replicas {
     /// Answers a fetch, in the order of its partitions. Waits until there are `min_bytes`, a
-    /// partition has something urgent to report, or `max_wait` is over. The future may be dropped
-    /// at any time.
+    /// partition has something urgent to report, or `max_wait` is over. A fetch that has nothing yet waits for
+    /// records from remote storage until `remote.fetch.max.wait.ms`, if that is longer. The future may be dropped at any
+    /// time.
     pub async fn fetch(&self, spec: FetchSpec) -> Vec<FetchedPartition> {
         self.fetch_beside_idle(spec, None, |_| Vec::new()).await
     }
@@ -62,7 +60,8 @@ impl Replicas {
         tokio::pin!(over);
         let mut joining = std::mem::take(&mut spec.partitions);
         let waits = !spec.max_wait.is_zero() && (!joining.is_empty() || idle.is_some());
-        let mut gathered = Gathered::new(&spec, self.context.clock.monotonic(), &*self.offload);
+        let since = self.context.clock.monotonic();
+        let mut gathered = Gathered::new(&spec, since, &*self.offload);
         let (waiter, mut entered) = (Arc::new(Waiter::default()), Entered::default());
         let mut moved = Vec::new();
         loop {
@@ -102,21 +101,45 @@ impl Replicas {
                 Some(numbers) = OptionFuture::from(idle.map(IdleWatch::moved)) => joining = join(&numbers),
             }
         }
+        if gathered.has_only_loads() {
+            Box::pin(self.await_loads(&mut gathered, since)).await;
+        }
         gathered.finish().await
     }
 
-    /// Finds an offset of a partition. Records that have to be read for it are read off the async workers.
-    pub async fn list_offset(
-        &self,
-        topic_partition: &TopicPartition,
-        wanted: ListOffset,
-    ) -> Result<ListedOffset, ErrorCode> {
-        let partition = self.partition(topic_partition)?;
-        if !wanted.reads_records() {
-            return partition.list_offset(wanted);
+    /// Waits until a fetch that came at `since` has some records, or none are on their way from remote storage any more.
+    async fn await_loads(&self, gathered: &mut Gathered<'_>, since: Monotonic) {
+        let deadline = since.plus(self.context.host.remote_fetch_wait());
+        let (waiter, mut entered) = (Arc::new(Waiter::default()), Entered::default());
+        // What moved before the waiter was entered woke nobody, so begin with all.
+        let mut moved: Vec<usize> = (0..gathered.len()).collect();
+        for &index in &moved {
+            if let Some(partition) = gathered.partition(index) {
+                entered.enter(partition, Interest::HighWatermark, &waiter, index);
+            }
         }
-        let listed = offload_bulk(&*self.offload, move || partition.list_offset(wanted)).await;
-        listed.unwrap_or(Err(ErrorCode::KafkaStorageError))
+        loop {
+            for index in moved {
+                gathered.read(index).await;
+            }
+            let left = deadline.since(self.context.clock.monotonic());
+            if left.is_zero() || !gathered.has_only_loads() {
+                return;
+            }
+            let Ok(next) = tokio::time::timeout(left, waiter.moved()).await else { return };
+            moved = next;
+        }
+    }
+
+    /// Answers a fetch with what is at hand. It does not even wait for remote storage.
+    pub async fn fetch_at_hand(&self, mut spec: FetchSpec) -> Vec<FetchedPartition> {
+        let partitions = std::mem::take(&mut spec.partitions);
+        let mut gathered = Gathered::new(&spec, self.context.clock.monotonic(), &*self.offload);
+        for wanted in partitions {
+            let found = self.partition(&wanted.topic_partition);
+            gathered.add(wanted, found).await;
+        }
+        gathered.finish().await
     }
 
     /// Waits until all produced records may be acknowledged, each as its `acks` asks. The results

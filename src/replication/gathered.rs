@@ -163,6 +163,13 @@ impl<'a> Gathered<'a> {
         self.is_urgent || self.ready_bytes >= self.spec.min_bytes
     }
 
+    /// True if there is nothing to send yet, but records are on their way from remote storage.
+    pub(super) fn has_only_loads(&self) -> bool {
+        self.size_bytes == 0
+            && !self.is_urgent
+            && self.parts.iter().any(|part| part.response.loading.is_some())
+    }
+
     /// Looks again at a partition that may have moved.
     pub(super) async fn refresh(&mut self, index: usize) {
         // A follower's offset is its acknowledgement, so it is read from no other.

@@ -13,6 +13,7 @@
 //! - `metadata_changes`: applies new metadata; `hosting`: finds, creates and deletes the logs for it
 //! - `fetch`: reads many partitions with a long poll, and waits for acknowledgements
 //! - `batch_headers`: reads the headers of batches, for share fetches; `single_records`: reads the records of sleepers
+//! - `list_offsets`: finds offsets, on this node's disks and in remote storage
 //! - `taking_over`: lets clients wait a moment for a leader that has not taken over yet
 //! - `deletions`: deletes the oldest records of many partitions, on all their replicas
 //! - `without_room`: lets replicas with a full disk still follow their leaders' log starts
@@ -23,6 +24,7 @@
 //! Parts, which do not know `Replicas`:
 //! - `fetcher`: the tasks that fetch from other nodes
 //! - `repair`: mends damaged segments from other replicas
+//! - `restores`: followers that wait to begin behind remote storage
 //! - `isr_changes`: sends proposals to the controller
 //! - `gathered`: the response to one fetch, within its limits
 //! - `idle`: the partitions of a session at which a fetch need not look
@@ -51,6 +53,7 @@ mod hosting;
 mod idle;
 mod isr_changes;
 pub mod leader;
+mod list_offsets;
 mod metadata_changes;
 mod misplaced;
 mod move_targets;
@@ -59,6 +62,7 @@ mod options;
 mod partition;
 mod repair;
 mod replicas;
+mod restores;
 pub mod share;
 mod single_records;
 mod suspects;
@@ -80,11 +84,12 @@ pub use gathered::FetchSpec;
 pub use idle::IdleWatch;
 pub use options::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, ReplicaOptions};
 pub use partition::{
-    CurrentLeader, FetchPartition, FetchedPartition, FollowerDescription, Isolation, ListOffset,
-    ListOffsetCaller, ListedOffset, MirrorError, MirrorPosition, Movements, Partition,
+    CurrentLeader, FetchPartition, FetchedPartition, FollowedLog, FollowerDescription, Isolation,
+    ListOffset, ListOffsetCaller, ListedOffset, MirrorError, MirrorPosition, Movements, Partition,
     PartitionDescription, ProduceError, Produced, Sealing,
 };
 pub use repair::{MendOutcome, SegmentMend};
 pub use replicas::{Replicas, ReplicasParts};
+pub use restores::Restore;
 pub use taking_over::Service;
-pub use throttle::Side;
+pub use throttle::{Pace, Side};

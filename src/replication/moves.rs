@@ -80,7 +80,7 @@ impl Replicas {
             return Ok(());
         }
         let (topic_id, topic_partition) = (partition.topic_id(), name.clone());
-        let (config, start) = ((*log.config()).clone(), log.log_start_offset());
+        let (config, start) = ((*log.config()).clone(), log.local_log_start_offset());
         let make = move || to.create_future_blocking(&topic_partition, topic_id, config, start);
         let made = offload(&*self.offload, make).await;
         made.map_err(StorageError::from)

@@ -62,6 +62,16 @@ pub trait ReplicaHost: Send + Sync + 'static {
         u64::MAX
     }
 
+    /// `remote.fetch.max.wait.ms`.
+    fn remote_fetch_wait(&self) -> Duration {
+        Duration::from_millis(500)
+    }
+
+    /// `remote.list.offsets.request.timeout.ms`.
+    fn remote_list_offsets_timeout(&self) -> Duration {
+        Duration::from_secs(30)
+    }
+
     /// True if this node may still answer as a leader: its last answered heartbeat was sent less
     /// than a session ago.
     fn is_live(&self) -> bool;

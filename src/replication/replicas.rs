@@ -18,6 +18,7 @@ use super::move_targets::MoveTargets;
 use super::options::{AlterIsr, ReplicaHost, ReplicaOptions};
 use super::partition::{Partition, Proposed};
 use super::repair::Repairer;
+use super::restores::Restore;
 use super::suspects::Suspects;
 use super::throttle::Throttle;
 use crate::log::LogDirectory;
@@ -190,6 +191,11 @@ impl Replicas {
                 Hosted::Offline | Hosted::Unmade => None,
             })
             .collect()
+    }
+
+    /// Waits for the next follower that has to begin behind remote storage. The future may be dropped.
+    pub async fn next_restore(&self) -> Option<Restore> {
+        self.peers.restores.next().await
     }
 
     /// The traffic of the replicas, by topic.

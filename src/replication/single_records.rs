@@ -25,6 +25,8 @@ pub struct SingleRecords {
     pub records: Bytes,
     /// For the first offsets. The others were left.
     pub readings: Vec<Reading>,
+    /// Set if there are no readings because this offset has not come from remote storage in time.
+    pub loading: Option<Offset>,
 }
 
 impl Replicas {
@@ -34,6 +36,18 @@ impl Replicas {
     /// # Errors
     /// The log cannot be read at the first offset.
     pub async fn single_records(
+        &self,
+        partition: &Arc<Partition>,
+        offsets: Vec<Offset>,
+        max_bytes: usize,
+    ) -> Result<SingleRecords, ErrorCode> {
+        let read = self.single_records_at_hand(partition, offsets.clone(), max_bytes).await?;
+        let Some(offset) = read.loading else { return Ok(read) };
+        partition.until_loaded(offset).await;
+        self.single_records_at_hand(partition, offsets, max_bytes).await
+    }
+
+    async fn single_records_at_hand(
         &self,
         partition: &Arc<Partition>,
         offsets: Vec<Offset>,
@@ -74,6 +88,12 @@ impl Collector {
                         self.pass(log_start);
                         continue;
                     }
+                    Err(ReadError::Loading { offset }) if done == 0 => {
+                        return Ok(SingleRecords {
+                            loading: Some(offset),
+                            ..SingleRecords::default()
+                        });
+                    }
                     Err(error) if done == 0 => return Err(error),
                     Err(_) => break,
                 };
@@ -88,7 +108,7 @@ impl Collector {
                 break;
             }
         }
-        Ok(SingleRecords { records: self.records.into(), readings: self.readings })
+        Ok(SingleRecords { records: self.records.into(), readings: self.readings, loading: None })
     }
 
     fn next(&self) -> Option<Offset> {

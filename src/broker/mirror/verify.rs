@@ -11,7 +11,7 @@ use crate::broker::mirror::link::{Fetched, Link, Route, Wanted, refusal};
 use crate::log::{Log, ReadError};
 use crate::metadata::{MirrorPhase, MirroredTopic};
 use crate::record::{Batch, ControlType};
-use crate::replication::ListOffset;
+use crate::replication::{ListOffset, Partition};
 use crate::storage::offload_bulk;
 use crate::types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicPartition};
 
@@ -53,6 +53,8 @@ pub enum VerifyError {
     /// It is usual for a moment.
     #[error("{0}")]
     Unsettled(String),
+    #[error("the records at offset {0} have not come from remote storage in time")]
+    Loading(Offset),
 }
 
 impl VerifyError {
@@ -62,7 +64,9 @@ impl VerifyError {
             VerifyError::Here(code) => *code,
             VerifyError::NotMirrored | VerifyError::Stopped => ErrorCode::InvalidRequest,
             VerifyError::Unreadable(_) => ErrorCode::InvalidRecord,
-            VerifyError::Source(_) | VerifyError::Unsettled(_) => ErrorCode::BrokerNotAvailable,
+            VerifyError::Source(_) | VerifyError::Unsettled(_) | VerifyError::Loading(_) => {
+                ErrorCode::BrokerNotAvailable
+            }
         }
     }
 
@@ -79,6 +83,7 @@ impl From<ReadError> for VerifyError {
         match error {
             // Retention has just deleted the offset.
             ReadError::OutOfRange { .. } => VerifyError::Unsettled(error.to_string()),
+            ReadError::Loading { offset } => VerifyError::Loading(offset),
             other => VerifyError::Unreadable(other.to_string()),
         }
     }
@@ -105,6 +110,7 @@ pub async fn verify(
 /// One attempt.
 struct Stretch<'a> {
     fetcher: &'a MirrorFetcher,
+    partition: Arc<Partition>,
     log: Arc<Log>,
     /// From here on there are only abort markers, which a forced promotion may have written.
     aborts_from: Offset,
@@ -138,7 +144,13 @@ impl Stretch<'_> {
                 }
             }
         };
-        let mut stretch = Stretch { fetcher, log, aborts_from: end, found: Verified::default() };
+        let mut stretch = Stretch {
+            fetcher,
+            partition: Arc::clone(&partition),
+            log,
+            aborts_from: end,
+            found: Verified::default(),
+        };
         if topic.phase != MirrorPhase::Mirroring {
             stretch.aborts_from = stretch.read_here(move |log| before_aborts(log, end)).await?;
         }
@@ -150,13 +162,24 @@ impl Stretch<'_> {
         Ok(stretch.found)
     }
 
+    /// Runs `read` off the async workers, and again whenever it has had to wait for remote storage.
     async fn read_here<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&Log) -> Result<T, VerifyError> + Send + 'static,
+        read: impl Fn(&Log) -> Result<T, VerifyError> + Send + Sync + 'static,
     ) -> Result<T, VerifyError> {
-        let log = Arc::clone(&self.log);
-        let done = offload_bulk(&*self.fetcher.seams().offload, move || read(&log)).await;
-        done.map_err(|error| VerifyError::Unreadable(error.to_string()))?
+        let (read, seams) = (Arc::new(read), self.fetcher.seams());
+        let deadline = seams.clock.monotonic().plus(PATIENCE);
+        loop {
+            let (read, log) = (Arc::clone(&read), Arc::clone(&self.log));
+            let done = offload_bulk(&*seams.offload, move || read(&log)).await;
+            match done.map_err(|error| VerifyError::Unreadable(error.to_string()))? {
+                Err(VerifyError::Loading(offset)) if seams.clock.monotonic() < deadline => {
+                    self.partition.until_loaded(offset).await;
+                    self.partition.leading_epoch().map_err(VerifyError::Here)?;
+                }
+                done => return done,
+            }
+        }
     }
 
     /// Ends the comparison.
@@ -249,7 +272,7 @@ impl Stretch<'_> {
         self.found.rest.start = offsets.end;
         let taken = theirs.iter().filter(|it| it.header.base_offset < offsets.end);
         self.found.size_bytes += taken.map(|it| it.bytes.len()).sum::<usize>();
-        match self.read_here(move |log| compare_with_log(log, &theirs, offsets)).await? {
+        match self.read_here(move |log| compare_with_log(log, &theirs, offsets.clone())).await? {
             Ok(tally) => self.found.tally += tally,
             Err(Difference { offset, what }) => self.differs(offset, what),
         }

@@ -45,7 +45,8 @@ impl ShareContext {
         self.defaults.for_group(&self.replicas.image(), group)
     }
 
-    /// Reads batches as a consumer does, while the leader epoch lasts. The first is read in any case.
+    /// Reads batches as a consumer does, while the leader epoch lasts. The first is read in any case,
+    /// unless it [is loading](FetchedPartition::loading).
     pub(super) async fn read(
         &self,
         partition: &SharePartition,
@@ -77,7 +78,7 @@ impl ShareContext {
             every_batch: true,
             partitions: vec![wanted],
         };
-        let read = self.replicas.fetch(spec).await.pop();
+        let read = self.replicas.fetch_at_hand(spec).await.pop();
         read.unwrap_or_else(|| FetchedPartition::failed(ErrorCode::UnknownServerError, None))
     }
 }

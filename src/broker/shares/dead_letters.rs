@@ -170,9 +170,14 @@ impl DeadLetters {
         let unreadable = |reason: &dyn std::fmt::Display| {
             format!("The record at offset {first} cannot be read for its dead letter: {reason}.")
         };
-        let _turn = self.unpacking.lock().await;
         let settings = ShareSettings { read_committed: false, ..settings.clone() };
-        let mut read = context.read(partition, first, 1, None, &settings).await;
+        let (_turn, mut read) = loop {
+            let turn = self.unpacking.lock().await;
+            let read = context.read(partition, first, 1, None, &settings).await;
+            let Some(offset) = read.loading else { break (turn, read) };
+            drop(turn);
+            partition.replica.until_loaded(offset).await;
+        };
         let log_start = partition.replica.log().log_start_offset();
         if first < log_start {
             letters.retain(|letter| letter.offset < log_start);

@@ -61,10 +61,15 @@ impl ShareContext {
         if let Some(stored) = stored {
             return Ok(matches!(stored.await, Ok(Ok(()))));
         }
-        let _turn = self.scans.acquire().await;
+        let turn = self.scans.acquire().await;
         let read = self.read(partition, from, READ_BYTES, None, &settings).await;
         if !read.error.is_none() {
             return skip_removed(partition, from, read.error, &settings);
+        }
+        if let Some(offset) = read.loading {
+            drop(turn);
+            partition.replica.until_loaded(offset).await;
+            return Ok(true);
         }
         if read.records.is_empty() {
             return Ok(false);

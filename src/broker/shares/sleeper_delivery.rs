@@ -88,12 +88,13 @@ impl ShareContext {
         }
         let unreadable = || Ok((Records::default(), vec![Reading::Unreadable]));
         let Ok(read) = read else { return unreadable() };
-        if !read.readings.is_empty() || !room.is_empty {
+        if !read.readings.is_empty() || !room.is_empty || read.loading.is_some() {
             return Ok((read.records.into(), read.readings));
         }
         // The record is too large to be held, or cannot be taken out. Its batch is read while it is sent.
         let read = self.read(partition, first, 1, Some(room.held_bytes), settings).await;
         match read.error {
+            ErrorCode::None if read.loading.is_some() => Ok(Default::default()),
             ErrorCode::None if read.next_offset > first => {
                 Ok((Records { held: read.records, unread: read.unread }, vec![Reading::Found]))
             }

@@ -180,7 +180,9 @@ impl Task {
             match context.replicas.list_offset(partition.replica.topic_partition(), wanted).await {
                 Ok(listed) if listed.offset == Offset::UNKNOWN => timestamp = ListOffset::LATEST,
                 Ok(listed) => return Ok(listed.offset),
-                Err(ErrorCode::OffsetNotAvailable) => sleep(PAUSE).await,
+                Err(ErrorCode::OffsetNotAvailable | ErrorCode::RequestTimedOut) => {
+                    sleep(PAUSE).await
+                }
                 Err(ErrorCode::FencedLeaderEpoch) => return Err(Closed::Outdated),
                 Err(code) => return Err(Closed::Failed(code.into())),
             }

@@ -49,6 +49,14 @@ impl ReplicaHost for ThisBroker {
         }
     }
 
+    fn remote_fetch_wait(&self) -> std::time::Duration {
+        self.live.current().remote.fetch_max_wait
+    }
+
+    fn remote_list_offsets_timeout(&self) -> std::time::Duration {
+        self.live.current().remote.list_offsets_timeout
+    }
+
     fn is_live(&self) -> bool {
         self.lifecycle.is_live()
     }

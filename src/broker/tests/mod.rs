@@ -10,6 +10,8 @@
 //! - `large`: large responses, and clients that do not read them
 //! - `limits`: which requests count towards which quota
 //! - `mirrors`: one node mirrors another
+//! - `remote_start`: a start with a wrong store or none; the store in health and metrics
+//! - `remote_metadata`: the lists of objects in remote storage, as another broker uses them
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
 //!   them in every version; `successes`: the requests that succeed only after others; `share_requests`,
 //!   `share_successes`: both for share groups
@@ -18,6 +20,7 @@
 //! - `share_sleepers`: delays, back-off and the order of keys; `sleeper_queue`: their node and its members
 //! - `share_state`: the durable state of share partitions, as another broker uses it
 //! - `takeovers`: the first requests to a coordinator that was just named
+//! - `tiering`: records on their way into a store and back, for all who read them
 //! - `transactions`: transactions from their clients' side
 //! - `scrubbing`: the verification of segments, at intervals and on demand
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
@@ -32,6 +35,8 @@ mod groups;
 mod large;
 mod limits;
 mod mirrors;
+mod remote_start;
+mod remote_metadata;
 pub(crate) mod requests;
 mod responses;
 mod rights;
@@ -45,6 +50,7 @@ mod share_successes;
 mod sleeper_queue;
 mod successes;
 mod takeovers;
+mod tiering;
 mod transactions;
 mod versions;
 pub(crate) mod world;

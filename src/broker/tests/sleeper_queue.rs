@@ -82,21 +82,28 @@ pub type Job = (&'static str, i64, usize);
 pub struct Queue {
     pub node: Node,
     pub admin: Connection,
-    topic_id: Uuid,
+    pub topic_id: Uuid,
     clock: Arc<HeldClock>,
+    settings: String,
 }
 
 impl Queue {
     pub async fn start() -> Queue {
+        Queue::start_with(world::seams(), "").await
+    }
+
+    /// Does the same on this machine, with more settings.
+    pub async fn start_with(seams: Seams, settings: &str) -> Queue {
+        let settings = format!("{SETTINGS}{settings}");
         let system = SystemClock::new();
         let clock = Arc::new(HeldClock { wall_ms: AtomicI64::new(system.wall().0), system });
-        let seams = Seams { clock: Arc::clone(&clock) as _, ..world::seams() };
-        let node = Node::start_with(seams, SETTINGS).await;
+        let seams = Seams { clock: Arc::clone(&clock) as _, ..seams };
+        let node = Node::start_with(seams, &settings).await;
         let admin = node.connect().await;
         create(&admin, TOPIC, "delete").await;
         coordinates_group(&admin, GROUP).await;
         let topic_id = node.server().controller().metadata().image().topic(TOPIC).unwrap().id.0;
-        let queue = Queue { node, admin, topic_id, clock };
+        let queue = Queue { node, admin, topic_id, clock, settings };
         queue.reset(0).await;
         queue
     }
@@ -104,7 +111,7 @@ impl Queue {
     pub async fn restart(self) -> Queue {
         let seams = self.node.seams.clone();
         self.node.stop().await;
-        let node = Node::start_with(seams, SETTINGS).await;
+        let node = Node::start_with(seams, &self.settings).await;
         let queue = Queue { admin: node.connect().await, node, ..self };
         queue.sleepers().await;
         queue

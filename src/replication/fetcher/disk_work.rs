@@ -14,7 +14,7 @@ use super::request::PartitionFetch;
 use crate::replication::follower::Cut;
 use crate::replication::partition::{Followed, FollowedRecords, Partition};
 use crate::storage::{offload, offload_bulk};
-use crate::types::{LeaderEpoch, Monotonic, Offset, TopicPartition};
+use crate::types::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
 
 /// Replicas that catch up fetch nothing while so many responses wait to be appended.
 const CATCH_UP_APPENDS: usize = 2;
@@ -113,6 +113,17 @@ impl DiskWork {
         self.hold(partition.topic_partition().clone(), async move {
             let _turn = peers.trims.acquire().await;
             partition.cut(cut).await;
+        });
+    }
+
+    /// Begins a log anew behind remote storage.
+    pub(super) fn restore(&mut self, peers: &Arc<Peers>, leader: NodeId, fetch: &PartitionFetch) {
+        let (peers, partition) = (Arc::clone(peers), Arc::clone(&fetch.partition));
+        let leader_epoch = fetch.params.leader_epoch;
+        self.hold(partition.topic_partition().clone(), async move {
+            let start = peers.restores.find_start(&partition, leader, leader_epoch).await;
+            let _turn = peers.trims.acquire().await;
+            partition.restore(leader_epoch, start).await;
         });
     }
 

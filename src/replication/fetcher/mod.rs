@@ -32,6 +32,7 @@ use tokio::task::JoinSet;
 use self::target::Target;
 use super::context::NodeContext;
 use super::partition::Partition;
+use super::restores::Restores;
 use crate::log::LogDirectory;
 use crate::metadata::{Image, MetadataSource};
 use crate::net::{HostPort, Network};
@@ -51,6 +52,7 @@ pub(super) struct Peers {
     offload: Arc<dyn Offload>,
     /// The turns to truncate a log or move its start.
     trims: Semaphore,
+    pub(super) restores: Restores,
 }
 
 impl Peers {
@@ -62,7 +64,15 @@ impl Peers {
         offload: Arc<dyn Offload>,
     ) -> Arc<Self> {
         let trims = Semaphore::new(TRIMS_AT_A_TIME);
-        Arc::new(Self { context, network, metadata, directories, offload, trims })
+        Arc::new(Self {
+            context,
+            network,
+            metadata,
+            directories,
+            offload,
+            trims,
+            restores: Restores::new(),
+        })
     }
 
     fn is_any_directory_full(&self) -> bool {

@@ -460,6 +460,7 @@ impl Fetching {
                 self.disk_work.begin_with(partition, records, leader_epoch);
             }
             Followed::Cut(cut) => self.disk_work.cut(&self.peers, partition, cut),
+            Followed::Restore => self.disk_work.restore(&self.peers, self.target.leader, fetch),
             // An answer with records has no such error. The next one will tell.
             Followed::Locate => {
                 _ = partition.located(fetch.params.leader_epoch, Err(ErrorCode::OffsetOutOfRange));

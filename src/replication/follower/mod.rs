@@ -1,5 +1,5 @@
 //! The pure state of a partition's follower: makes fetches, handles the leader's answers, and
-//! decides where to truncate (rules `stale`, `cuts` and `divergence`).
+//! decides where to truncate (rules `stale`, `cuts`, `divergence` and `tiering`).
 
 #[cfg(test)]
 mod tests;
@@ -16,11 +16,12 @@ const PAUSE_MAX: Duration = Duration::from_millis(1_000);
 
 /// The phase of a follower.
 ///
-/// | phase      | answer: records | answer: diverging | answer: out of range | done       | new epoch |
-/// |------------|-----------------|-------------------|----------------------|------------|-----------|
-/// | Fetching   | Fetching        | Truncating        | Locating             |            | Fetching  |
-/// | Truncating | (dropped)       | (dropped)         | (dropped)            | Fetching   | Fetching  |
-/// | Locating   | (dropped)       | (dropped)         | (dropped)            | Truncating¹| Fetching  |
+/// | phase      | answer: records | answer: diverging | answer: out of range | answer: moved | done       | new epoch |
+/// |------------|-----------------|-------------------|----------------------|---------------|------------|-----------|
+/// | Fetching   | Fetching        | Truncating        | Locating             | Restoring     |            | Fetching  |
+/// | Truncating | (dropped)       | (dropped)         | (dropped)            | (dropped)     | Fetching   | Fetching  |
+/// | Locating   | (dropped)       | (dropped)         | (dropped)            | (dropped)     | Truncating¹| Fetching  |
+/// | Restoring  | (dropped)       | (dropped)         | (dropped)            | (dropped)     | Fetching   | Fetching  |
 ///
 /// ¹ or Fetching, if the leader's log does contain our end after all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +33,8 @@ pub enum Phase {
     /// The leader's log does not contain our end. The leader is asked for the start and end of its
     /// log.
     Locating,
+    /// The leader has our end only in remote storage. The log will begin anew behind an object.
+    Restoring,
 }
 
 /// A truncation of a log.
@@ -94,6 +97,8 @@ pub enum Step {
     Truncate(Cut),
     /// Ask the leader for its log's start and end, then call [`FollowerState::located`].
     Locate,
+    /// Begin the log anew behind an object in remote storage, then call [`FollowerState::restored`].
+    Restore,
     /// Do nothing, and ask again after the pause.
     Pause,
     /// Drop the answer, as our state has changed since the fetch (KAFKA-18991).
@@ -220,6 +225,10 @@ impl FollowerState {
                 self.phase = Phase::Locating;
                 Step::Locate
             }
+            (ErrorCode::OffsetMovedToTieredStorage, _) => {
+                self.phase = Phase::Restoring;
+                Step::Restore
+            }
             (_error, _) => {
                 self.pause(now);
                 Step::Pause
@@ -246,7 +255,7 @@ impl FollowerState {
         Step::Truncate(cut)
     }
 
-    /// Handles a failure to append the records of an answer, or to truncate the log.
+    /// Handles a failure to append the records of an answer, or to truncate or restore the log.
     pub fn failed(&mut self, now: Monotonic) {
         self.phase = Phase::Fetching;
         self.pause(now);
@@ -261,6 +270,18 @@ impl FollowerState {
     /// logs again.
     pub fn truncated(&mut self, cut: Cut) {
         if self.phase == Phase::Truncating(cut) {
+            self.phase = Phase::Fetching;
+        }
+    }
+
+    /// True if the log still has to begin anew, as the leader of that epoch says.
+    pub fn is_to_restore(&self, leader_epoch: LeaderEpoch) -> bool {
+        leader_epoch == self.leader_epoch && self.phase == Phase::Restoring
+    }
+
+    /// Ends a restore, unless a new leader epoch has overtaken it.
+    pub fn restored(&mut self, leader_epoch: LeaderEpoch) {
+        if self.is_to_restore(leader_epoch) {
             self.phase = Phase::Fetching;
         }
     }

@@ -211,3 +211,24 @@ fn follower_high_watermark_stops_at_log_end_and_never_goes_back() {
         assert_eq!(got, Offset(next), "{current} {leaders} {log_end}");
     }
 }
+
+#[test]
+fn rule_tiering_follower_fetches_nothing_until_it_is_restored_in_its_leader_epoch() {
+    let restoring = || {
+        let mut follower = FollowerState::new(LEADER, LeaderEpoch(5));
+        let params = follower.next_fetch(log(0, 10, 4), ms(0)).unwrap();
+        let moved = error(ErrorCode::OffsetMovedToTieredStorage);
+        let step = follower.on_response(&params, moved, log(0, 10, 4), no_lookup, ms(0));
+        assert_eq!(step, Step::Restore);
+        follower
+    };
+    let mut follower = restoring();
+    follower.restored(LeaderEpoch(4));
+    assert!(follower.is_to_restore(LeaderEpoch(5)) && !follower.may_fetch(ms(9_000)));
+    follower.restored(LeaderEpoch(5));
+    assert!(follower.may_fetch(ms(0)));
+
+    let mut follower = restoring();
+    follower.follow(LEADER, LeaderEpoch(6));
+    assert!(!follower.is_to_restore(LeaderEpoch(5)) && follower.may_fetch(ms(0)));
+}

@@ -14,6 +14,8 @@ pub(super) struct Entry {
 pub(super) struct ModelLog {
     pub(super) entries: Vec<Entry>,
     pub(super) high_watermark: Offset,
+    /// The entries below it stand for those in remote storage: followers do not get them.
+    pub(super) local_start: Offset,
     epochs: Vec<(LeaderEpoch, Offset)>,
     flushed: usize,
     flushed_high_watermark: Offset,
@@ -63,6 +65,20 @@ impl ModelLog {
         self.flushed = self.flushed.min(self.entries.len());
         self.high_watermark = self.high_watermark.min(offset);
         self.flushed_high_watermark = self.flushed_high_watermark.min(offset);
+    }
+
+    /// Local retention removes all that is committed.
+    pub(super) fn keep_only_remotely(&mut self) {
+        self.flush();
+        self.local_start = self.high_watermark;
+    }
+
+    /// Begins anew behind `remote`.
+    pub(super) fn restore(&mut self, remote: Vec<Entry>) {
+        *self = Self::default();
+        remote.into_iter().for_each(|entry| self.append(entry));
+        self.high_watermark = self.end();
+        self.keep_only_remotely();
     }
 
     pub(super) fn flush(&mut self) {

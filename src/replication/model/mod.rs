@@ -1,6 +1,6 @@
 //! A small model check of the pure state machines. By seed it runs three replicas and a controller
 //! with delayed, lost and doubled messages, crashes, lost page caches, false fencing, elections,
-//! and changes of `min.insync.replicas`. After every step nothing committed may be lost, the high
+//! tiered logs, and changes of `min.insync.replicas`. After every step nothing committed may be lost, the high
 //! watermark may not go back within a leader epoch, and all logs must be equal up to their high
 //! watermarks. At the end all faults stop and the replicas must converge.
 //!
@@ -61,6 +61,13 @@ enum Mail {
         response: FollowerFetchResponse,
         records: Vec<Entry>,
     },
+    /// The leader's entries in remote storage; none if it could not say.
+    Remote {
+        to: NodeId,
+        broker_epoch: BrokerEpoch,
+        leader_epoch: LeaderEpoch,
+        entries: Vec<Entry>,
+    },
     Alter {
         from: NodeId,
         broker_epoch: BrokerEpoch,
@@ -84,6 +91,7 @@ struct World {
     committed: Vec<Entry>,
     high_watermarks: BTreeMap<LeaderEpoch, Offset>,
     next_value: u64,
+    restores: u64,
 }
 
 impl World {
@@ -110,6 +118,7 @@ impl World {
             committed: Vec::new(),
             high_watermarks: BTreeMap::new(),
             next_value: 0,
+            restores: 0,
         }
     }
 
@@ -142,6 +151,7 @@ impl World {
                     self.controller.configure(min_isr);
                 }
             }
+            991..994 => self.replicas.get_mut(&node).unwrap().log.keep_only_remotely(),
             _ => self.replicas.get_mut(&node).unwrap().log.flush(),
         }
         self.check();
@@ -227,6 +237,11 @@ impl World {
                     self.take(to, &params, response, records);
                 }
             }
+            Mail::Remote { to, broker_epoch, leader_epoch, entries } => {
+                if self.is_same_process(to, broker_epoch) {
+                    self.restore(to, leader_epoch, entries);
+                }
+            }
             Mail::Alter { from, broker_epoch, proposal } => {
                 let response = if self.random.random_bool(mishap) {
                     Err(ErrorCode::OperationNotAttempted)
@@ -249,6 +264,7 @@ impl World {
             Mail::Fetch { from: to, params, .. } | Mail::Fetched { to, params, .. } => {
                 self.lose(to, &params)
             }
+            Mail::Remote { to, leader_epoch, .. } => self.restore(to, leader_epoch, Vec::new()),
             Mail::Alter { from: to, broker_epoch, proposal }
             | Mail::Altered { to, broker_epoch, proposal, .. } => {
                 if self.is_same_process(to, broker_epoch) {
@@ -281,6 +297,9 @@ impl World {
             if diverging.is_none() {
                 if position.fetch_offset > log.end() {
                     return Err(ErrorCode::OffsetOutOfRange);
+                }
+                if position.fetch_offset < log.local_start {
+                    return Err(ErrorCode::OffsetMovedToTieredStorage);
                 }
                 let fetch = FollowerFetch {
                     node: from,
@@ -356,8 +375,33 @@ impl World {
                 log.truncate_to(offset);
                 follower.truncated(cut);
             }
+            Step::Restore => {
+                let (leader, broker_epoch) = (follower.leader().unwrap(), replica.broker_epoch);
+                let leader_epoch = params.leader_epoch;
+                let entries = self.with_leader(leader, |leader, log, _| {
+                    let remote = &log.entries[..log.local_start.0 as usize];
+                    (leader.leader_epoch() == leader_epoch).then(|| remote.to_vec())
+                });
+                let entries = entries.flatten().unwrap_or_default();
+                self.post(Mail::Remote { to: node, broker_epoch, leader_epoch, entries });
+            }
             Step::Pause | Step::Stale | Step::Locate => {}
         }
+    }
+
+    /// Begins a follower's log behind `remote`, as `Partition` does.
+    fn restore(&mut self, node: NodeId, leader_epoch: LeaderEpoch, remote: Vec<Entry>) {
+        let Replica { role, log, .. } = self.replicas.get_mut(&node).unwrap();
+        let Role::Follower(follower) = role else { return };
+        if !follower.is_to_restore(leader_epoch) {
+            return;
+        }
+        if remote.len() <= log.entries.len() {
+            return follower.failed(self.now);
+        }
+        log.restore(remote);
+        follower.restored(leader_epoch);
+        self.restores += 1;
     }
 
     fn altered(
@@ -547,7 +591,7 @@ impl World {
     }
 }
 
-fn run(seed: u64, steps: usize) -> usize {
+fn run(seed: u64, steps: usize) -> World {
     let mut world = World::new(seed);
     for node in [1, 2, 3] {
         world.apply_metadata(NodeId(node));
@@ -556,7 +600,7 @@ fn run(seed: u64, steps: usize) -> usize {
         world.step();
     }
     world.heal();
-    world.committed.len()
+    world
 }
 
 #[test]
@@ -565,11 +609,14 @@ fn replication_model_check_loses_no_committed_record() {
         std::env::var("OTTLA_MODEL_SEEDS").ok().and_then(|it| it.parse().ok()).unwrap_or(300);
     let first: u64 =
         std::env::var("OTTLA_MODEL_SEED").ok().and_then(|it| it.parse().ok()).unwrap_or(0);
-    let mut committed = 0;
+    let (mut committed, mut restores) = (0, 0);
     for seed in first..first + seeds {
         let ran = std::panic::catch_unwind(|| run(seed, 2_000));
-        committed += ran
+        let world = ran
             .unwrap_or_else(|_| panic!("seed {seed}: OTTLA_MODEL_SEED={seed} OTTLA_MODEL_SEEDS=1"));
+        committed += world.committed.len();
+        restores += world.restores;
     }
     assert!(committed as u64 > seeds * 20, "hardly anything was committed: {committed}");
+    assert!(restores >= seeds / 20, "hardly a log began behind remote storage: {restores}");
 }

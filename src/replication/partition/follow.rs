@@ -35,6 +35,8 @@ pub(in crate::replication) enum Followed {
     Cut(Cut),
     /// Ask the leader for its log's bounds, then call [`Partition::located`].
     Locate,
+    /// Find out where the log begins anew, then call [`Partition::restore`].
+    Restore,
     /// Begin the empty log with [`Partition::begin_with`], off the async workers.
     BeginWith { records: Bytes, leader_epoch: LeaderEpoch },
     /// Move the log's start with [`Partition::follow_log_start`], off the async workers.
@@ -111,7 +113,10 @@ impl Partition {
     }
 
     /// Runs `run` on the follower's state and its present log, while the role is held.
-    fn with_follower<T>(&self, run: impl FnOnce(&mut FollowerState, LogView) -> T) -> Option<T> {
+    pub(super) fn with_follower<T>(
+        &self,
+        run: impl FnOnce(&mut FollowerState, LogView) -> T,
+    ) -> Option<T> {
         let standing = self.role.read();
         let Role::Follower(state) = &standing.role else { return None };
         Some(run(&mut state.lock(), self.log_view()))
@@ -155,6 +160,7 @@ impl Partition {
             }
             Step::Truncate(cut) => Followed::Cut(cut),
             Step::Locate => Followed::Locate,
+            Step::Restore => Followed::Restore,
             Step::Pause => {
                 let error = followed.response.error;
                 tracing::debug!(partition = %self.topic_partition, %error, "the leader refused");
@@ -282,9 +288,10 @@ impl Partition {
         let step = self.with_follower(|state, log| state.located(leader_epoch, bounds, log, now));
         match step {
             Some(Step::Truncate(cut)) => Followed::Cut(cut),
-            Some(Step::Append { .. } | Step::Locate | Step::Pause | Step::Stale) | None => {
-                Followed::Done { appended: false }
-            }
+            Some(
+                Step::Append { .. } | Step::Locate | Step::Restore | Step::Pause | Step::Stale,
+            )
+            | None => Followed::Done { appended: false },
         }
     }
 

@@ -28,7 +28,13 @@ impl Partition {
         }
         let high_watermark = self.log().high_watermark();
         let offset = if offset == HIGH_WATERMARK { high_watermark } else { offset };
-        if !(Offset::ZERO..=high_watermark).contains(&offset) {
+        self.advance_start_as_leader(offset).await?;
+        Ok(offset)
+    }
+
+    /// The caller holds the turn to change the role, and has checked that this node leads.
+    pub(super) async fn advance_start_as_leader(&self, offset: Offset) -> Result<(), ErrorCode> {
+        if !(Offset::ZERO..=self.log().high_watermark()).contains(&offset) {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         self.log().advance_log_start(offset).await.map_err(|error| {
@@ -36,7 +42,7 @@ impl Partition {
             error.error_code()
         })?;
         self.log_start_moved();
-        Ok(offset)
+        Ok(())
     }
 
     /// The lowest log start of all replicas that are up; unknown while one of them has not fetched

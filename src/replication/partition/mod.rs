@@ -6,6 +6,7 @@
 //! - `follow`: appends as follower
 //! - `mirror`: appends another cluster's records as leader, and seals them
 //! - `forget`: deletes the oldest records
+//! - `remote`: waits for records in remote storage, and keeps the log's offsets in step with it
 //! - `leadership`: one leader epoch of this node, as a coordinator sees it
 //! - `switch`: replaces the log by another
 //! - `transactions`: lets producers into transactions, and ends these
@@ -23,6 +24,7 @@ mod mirror;
 mod produce;
 mod read;
 mod records;
+mod remote;
 mod roles;
 mod switch;
 mod transactions;
@@ -54,12 +56,13 @@ use mirror::Intake;
 pub use mirror::{MirrorError, MirrorPosition, Sealing};
 use produce::Appends;
 pub use produce::{ProduceError, Produced};
-pub(super) use read::Reader;
 pub use read::{
     CurrentLeader, FetchPartition, FetchedPartition, Isolation, ListOffset, ListOffsetCaller,
     ListedOffset,
 };
+pub(super) use read::{Lookup, Reader};
 pub(super) use records::ReadLimits;
+pub use remote::FollowedLog;
 pub(super) use roles::Registration;
 pub(super) use switch::SwitchError;
 
@@ -225,6 +228,12 @@ impl Partition {
         let standing = self.role.read();
         standing.leading()?;
         Ok(standing.leader_epoch)
+    }
+
+    /// True if this node leads the partition in `epoch`. It may be called during a read, which holds the role already.
+    pub fn leads_in(&self, epoch: LeaderEpoch) -> bool {
+        let standing = self.role.read_recursive();
+        standing.leader_epoch == epoch && standing.leading().is_ok() && self.check_live().is_ok()
     }
 
     /// True if the topic is mirrored and, as far as this replica knows, not promoted yet.

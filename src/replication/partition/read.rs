@@ -1,5 +1,5 @@
 //! Decides who may read up to which offset, and finds the offsets that readers ask for (rules `ends`,
-//! `divergence`, `joining` and `reading`).
+//! `divergence`, `joining`, `reading` and `tiering`).
 
 use std::sync::Arc;
 
@@ -86,6 +86,8 @@ pub struct FetchedPartition {
     /// True if nothing will be new for the reader until the partition moves. A follower is in sync then, and everything
     /// is committed.
     pub is_idle: bool,
+    /// Set if there are no records because this offset is on its way from remote storage. The reader is woken for it.
+    pub loading: Option<Offset>,
 }
 
 impl FetchedPartition {
@@ -105,6 +107,7 @@ impl FetchedPartition {
             preferred_read_replica: None,
             current_leader,
             is_idle: false,
+            loading: None,
         }
     }
 
@@ -192,9 +195,9 @@ impl ListOffset {
     pub const MAX_TIMESTAMP: TimestampMs = TimestampMs(-3);
     /// The first offset that is kept on this node's disk (KIP-405).
     pub const EARLIEST_LOCAL: TimestampMs = TimestampMs(-4);
-    /// The latest offset in tiered storage (KIP-1005): there is none.
+    /// The latest offset in tiered storage (KIP-1005).
     pub const LATEST_TIERED: TimestampMs = TimestampMs(-5);
-    /// The first offset not yet in tiered storage (KIP-1023): there is none.
+    /// The first offset not yet in tiered storage (KIP-1023).
     pub const EARLIEST_PENDING_UPLOAD: TimestampMs = TimestampMs(-6);
 
     /// True if records have to be read for the answer, which may take long.
@@ -247,6 +250,7 @@ impl Partition {
             let bounds = self.bounds(wanted, reader, false)?;
             return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, diverging)));
         }
+        self.check_tier(wanted.fetch_offset, reader)?;
         let bounds = self.bounds(wanted, reader, true)?;
         if bounds.preferred.is_some() || bounds.limit <= wanted.fetch_offset {
             if self.gets_nothing_more(reader) {
@@ -261,6 +265,12 @@ impl Partition {
         let records = match Records::read(&self.log(), mode, offsets, reader.batches(), limits) {
             Ok(records) => records,
             Err(ReadError::WouldBlock) => return Ok(None),
+            Err(ReadError::Loading { offset }) => {
+                // Local retention may have removed the records just now.
+                self.check_tier(wanted.fetch_offset, reader)?;
+                let fetched = self.fetched(wanted, reader, &bounds, nothing, None);
+                return Ok(Some(FetchedPartition { loading: Some(offset), ..fetched }));
+            }
             Err(error) => return Err(self.unreadable(&error)),
         };
         if mode == ReadMode::Blocking {
@@ -268,6 +278,17 @@ impl Partition {
             self.check_role(wanted.current_leader_epoch, reader)?;
         }
         Ok(Some(self.fetched(wanted, reader, &bounds, records, None)))
+    }
+
+    /// Only a leader reads from remote storage, and only for consumers.
+    fn check_tier(&self, offset: Offset, reader: &Reader) -> Result<(), ErrorCode> {
+        if !self.remote_offsets().contains(&offset) {
+            return Ok(());
+        }
+        match reader {
+            Reader::Follower { .. } => Err(ErrorCode::OffsetMovedToTieredStorage),
+            Reader::Consumer { .. } => self.role.read().leading().map(|_| ()),
+        }
     }
 
     /// True if a replica that is behind gets nothing now, as this one is throttled.
@@ -390,7 +411,7 @@ impl Partition {
     /// Kafka's rack-aware selector. If the leader is not in the consumer's rack, it selects the
     /// replica there with the longest log, among those that have the offset.
     fn nearer_replica(&self, rack: &str, offset: Offset) -> Option<NodeId> {
-        if rack.is_empty() || !self.node.options.rack_aware_reads {
+        if rack.is_empty() || !self.node.options.rack_aware_reads || self.may_be_tiered(offset) {
             return None;
         }
         let brokers = self.node.brokers.load();
@@ -440,6 +461,7 @@ impl Partition {
             preferred_read_replica: bounds.preferred,
             current_leader: None,
             is_idle: bounds.is_idle && knows_start && diverging_epoch.is_none(),
+            loading: None,
         }
     }
 
@@ -454,7 +476,7 @@ impl Partition {
     }
 
     /// Fails unless this node leads the partition, in the leader epoch `current` if that is given.
-    fn check_leads(&self, current: LeaderEpoch) -> Result<(), ErrorCode> {
+    pub(super) fn check_leads(&self, current: LeaderEpoch) -> Result<(), ErrorCode> {
         self.check_live()?;
         self.check_epoch(current)?.leading().map(|_| ())
     }
@@ -473,8 +495,17 @@ impl Partition {
 
     /// Finds an offset by time, or one of the special ones. After an election the end of the
     /// readable log is not returned until it is known (rule `reading`, KIP-207). Blocks if it
-    /// [reads records](ListOffset::reads_records).
+    /// [reads records](ListOffset::reads_records). Fails with OFFSET_NOT_AVAILABLE if the answer takes remote storage:
+    /// [`Replicas::list_offset`](crate::replication::Replicas::list_offset) asks that too.
     pub fn list_offset(&self, wanted: ListOffset) -> Result<ListedOffset, ErrorCode> {
+        match self.look_up(wanted)? {
+            Lookup::Listed(listed) => Ok(listed),
+            Lookup::Unclaimed | Lookup::Local(_) => Err(ErrorCode::OffsetNotAvailable),
+        }
+    }
+
+    /// Answers as far as this node's disk can.
+    pub(in crate::replication) fn look_up(&self, wanted: ListOffset) -> Result<Lookup, ErrorCode> {
         let (settled, leader_epoch) = match wanted.caller {
             ListOffsetCaller::Consumer(_) | ListOffsetCaller::Replica => {
                 self.check_leads(wanted.current_leader_epoch)?;
@@ -492,38 +523,68 @@ impl Partition {
             ListOffsetCaller::Consumer(Isolation::ReadCommitted) => self.log().last_stable_offset(),
         };
         let end_is_known = settled || wanted.caller == ListOffsetCaller::Replica;
+        let log = self.log();
         let at = |offset, leader_epoch| {
-            Ok(ListedOffset { timestamp: TimestampMs::NONE, offset, leader_epoch })
+            Ok(Lookup::Listed(ListedOffset { timestamp: TimestampMs::NONE, offset, leader_epoch }))
         };
+        let in_log = |offset| at(offset, log.epoch_at(offset).unwrap_or(LeaderEpoch::NONE));
         let found = match wanted.timestamp {
             ListOffset::LATEST if end_is_known => return at(limit, leader_epoch),
             ListOffset::LATEST => return Err(ErrorCode::OffsetNotAvailable),
-            ListOffset::EARLIEST | ListOffset::EARLIEST_LOCAL => {
-                let start = self.log().log_start_offset();
-                return at(start, self.log().epoch_at(start).unwrap_or(LeaderEpoch::NONE));
+            ListOffset::EARLIEST => return in_log(log.log_start_offset()),
+            ListOffset::EARLIEST_LOCAL => return in_log(log.local_log_start_offset()),
+            special @ (ListOffset::LATEST_TIERED | ListOffset::EARLIEST_PENDING_UPLOAD) => {
+                let (start, is_tiered) = (log.log_start_offset(), log.config().remote.is_enabled);
+                return match log.tiered_end().filter(|_| is_tiered) {
+                    Some(end) if special != ListOffset::LATEST_TIERED => in_log(end.max(start)),
+                    Some(end) if end > start => in_log(end.plus(-1)),
+                    None if is_tiered && wanted.caller != ListOffsetCaller::Debugger => {
+                        Ok(Lookup::Unclaimed)
+                    }
+                    Some(_) | None => Ok(Lookup::Listed(ListedOffset::NONE)),
+                };
             }
-            ListOffset::LATEST_TIERED | ListOffset::EARLIEST_PENDING_UPLOAD => {
-                return Ok(ListedOffset::NONE);
-            }
-            ListOffset::MAX_TIMESTAMP => self.log().max_timestamp_offset(),
-            timestamp if timestamp.0 >= 0 => self.log().offset_for_timestamp(timestamp),
+            ListOffset::MAX_TIMESTAMP => log.max_timestamp_offset(),
+            timestamp if timestamp.0 >= 0 => log.offset_for_timestamp(timestamp),
             _ => return Err(ErrorCode::UnsupportedVersion),
         };
-        within(found.map_err(|error| self.unreadable(&error))?, limit, end_is_known)
+        let found = found.map_err(|error| self.unreadable(&error))?;
+        let local = Candidate { found, limit, end_is_known };
+        // Only now: what local retention has removed during the search is among these.
+        match self.remote_offsets().is_empty() {
+            true => local.listed().map(Lookup::Listed),
+            false => Ok(Lookup::Local(local)),
+        }
     }
 }
 
-/// The record that was found by time, if the caller may see it.
-fn within(
-    found: Option<FoundByTime>,
+/// What this node's disk says to a ListOffsets request.
+#[derive(Debug)]
+pub(in crate::replication) enum Lookup {
+    Listed(ListedOffset),
+    /// The leader does not know yet what remote storage has.
+    Unclaimed,
+    /// Remote storage has older records, which may fit better.
+    Local(Candidate),
+}
+
+/// The record that was found by time, and how far the caller may see.
+#[derive(Debug)]
+pub(in crate::replication) struct Candidate {
+    pub(super) found: Option<FoundByTime>,
     limit: Offset,
     end_is_known: bool,
-) -> Result<ListedOffset, ErrorCode> {
-    match found {
-        Some((timestamp, offset, leader_epoch)) if offset < limit => {
-            Ok(ListedOffset { timestamp, offset, leader_epoch })
+}
+
+impl Candidate {
+    /// The record, if the caller may see it.
+    pub(super) fn listed(&self) -> Result<ListedOffset, ErrorCode> {
+        match self.found {
+            Some((timestamp, offset, leader_epoch)) if offset < self.limit => {
+                Ok(ListedOffset { timestamp, offset, leader_epoch })
+            }
+            Some(_) if !self.end_is_known => Err(ErrorCode::OffsetNotAvailable),
+            Some(_) | None => Ok(ListedOffset::NONE),
         }
-        Some(_) if !end_is_known => Err(ErrorCode::OffsetNotAvailable),
-        Some(_) | None => Ok(ListedOffset::NONE),
     }
 }

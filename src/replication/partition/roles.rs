@@ -85,6 +85,7 @@ impl Partition {
         standing.leader_epoch = assignment.leader_epoch;
         standing.leader = registration.leader;
         standing.role = Role::Elected;
+        self.forget_remote();
         true
     }
 
@@ -128,6 +129,7 @@ impl Partition {
             Role::Waiting | Role::Elected | Role::Leader(_) => {
                 let state = FollowerState::new(registration.leader, assignment.leader_epoch);
                 standing.role = Role::Follower(Mutex::new(state));
+                self.forget_remote();
             }
         }
         standing.partition_epoch = assignment.partition_epoch;

@@ -12,6 +12,7 @@
 //! - `without_room`: full disks
 //! - `mending`: bit rot, found and mended
 //! - `mirroring`: partitions that a source writes to, until they are promoted
+//! - `tiering`: logs whose older records are in remote storage
 //! - `seen`: the metadata that a test gives to a node
 //! - `directories`: several data directories: one fails, a replica moves
 //! - `hosting`: topics that are deleted and created again, directories that fail, syncs before
@@ -32,4 +33,5 @@ mod replicating;
 pub(crate) mod seen;
 mod service;
 mod slow_disk;
+mod tiering;
 mod without_room;

@@ -1,6 +1,7 @@
-//! ListOffsets (key 2), versions 1-11: earliest, latest, by time, max timestamp.
+//! ListOffsets (key 2), versions 1-11: earliest, latest, by time, max timestamp, and the bounds of remote storage.
 //!
-//! Earliest-local equals earliest and latest-tiered is unknown (-1), as nothing is tiered.
+//! The request's timeout limits only the wait for remote storage. A new leader that does not know yet what lies there
+//! answers OFFSET_NOT_AVAILABLE, where Kafka's says that nothing does.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use crate::protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
-use crate::replication::{Isolation, ListOffset, ListOffsetCaller, Replicas};
+use crate::replication::{Isolation, ListOffset, ListOffsetCaller, ListedOffset, Replicas};
 use crate::types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName, TopicPartition};
 
 /// Returns the isolation level with that number.
@@ -71,52 +72,47 @@ impl ListOffsets {
             DEBUGGING_REPLICA => ListOffsetCaller::Debugger,
             _ => ListOffsetCaller::Consumer(isolation),
         };
-        let mut topics = Vec::new();
-        for topic in request.topics {
-            let name = TopicName::new(&topic.name);
-            let mut partitions = Vec::new();
-            for partition in &topic.partitions {
-                partitions.push(self.look_up(&name, partition, caller, version).await);
-            }
-            topics.push(ListOffsetsTopicResponse { name: topic.name, partitions });
-        }
-        ListOffsetsResponse { throttle_time_ms: 0, topics }
+        let is_known = |requested: &ListOffsetsPartition| {
+            !SINCE
+                .iter()
+                .any(|(special, since)| special.0 == requested.timestamp && version < *since)
+        };
+        let all = request.topics.iter().flat_map(|topic| &topic.partitions);
+        let known = topic_partitions(&request).into_iter().zip(all).filter(|(_, it)| is_known(it));
+        let wanted = known.map(|(name, requested)| (name, query(requested, caller))).collect();
+        let timeout_ms = u64::try_from(request.timeout_ms).ok().filter(|ms| *ms > 0);
+        let listed =
+            self.replicas.list_offsets(wanted, timeout_ms.map(Duration::from_millis)).await;
+        let mut listed = listed.into_iter();
+        let topics = request.topics.into_iter().map(|topic| {
+            let partitions = topic.partitions.iter().map(|requested| {
+                let found = is_known(requested).then(|| listed.next()).flatten();
+                response(requested, found.unwrap_or(Err(ErrorCode::UnsupportedVersion)))
+            });
+            ListOffsetsTopicResponse { partitions: partitions.collect(), name: topic.name }
+        });
+        ListOffsetsResponse { throttle_time_ms: 0, topics: topics.collect() }
     }
+}
 
-    async fn look_up(
-        &self,
-        topic: &TopicName,
-        requested: &ListOffsetsPartition,
-        caller: ListOffsetCaller,
-        version: i16,
-    ) -> ListOffsetsPartitionResponse {
-        let topic_partition = TopicPartition::new(topic.clone(), requested.partition_index);
-        let query = ListOffset {
-            timestamp: TimestampMs(requested.timestamp),
-            current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
-            caller,
-        };
-        let is_known =
-            !SINCE.iter().any(|(special, since)| *special == query.timestamp && version < *since);
-        let found = match is_known {
-            true => self.replicas.list_offset(&topic_partition, query).await,
-            false => Err(ErrorCode::UnsupportedVersion),
-        };
-        let mut response = ListOffsetsPartitionResponse {
-            partition_index: requested.partition_index,
-            error_code: ErrorCode::None.code(),
-            timestamp: -1,
-            offset: -1,
-            leader_epoch: -1,
-        };
-        match found {
-            Ok(found) => {
-                response.timestamp = found.timestamp.0;
-                response.offset = found.offset.0;
-                response.leader_epoch = found.leader_epoch.0;
-            }
-            Err(error) => response.error_code = error.code(),
-        }
-        response
+fn query(requested: &ListOffsetsPartition, caller: ListOffsetCaller) -> ListOffset {
+    ListOffset {
+        timestamp: TimestampMs(requested.timestamp),
+        current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
+        caller,
+    }
+}
+
+fn response(
+    requested: &ListOffsetsPartition,
+    found: Result<ListedOffset, ErrorCode>,
+) -> ListOffsetsPartitionResponse {
+    let listed = found.unwrap_or(ListedOffset::NONE);
+    ListOffsetsPartitionResponse {
+        partition_index: requested.partition_index,
+        error_code: found.err().unwrap_or(ErrorCode::None).code(),
+        timestamp: listed.timestamp.0,
+        offset: listed.offset.0,
+        leader_epoch: listed.leader_epoch.0,
     }
 }

@@ -2,12 +2,14 @@
 //! partition's committed records, on its leader.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::schemas::Schemas;
-use crate::broker::search::{Found, Searches, SliceSpec};
+use crate::broker::search::{Found, SearchFailure, Searches, SliceSpec};
+use crate::log::ReadError;
 use crate::protocol::own::search_records::{
     SearchRecordsField, SearchRecordsHeader, SearchRecordsMatch, SearchRecordsRequest,
     SearchRecordsResponse,
@@ -15,6 +17,9 @@ use crate::protocol::own::search_records::{
 use crate::record::{Record, Search, SearchIn, SearchQuery, TimestampType};
 use crate::replication::{Partition, Replicas};
 use crate::types::{ErrorCode, Offset, TimestampMs, TopicPartition};
+
+/// The longest wait for a slice's first records to come from remote storage.
+const LOAD_WAIT: Duration = Duration::from_secs(10);
 
 pub(crate) struct SearchRecords {
     pub replicas: Arc<Replicas>,
@@ -72,15 +77,38 @@ impl SearchRecords {
             high_watermark: log.high_watermark(),
             max_records: usize::try_from(request.max_matches).unwrap_or(0).max(1),
         };
-        let found = self.searches.slice(Arc::clone(&log), search, spec).await;
-        let found = found.map_err(|failure| SearchRefusal {
-            code: failure.error_code(),
-            message: Some(failure.to_string()),
-        })?;
+        let found = self.slice(&partition, search, spec).await?;
         check_leads(&partition)?;
         let is_done = found.next_offset >= spec.to.min(spec.high_watermark);
         let max_bytes = usize::try_from(request.max_field_bytes).unwrap_or(0);
         Ok(response(found, is_done, max_bytes))
+    }
+
+    /// Clients take a slice that gets no further for the end, so this waits for remote storage.
+    async fn slice(
+        &self,
+        partition: &Arc<Partition>,
+        search: Search,
+        spec: SliceSpec,
+    ) -> Result<Found, SearchRefusal> {
+        let mut overdue = std::pin::pin!(tokio::time::sleep(LOAD_WAIT));
+        loop {
+            let failure = match self.searches.slice(partition.log(), search.clone(), spec).await {
+                Ok(found) => return Ok(found),
+                Err(failure) => failure,
+            };
+            let (code, message) = (failure.error_code(), Some(failure.to_string()));
+            let SearchFailure::Unreadable(ReadError::Loading { offset }) = failure else {
+                return Err(SearchRefusal { code, message });
+            };
+            tokio::select! {
+                biased;
+                () = &mut overdue => {
+                    return Err(SearchRefusal { code: ErrorCode::RequestTimedOut, message });
+                }
+                () = partition.until_loaded(offset) => check_leads(partition)?,
+            }
+        }
     }
 }
 

@@ -137,7 +137,10 @@ fn reason_to_leave(
     if name.ends_with(".throttled.replicas") {
         Some("it names the source's brokers".to_owned())
     } else if name.starts_with("remote.") || name.starts_with("local.retention.") {
-        Some("there is no remote storage: all records are on the brokers' disks".to_owned())
+        Some(
+            "remote storage is this cluster's own choice: the records come to the brokers' disks"
+                .to_owned(),
+        )
     } else if name == MIN_INSYNC && number(&setting.value) > i64::try_from(replication_factor).ok()
     {
         Some(format!("more than the replication factor here, which is {replication_factor}"))

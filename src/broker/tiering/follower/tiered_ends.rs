@@ -1,0 +1,226 @@
+//! Finds out up to which offset remote storage has a follower's records, so that local retention may delete them. The
+//! leader's word is not enough: the follower's log may have diverged, and its store may not be the leader's.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::future::join_all;
+use futures::stream::{FuturesUnordered, StreamExt};
+
+use super::leaders::{check, describe, requested};
+use crate::broker::connections::BrokerConnections;
+use crate::protocol::own::describe_remote_logs::DescribedRemoteLog;
+use crate::remote_store::{Bucket, StoreError};
+use crate::replication::{FollowedLog, Partition, Replicas};
+use crate::types::remote::{RemoteSegment, RemoteSegmentId};
+use crate::types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
+
+/// The partitions in one request, and the objects of each.
+const PARTITIONS_PER_REQUEST: usize = 200;
+const SEGMENTS_PER_PARTITION: i32 = 32;
+/// The number of a leader's partitions whose objects are looked for at a time.
+const PARTITIONS_AT_A_TIME: usize = 4;
+
+/// What earlier rounds have found out about a partition.
+#[derive(Debug, Default)]
+struct Known {
+    /// The tiered end, and the object that reaches it. Each request to the store costs, so it is not looked for again.
+    last: Option<(Offset, RemoteSegmentId)>,
+    has_warned: bool,
+}
+
+/// A partition in one round.
+struct Followed {
+    partition: Arc<Partition>,
+    followed: FollowedLog,
+    known: Known,
+}
+
+/// The tiered ends of a broker's followers.
+pub(super) struct TieredEnds<'a> {
+    connections: &'a BrokerConnections,
+    bucket: &'a Bucket,
+    known: BTreeMap<TopicIdPartition, Known>,
+}
+
+impl<'a> TieredEnds<'a> {
+    pub(super) fn new(connections: &'a BrokerConnections, bucket: &'a Bucket) -> Self {
+        Self { connections, bucket, known: BTreeMap::new() }
+    }
+
+    /// Asks all leaders, and brings each follower's tiered end up to date.
+    pub(super) async fn update(&mut self, replicas: &Replicas) {
+        let mut by_leader: BTreeMap<NodeId, Vec<Followed>> = BTreeMap::new();
+        let tiered = replicas.online().into_iter().filter(|it| it.log().config().remote.is_enabled);
+        for partition in tiered {
+            let Some(followed) = partition.followed_log() else { continue };
+            let known = self.known.remove(&id_of(&partition)).unwrap_or_default();
+            by_leader.entry(followed.leader).or_default().push(Followed {
+                partition,
+                followed,
+                known,
+            });
+        }
+        join_all(by_leader.iter_mut().map(|(leader, all)| self.update_from(*leader, all))).await;
+        let all = by_leader.into_values().flatten();
+        self.known = all.map(|it| (id_of(&it.partition), it.known)).collect();
+    }
+
+    async fn update_from(&self, leader: NodeId, all: &mut [Followed]) {
+        let mut open: Vec<&mut Followed> = all.iter_mut().collect();
+        while !open.is_empty() {
+            let mut some = open.split_off(open.len().saturating_sub(PARTITIONS_PER_REQUEST));
+            let requests = some.iter_mut().map(|it| {
+                let from = it.listed_from();
+                requested(&it.partition, it.followed.leader_epoch, from, SEGMENTS_PER_PARTITION)
+            });
+            let described = match describe(self.connections, leader, requests.collect()).await {
+                Ok(described) => described,
+                Err(reason) => {
+                    return tracing::debug!(%leader, reason, "cannot ask what remote storage has");
+                }
+            };
+            let (mut waiting, mut under_way) =
+                (some.into_iter().zip(described), FuturesUnordered::new());
+            loop {
+                while under_way.len() < PARTITIONS_AT_A_TIME
+                    && let Some((followed, described)) = waiting.next()
+                {
+                    under_way.push(async move {
+                        followed.update(self.bucket, &described).await.then_some(followed)
+                    });
+                }
+                let Some(unfinished) = under_way.next().await else { break };
+                open.extend(unfinished);
+            }
+        }
+    }
+}
+
+impl Followed {
+    /// The offset from which the leader shall list objects. What is known counts only while the log still has that end.
+    fn listed_from(&mut self) -> Offset {
+        let (local_start, end) =
+            (self.followed.log.local_log_start_offset(), self.followed.log.tiered_end());
+        self.known.last.take_if(|(known, _)| Some(*known) != end || *known <= local_start);
+        self.known.last.map_or(local_start, |(end, _)| end.plus(-1))
+    }
+
+    /// Takes the leader's answer. Returns true if it is worth asking again at once.
+    async fn update(&mut self, bucket: &Bucket, described: &DescribedRemoteLog) -> bool {
+        let is_unknown = described.is_tiered && !described.is_claimed;
+        if check(described, &self.partition).is_err() || is_unknown {
+            return false;
+        }
+        let leaders_end = Offset(described.tiered_end_offset);
+        let still_stands = |(end, id): (Offset, RemoteSegmentId)| {
+            end <= leaders_end && described.segments.iter().any(|it| it.id == id.0)
+        };
+        if !described.is_tiered || self.known.last.is_some_and(|last| !still_stands(last)) {
+            // Tiering was switched off, maybe only for a moment that this broker has missed.
+            self.partition.follow_tiered_end(&self.followed, None).await;
+            return self.known.last.take().is_some() && described.is_tiered;
+        }
+        let log = Arc::clone(&self.followed.log);
+        let limit = log.high_watermark().min(leaders_end);
+        let before = self.known.last.map_or(log.local_log_start_offset(), |(end, _)| end);
+        let listed = described.segments.iter().map(|it| (it.to_segment(), Offset(it.until)));
+        for (segment, end) in steps(listed, &log.epoch_starts(), before..limit) {
+            let was_seen = self.known.last.is_some_and(|(_, id)| id == segment.id);
+            if !was_seen && !self.sees(bucket, &segment).await {
+                break;
+            }
+            self.known.last = Some((end, segment.id));
+        }
+        let end = self.known.last.map(|(end, _)| end);
+        self.partition.follow_tiered_end(&self.followed, end).await;
+        let has_risen = end > Some(before) && log.tiered_end() == end;
+        if let Err(error) = self.partition.apply_local_retention().await {
+            tracing::warn!(partition = %self.partition.topic_partition(), %error, "local retention has failed");
+        }
+        described.has_more_segments && has_risen
+    }
+
+    /// True if this broker's store has the object.
+    async fn sees(&mut self, bucket: &Bucket, segment: &RemoteSegment) -> bool {
+        let key = segment.key(id_of(&self.partition));
+        let reason = match bucket.size(&key).await {
+            Ok(size_bytes) if size_bytes == segment.size_bytes() => {
+                self.known.has_warned = false;
+                return true;
+            }
+            Ok(size_bytes) => {
+                format!("it has {size_bytes} bytes instead of {}", segment.size_bytes())
+            }
+            Err(error @ StoreError::NotFound) => {
+                format!("{error}. All brokers need the same store")
+            }
+            Err(error) => error.to_string(),
+        };
+        if !std::mem::replace(&mut self.known.has_warned, true) {
+            tracing::warn!(
+                partition = %self.partition.topic_partition(),
+                "the follower keeps its records from offset {} on, as it does not find the object {key} in {}: {reason}",
+                segment.start_offset,
+                bucket.url()
+            );
+        }
+        false
+    }
+}
+
+fn id_of(partition: &Partition) -> TopicIdPartition {
+    TopicIdPartition {
+        topic_id: partition.topic_id(),
+        partition: partition.topic_partition().partition,
+    }
+}
+
+/// The objects that have the first of `offsets` of a log with `epochs`, without a gap. Each comes with the end that it
+/// reaches. `listed` are the leader's objects, each with the offset up to which it has the leader's records.
+fn steps(
+    listed: impl Iterator<Item = (RemoteSegment, Offset)>,
+    epochs: &[(LeaderEpoch, Offset)],
+    offsets: std::ops::Range<Offset>,
+) -> Vec<(RemoteSegment, Offset)> {
+    let (mut end, mut steps) = (offsets.start, Vec::new());
+    for (segment, until) in listed {
+        let reached = until.min(segment.matches_until(epochs)).min(offsets.end);
+        if (segment.start_offset..reached).contains(&end) {
+            end = reached;
+            steps.push((segment, end));
+        }
+    }
+    steps
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::remote::tests::{epochs, segment};
+
+    #[test]
+    fn rule_tiering_follower_counts_objects_without_a_gap_as_far_as_they_have_its_committed_records()
+     {
+        let objects = [
+            (segment(0..10, &[(1, 0)]), Offset(10)),
+            (segment(10..20, &[(1, 10)]), Offset(15)),
+            (segment(15..30, &[(3, 15)]), Offset(30)),
+            (segment(35..40, &[(3, 35)]), Offset(40)),
+        ];
+        let same = &[(1, 0), (3, 15)][..];
+        for (history, offsets, ends) in [
+            (same, 0..99, &[10, 15, 30][..]),
+            (same, 12..99, &[15, 30]),
+            (same, 0..22, &[10, 15, 22]),
+            (same, 30..99, &[]),
+            (&[(1, 0)], 0..99, &[10, 15]),
+            (&[(1, 0), (2, 7)], 0..99, &[7]),
+        ] {
+            let wanted = Offset(offsets.start)..Offset(offsets.end);
+            let found = steps(objects.iter().cloned(), &epochs(history), wanted);
+            let found: Vec<i64> = found.iter().map(|(_, end)| end.0).collect();
+            assert_eq!(found, ends, "{history:?} {offsets:?}");
+        }
+    }
+}
