@@ -33,9 +33,9 @@ pub enum KraftError {
     TooNew { feature: String, level: i16, known: i16 },
     /// Some records are not on the disks.
     #[error(
-        "Ottla cannot read tiered storage, which is on for {topics}. Mirror the topics into a new \
-         cluster with 'ottla mirror start', or give up their remote records in Kafka: \
-         kafka-configs.sh --alter --topic TOPIC \
+        "Ottla cannot read the objects of Kafka's tiered storage, which is on for {topics}. \
+         Mirror the topics into a new cluster with 'ottla mirror start', or give up their \
+         remote records in Kafka: kafka-configs.sh --alter --topic TOPIC \
          --add-config remote.storage.enable=false,remote.log.delete.on.disable=true"
     )]
     Tiered { topics: String },

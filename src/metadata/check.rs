@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::metadata::features::{MIRROR_VERSION, MIRRORS_NEED, first_unknown};
+use crate::metadata::features::{MIRROR_VERSION, MIRRORS_NEED, REMOTE_VERSION, first_unknown};
 use crate::metadata::{Image, MirrorPhase, Partition, election};
 use crate::types::{NodeId, TopicPartition};
 
@@ -57,6 +57,9 @@ impl Image {
                 return Err(format!("{MIRROR_VERSION} is on at metadata level {level}"));
             }
             _ => {}
+        }
+        if self.feature_level(REMOTE_VERSION) == 0 && self.tiered_topics().next().is_some() {
+            return Err(format!("there are tiered topics without {REMOTE_VERSION}"));
         }
         let early = self.lost_at(level);
         early.map_or(Ok(()), |early| Err(format!("at metadata level {level} there is {early}")))

@@ -61,13 +61,35 @@ pub const MIRROR_VERSION: &str = "ottla.mirror.version";
 /// The metadata level that [`MIRROR_VERSION`] needs, for the sentences in the timeline.
 pub const MIRRORS_NEED: i16 = 33;
 
+/// Tiered storage. It is Ottla's own, and off until the first topic is tiered: so a cluster without
+/// such topics takes nodes of release 0.2.0, which would take records in the store for deleted ones.
+pub const REMOTE_VERSION: &str = "ottla.remote.version";
+
+/// The features that Kafka lacks.
+pub const OWN: [&str; 2] = [MIRROR_VERSION, REMOTE_VERSION];
+
+/// No feature of the cluster, and never set. A broker lists it in its registration if it has a store for
+/// tiered topics, so that controllers need not be configured for that.
+const REMOTE_STORE: &str = "ottla.remote.store";
+
 /// The supported metadata levels, with Kafka's names for them.
 const METADATA_LEVELS: [(i16, &str); 4] =
     [(30, "4.3-IV0"), (31, "4.4-IV0"), (32, "4.4-IV1"), (33, "4.4-IV2")];
 
 /// Every feature, with the levels that this build supports.
 pub fn supported() -> Vec<FeatureRange> {
-    [of_kafka(), vec![of_share_groups(), feature(MIRROR_VERSION, 0, 1)]].concat()
+    let own = OWN.map(|name| feature(name, 0, 1));
+    [of_kafka(), vec![of_share_groups()], own.to_vec()].concat()
+}
+
+/// What a broker with a store for tiered topics adds to the features of its registration.
+pub fn of_remote_store() -> FeatureRange {
+    feature(REMOTE_STORE, 0, 1)
+}
+
+/// True if a broker that has registered with these features has a store for tiered topics.
+pub fn has_remote_store(known: &[FeatureRange]) -> bool {
+    range(known, REMOTE_STORE).1 > 0
 }
 
 /// The levels of [`SHARE_VERSION`].

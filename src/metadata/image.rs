@@ -134,6 +134,12 @@ impl Image {
         self.feature_level(METADATA_VERSION)
     }
 
+    /// The topics with `remote.storage.enable=true`, by name.
+    pub fn tiered_topics(&self) -> impl Iterator<Item = &Topic> {
+        let topics = self.topics.values().map(|topic| &**topic);
+        topics.filter(|topic| crate::topic_config::is_tiered(&topic.configs))
+    }
+
     /// The levels that say which records may be written.
     pub fn record_levels(&self) -> [i16; 2] {
         [self.metadata_level(), self.feature_level(MIRROR_VERSION)]

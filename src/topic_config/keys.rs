@@ -103,9 +103,9 @@ keys! {
     "leader.replication.throttled.replicas" Replicas, "", [],
         "Replicas whose replication is throttled on the leader's side, as far as the followers are not in sync: partition:broker pairs, or '*'.";
     "local.retention.bytes" Long(-2, MAX), "-2", [same("log.local.retention.bytes")],
-        "With remote storage: how many bytes of log stay on the broker; -2 means retention.bytes. Without effect: remote storage is not there yet.";
+        "For a tiered topic: how many bytes of a partition stay on each broker once they are in the store; -2 means retention.bytes, -1 no limit.";
     "local.retention.ms" Long(-2, MAX), "-2", [same("log.local.retention.ms")],
-        "With remote storage: how long a segment stays on the broker; -2 means retention.ms. Without effect: remote storage is not there yet.";
+        "For a tiered topic: at which age a segment that is in the store leaves the brokers; -2 means retention.ms, -1 never.";
     "max.compaction.lag.ms" Long(1, MAX), "9223372036854775807",
         [same("log.cleaner.max.compaction.lag.ms")],
         "How long a message may stay uncompacted.";
@@ -132,15 +132,15 @@ keys! {
     "preallocate" Boolean, "false", [same("log.preallocate")],
         "Whether a new segment's file is allocated in full.";
     "remote.copy.lag.bytes" Long(-1, MAX), "-1", [same("log.remote.copy.lag.bytes")],
-        "With remote storage: how much newer log a segment waits for before it is copied. Without effect: remote storage is not there yet.";
+        "For a tiered topic: a sealed segment is copied once so many newer bytes follow it, or remote.copy.lag.ms is reached; -1 means local.retention.bytes.";
     "remote.copy.lag.ms" Long(-1, MAX), "0", [same("log.remote.copy.lag.ms")],
-        "With remote storage: how long a segment waits before it is copied. Without effect: remote storage is not there yet.";
+        "For a tiered topic: a sealed segment is copied once its newest record is so old, or remote.copy.lag.bytes is reached; -1 means local.retention.ms.";
     "remote.log.copy.disable" Boolean, "false", [],
-        "Whether segments are no longer copied to remote storage. Without effect: remote storage is not there yet.";
+        "Whether segments are no longer copied to the store. What is there can still be read, until its retention ends.";
     "remote.log.delete.on.disable" Boolean, "false", [],
-        "Whether disabling remote storage deletes what is stored there. Without effect: remote storage is not there yet.";
+        "Must be true for remote.storage.enable to be switched off, which deletes what is in the store.";
     "remote.storage.enable" Boolean, "false", [],
-        "Whether old segments move to remote storage. Only false: remote storage is not there yet.";
+        "Whether the topic is tiered: its sealed segments are copied to the brokers' store, and leave the brokers by local retention. Not for compacted topics.";
     "retention.bytes" Long(-9_223_372_036_854_775_808, MAX), "-1", [same("log.retention.bytes")],
         "How large a partition may grow before old segments are dropped; -1: no limit.";
     "retention.ms" Long(-1, MAX), "604800000",

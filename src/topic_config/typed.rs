@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::keys::key;
 use super::kind::items;
 use super::precedence::resolve;
+use super::remote::{AS_LOCAL_RETENTION, AS_RETENTION, RemoteTopicConfig};
 use crate::record::{Compression, TimestampType};
 
 /// A topic's configuration. Each log holds that of its topic.
@@ -30,7 +31,8 @@ pub struct TopicConfig {
     pub retention_bytes: Option<u64>,
     /// True if `cleanup.policy` contains `delete`.
     pub cleanup_delete: bool,
-    /// True if `cleanup.policy` contains `compact`; records then need a key.
+    /// True if `cleanup.policy` contains `compact`; records then need a key. Never for a tiered topic,
+    /// whatever the brokers' default has become.
     pub cleanup_compact: bool,
     /// `min.cleanable.dirty.ratio`: a log is compacted once this share of it is uncompacted.
     pub min_cleanable_dirty_ratio: f64,
@@ -66,6 +68,8 @@ pub struct TopicConfig {
     /// True if `confluent.key.schema.validation` or `confluent.value.schema.validation` is set:
     /// records must name registered schemas.
     pub validates_schemas: bool,
+    /// The keys of tiered storage.
+    pub remote: RemoteTopicConfig,
     /// The broker's `producer.id.expiration.ms`, which no topic overrides: idle producers are
     /// forgotten after this.
     pub producer_id_expiration: Duration,
@@ -107,6 +111,7 @@ impl TopicConfig {
     fn read(values: &Values<'_>) -> Self {
         let has_policy = |policy| items(&values.text("cleanup.policy")).any(|item| item == policy);
         let (compression, compression_level) = values.compression();
+        let remote = values.remote();
         Self {
             segment_bytes: values
                 .number("internal.segment.bytes")
@@ -120,7 +125,7 @@ impl TopicConfig {
             retention_ms: values.duration("retention.ms"),
             retention_bytes: values.number("retention.bytes"),
             cleanup_delete: has_policy("delete"),
-            cleanup_compact: has_policy("compact"),
+            cleanup_compact: has_policy("compact") && !remote.is_enabled,
             min_cleanable_dirty_ratio: values
                 .text("min.cleanable.dirty.ratio")
                 .parse()
@@ -145,6 +150,7 @@ impl TopicConfig {
             flush_before_ack: values.limit("flush.messages") == Some(1),
             validates_schemas: values.boolean("confluent.key.schema.validation")
                 || values.boolean("confluent.value.schema.validation"),
+            remote,
             producer_id_expiration: Duration::from_secs(24 * 3600),
             uses_reserve: false,
         }
@@ -176,6 +182,26 @@ impl Values<'_> {
     /// A limit in milliseconds.
     fn duration(&self, name: &'static str) -> Option<Duration> {
         self.limit(name).map(Duration::from_millis)
+    }
+
+    /// The limit of `name`; `other` if it has the value that stands for that.
+    fn limit_or(&self, name: &'static str, stand_in: i64, other: Option<u64>) -> Option<u64> {
+        if self.number(name) == Some(stand_in) { other } else { self.limit(name) }
+    }
+
+    fn remote(&self) -> RemoteTopicConfig {
+        let local = |name, whole| self.limit_or(name, AS_RETENTION, self.limit(whole));
+        let lag = |name, local| self.limit_or(name, AS_LOCAL_RETENTION, local);
+        let local_ms = local("local.retention.ms", "retention.ms");
+        let local_bytes = local("local.retention.bytes", "retention.bytes");
+        RemoteTopicConfig {
+            is_enabled: self.boolean("remote.storage.enable"),
+            copy_disabled: self.boolean("remote.log.copy.disable"),
+            local_retention_ms: local_ms.map(Duration::from_millis),
+            local_retention_bytes: local_bytes,
+            copy_lag_ms: lag("remote.copy.lag.ms", local_ms).map(Duration::from_millis),
+            copy_lag_bytes: lag("remote.copy.lag.bytes", local_bytes),
+        }
     }
 
     /// The codec and its level.
@@ -210,16 +236,10 @@ mod tests {
         "errors.deadletterqueue.group.enable",
         "follower.replication.throttled.replicas",
         "leader.replication.throttled.replicas",
+        "remote.log.delete.on.disable",
         "unclean.leader.election.enable",
         // They are accepted, and have no effect.
         "index.interval.bytes",
-        "local.retention.bytes",
-        "local.retention.ms",
-        "remote.copy.lag.bytes",
-        "remote.copy.lag.ms",
-        "remote.log.copy.disable",
-        "remote.log.delete.on.disable",
-        "remote.storage.enable",
         "segment.index.bytes",
     ];
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::keys::key;
 
-/// Validates the whole configuration of a topic. Errors are in Kafka's words.
+/// Validates the whole configuration of a topic. Errors are in Kafka's words. The rules of tiered
+/// storage need the brokers' defaults, so `validate_tiering` has them.
 pub fn validate<'a>(
     configs: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
 ) -> Result<(), String> {
@@ -24,12 +25,6 @@ pub fn validate<'a>(
     for (name, value) in &values {
         let key = key(name).ok_or_else(|| format!("Unknown topic config name: {name}"))?;
         key.validate(value)?;
-    }
-    let is_remote = values.get("remote.storage.enable");
-    if is_remote.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
-        return Err("Tiered Storage functionality is disabled in the broker. Topic cannot be \
-                    configured with remote log storage."
-            .to_owned());
     }
     let number = |name: &str| -> Option<i64> {
         let text = values.get(name).copied().or_else(|| key(name).map(|key| key.default))?;
@@ -89,12 +84,6 @@ mod tests {
                 "Invalid value 0:1,x for configuration leader.replication.throttled.replicas: \
                  leader.replication.throttled.replicas must be the literal '*' or a list of replicas \
                  in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...",
-            ),
-            (
-                "remote.storage.enable",
-                Some("true"),
-                "Tiered Storage functionality is disabled in the broker. Topic cannot be configured \
-                 with remote log storage.",
             ),
             (
                 "preallocate",

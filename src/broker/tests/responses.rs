@@ -385,8 +385,11 @@ async fn api_versions_up_to_3_has_no_feature_whose_lowest_level_is_0() {
 }
 
 #[test]
-fn api_versions_shows_the_feature_of_mirrors_only_once_it_is_on() {
-    let name = crate::metadata::features::MIRROR_VERSION;
+fn api_versions_shows_a_feature_of_ottlas_own_only_once_it_is_on() {
+    crate::metadata::features::OWN.into_iter().for_each(is_shown_only_once_it_is_on);
+}
+
+fn is_shown_only_once_it_is_on(name: &str) {
     let shown = |image| {
         let metadata = Arc::new(Still(image));
         let (served, node_id, old) = (Vec::new(), NodeId(1), Box::new(|| None));
@@ -394,9 +397,9 @@ fn api_versions_shows_the_feature_of_mirrors_only_once_it_is_on() {
         let is_supported = response.supported_features.iter().any(|it| it.name.as_str() == name);
         (is_supported, response.finalized_features.iter().any(|it| it.name.as_str() == name))
     };
-    let mut mirroring = image(&[]);
-    Arc::make_mut(&mut mirroring).features.insert(name.to_owned(), 1);
-    assert_eq!([image(&[]), mirroring].map(shown), [(false, false), (true, true)]);
+    let mut using = image(&[]);
+    Arc::make_mut(&mut using).features.insert(name.to_owned(), 1);
+    assert_eq!([image(&[]), using].map(shown), [(false, false), (true, true)]);
 }
 
 #[tokio::test]

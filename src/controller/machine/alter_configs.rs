@@ -10,7 +10,7 @@ use crate::controller::machine::draft::{Draft, min_isr};
 use crate::controller::machine::settings::Settings;
 use crate::controller::machine::{
     AlterConfigs, AlteredConfig, ConfigChange, ConfigOperation, ControllerRefusal, Decision, Reply,
-    Situation,
+    Situation, remote_topic, tiering,
 };
 use crate::metadata::election::{self, Change, Search};
 use crate::metadata::features::{self, CORDONS_ARE_STORED, METADATA_VERSION};
@@ -62,6 +62,11 @@ fn plan(
     let next = altered_configs(resource, &now, change)?;
     validate(situation, resource, &now, &next)?;
     exists(situation, resource)?;
+    if let ConfigResource::Topic(name) = resource
+        && let Some(topic) = situation.image.topic(name)
+    {
+        remote_topic::check_configs(situation.image, topic, &next)?;
+    }
     let weight: usize =
         changed(&now, &next).map(|(key, value)| key.len() + value.map_or(0, str::len)).sum();
     if weight > MAX_CHANGE_BYTES {
@@ -183,7 +188,8 @@ fn validate(
                 ControllerRefusal::new(ErrorCode::InvalidTopicException, message)
             })?;
             let configs = next.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
-            topic_config::validate(configs).map_err(invalid)
+            topic_config::validate(configs).map_err(invalid)?;
+            tiering::check(situation, name, now, next)
         }
         // Brokers would have different minimums, and so disagree on who is eligible.
         ConfigResource::Broker(_) if now.get(MIN_ISR) != next.get(MIN_ISR) => Err(invalid(
@@ -254,6 +260,9 @@ fn commit(situation: &Situation<'_>, draft: &mut Draft, resource: &ConfigResourc
         settle_eligible(situation, draft, resource, next.get(MIN_ISR).map(String::as_str));
     }
     draft.begin_group();
+    if matches!(resource, ConfigResource::Topic(_)) && topic_config::is_tiered(next) {
+        tiering::store_level(situation, draft);
+    }
     for (key, value) in changed(&now, next) {
         draft.push(MetadataRecord::Config {
             resource: resource.clone(),

@@ -7,7 +7,7 @@ use crate::controller::machine::draft::Draft;
 use crate::controller::machine::replicas::{self, uuid};
 use crate::controller::machine::{
     ControllerRefusal, CreatedTopic, Decision, MAX_PARTITION_CHANGES, NewTopic, Reply, Situation,
-    TopicSummary, features,
+    TopicSummary, features, remote_topic, tiering,
 };
 use crate::metadata::{Cause, ConfigResource, Image, MetadataRecord, Partition, topic_name};
 use crate::topic_config;
@@ -34,6 +34,7 @@ pub(super) fn create(
     }
     let mut loads = DirectoryLoads::of(situation.image);
     let mut accepted: Vec<&str> = Vec::new();
+    let mut has_tiered = false;
     let mut results = Vec::with_capacity(topics.len());
     for (index, topic) in topics.iter().enumerate() {
         let result = if counts[topic.name.as_str()] > 1 {
@@ -45,6 +46,10 @@ pub(super) fn create(
             accepted.push(&topic.name);
             if topic.name == topic_name::SHARE_GROUP_STATE && !validate_only {
                 features::store_share_level(situation, &mut draft);
+            }
+            if plan.is_tiered && !validate_only && !has_tiered {
+                tiering::store_level(situation, &mut draft);
+                has_tiered = true;
             }
             plan.commit(&mut draft, topic, validate_only)
         });
@@ -65,6 +70,7 @@ fn wanted_partitions(situation: &Situation<'_>, topic: &NewTopic) -> i64 {
 struct Plan {
     topic_id: TopicId,
     partitions: Vec<Partition>,
+    is_tiered: bool,
 }
 
 impl Plan {
@@ -110,6 +116,10 @@ fn plan(
         topic.configs.iter().map(|(key, value)| (key.as_str(), value.as_deref())),
     )
     .map_err(|message| ControllerRefusal::new(ErrorCode::InvalidConfig, message))?;
+    let configs = topic.configs.iter().filter_map(|(key, it)| Some((key.clone(), it.clone()?)));
+    let configs: BTreeMap<String, String> = configs.collect();
+    tiering::check(situation, &topic.name, &BTreeMap::new(), &configs)?;
+    remote_topic::check_new(situation.image, &topic.name, &configs)?;
     let seed = situation.seed.rotate_left(u32::try_from(index % 128).unwrap_or(0));
     let topic_id = TopicId(uuid(seed, index));
     let assigned = if topic.assignments.is_empty() {
@@ -118,7 +128,7 @@ fn plan(
         manual(situation, topic)?
     };
     let partitions = replicas::registrations(situation, assigned, 0, loads)?;
-    Ok(Plan { topic_id, partitions })
+    Ok(Plan { topic_id, partitions, is_tiered: topic_config::is_tiered(&configs) })
 }
 
 fn check_name(image: &Image, name: &str, accepted: &[&str]) -> Result<(), ControllerRefusal> {

@@ -6,7 +6,8 @@ use crate::controller::machine::{
     ControllerRefusal, Decision, FeatureUpdate, FeatureUpdateKind, Reply, Situation,
 };
 use crate::metadata::features::{
-    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, SHARE_VERSION, level_name, range,
+    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, REMOTE_VERSION, SHARE_VERSION,
+    level_name, range,
 };
 use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{FeatureRange, Image, MetadataRecord};
@@ -96,6 +97,15 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
     }
     if *level >= now {
         return Ok(());
+    }
+    // No kind of downgrade allows it: a node of an earlier release would delete records that are not copied.
+    if name == REMOTE_VERSION
+        && let Some(topic) = situation.image.tiered_topics().next()
+    {
+        return invalid(format!(
+            "Topic {} is tiered: delete all tiered topics or switch their tiering off first.",
+            topic.name
+        ));
     }
     let lost = match name.as_str() {
         METADATA_VERSION => situation.image.lost_at(*level),

@@ -13,7 +13,8 @@
 //! - `reassign`: replicas move to other brokers; [`balancing`]: the cluster does so by itself
 //! - `directories`: failed, full and cordoned data directories, and where replicas really lie (KIP-858)
 //! - `mirrors`: mirrors of other clusters, and the promotion of their topics
-//! - `features`: the feature levels of the cluster
+//! - `remote_topic`: what may not be done to `__remote_log_metadata`
+//! - `features`: the feature levels of the cluster; `tiering`: which topics may be tiered
 //! - `once`: clients' commands are carried out once, however often they are sent
 //! - `elect_leaders`: elections on request, and the return of preferred leaders
 //! - `tick`: work that is due as time passes; recovery of lost partitions
@@ -38,6 +39,7 @@ mod mirror_command;
 mod mirrors;
 mod once;
 mod reassign;
+mod remote_topic;
 mod replicas;
 mod reply;
 mod settings;
@@ -45,6 +47,7 @@ mod situation;
 #[cfg(test)]
 mod tests;
 mod tick;
+mod tiering;
 mod tokens;
 mod topics;
 

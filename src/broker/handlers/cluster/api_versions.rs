@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::metadata::MetadataSource;
-use crate::metadata::features::{MIRROR_VERSION, supported};
+use crate::metadata::features::{OWN, supported};
 use crate::net::server::ClientSoftware;
 use crate::protocol::ApiKey;
 use crate::protocol::messages::api_versions::{
@@ -95,7 +95,7 @@ impl ApiVersions {
         let readable = supported()
             .into_iter()
             .filter(|feature| {
-                feature.name != MIRROR_VERSION || image.feature_level(MIRROR_VERSION) > 0
+                !OWN.contains(&feature.name.as_str()) || image.feature_level(&feature.name) > 0
             })
             .filter(|feature| feature.min > 0 || version >= LOWEST_LEVEL_MAY_BE_0);
         let supported = readable.map(|feature| SupportedFeatureKey {

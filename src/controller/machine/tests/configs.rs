@@ -3,7 +3,7 @@
 use super::*;
 use crate::metadata::ConfigResource;
 
-fn topic(name: &str) -> ConfigResource {
+pub(super) fn topic(name: &str) -> ConfigResource {
     ConfigResource::Topic(name.into())
 }
 
@@ -15,7 +15,7 @@ fn group(name: &str) -> ConfigResource {
     ConfigResource::Group(name.into())
 }
 
-fn set(pairs: &[(&str, &str)]) -> ConfigChange {
+pub(super) fn set(pairs: &[(&str, &str)]) -> ConfigChange {
     let operations = pairs
         .iter()
         .map(|(key, value)| ((*key).to_owned(), ConfigOperation::Set((*value).to_owned())));
@@ -41,7 +41,7 @@ fn alter_all(
     }
 }
 
-fn alter(
+pub(super) fn alter(
     world: &mut World,
     resource: ConfigResource,
     change: ConfigChange,

@@ -116,7 +116,7 @@ impl World {
         self.run(Command::DeleteTopics { topics: vec![TopicRef::Id(self.id(name))] });
     }
 
-    fn set_levels(&mut self, levels: &[(&str, i16)], kind: FeatureUpdateKind) -> String {
+    pub(super) fn set_levels(&mut self, levels: &[(&str, i16)], kind: FeatureUpdateKind) -> String {
         let updates = levels.iter().map(|&(name, level)| FeatureUpdate {
             name: name.to_owned(),
             level,

@@ -9,7 +9,8 @@
 //! - `directories`: data directories fail and come back; the placement of replicas
 //! - `reassign`: replicas move to other brokers; `balancing`: the cluster does so by itself
 //! - `features`: feature levels are raised and lowered
-//! - `mirrors`: mirrors and promotions
+//! - `mirrors`: mirrors and promotions; `tiering`: tiered topics and their feature
+//! - `remote_topic`: what may be done to `__remote_log_metadata`
 //! - `access`: access rules; `tokens`: delegation tokens
 //! - `random`: seeded histories
 
@@ -25,7 +26,9 @@ mod mirrors;
 mod random;
 mod reassign;
 mod recovery;
+mod remote_topic;
 mod rules;
+mod tiering;
 mod tokens;
 mod topics;
 
