@@ -16,6 +16,7 @@ use super::groups::{self, GroupsConfig};
 use super::http::{self, HttpConfig};
 use super::listeners::{self, Listeners};
 use super::quorum::{self, Voter};
+use super::remote::{self, RemoteConfig};
 use super::replica::{self, ReplicaConfig};
 use super::review::Review;
 use super::scrub::{self, ScrubConfig};
@@ -128,6 +129,8 @@ pub struct BrokerConfig {
     pub balance: BalanceConfig,
     /// `cluster.id`, and the `ottla.bootstrap.*` keys.
     pub bootstrap: BootstrapConfig,
+    /// The keys of tiered storage.
+    pub remote: RemoteConfig,
     /// The `ottla.scrub.*` keys.
     pub scrub: ScrubConfig,
     /// The `ottla.http.*` keys.
@@ -186,6 +189,7 @@ impl BrokerConfig {
         let fetch_timeout = review.millis("controller.quorum.fetch.timeout.ms");
         let security = security::read(&mut review, &listeners);
         let shares = shares::read(&mut review, node_id);
+        let remote = remote::read(&mut review, roles, &log_dirs[0]);
         let config = BrokerConfig {
             node_id,
             is_broker: roles.is_broker,
@@ -241,6 +245,7 @@ impl BrokerConfig {
             topic_defaults: Arc::new(topic_defaults::read(&values)),
             balance: balance::read(&mut review, roles),
             bootstrap: bootstrap::read(&mut review),
+            remote,
             scrub: scrub::read(&mut review),
             http: http::read(&mut review, security.access.is_some()),
             security,

@@ -2,6 +2,7 @@
 //! refused, as users rely on them.
 
 use super::key::{ANY, MAX_INT};
+use super::key_table::KEYS;
 use super::security::keys::{split, without_mechanism};
 use crate::topic_config::Kind;
 
@@ -10,6 +11,8 @@ const LISTENER: &str = "limits hold for all listeners together";
 const JVM: &str = "there is no Java machine to set up or to watch";
 const KERBEROS: &str = "Kerberos is not supported";
 const CONFLUENT: &str = "for Confluent's own parts";
+const REMOTE_PLUG_INS: &str =
+    "tiered storage needs no plug-ins: ottla.remote.storage.url names the store";
 
 /// Keys, by the reason why they have no effect.
 #[rustfmt::skip]
@@ -80,22 +83,21 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
         "quota.window.num", "quota.window.size.seconds", "replication.quota.window.num",
         "replication.quota.window.size.seconds",
     ]),
-    ("remote storage is not there yet", &[
-        "follower.fetch.last.tiered.offset.enable", "remote.fetch.max.wait.ms",
-        "remote.list.offsets.request.timeout.ms", "remote.log.index.file.cache.total.size.bytes",
-        "remote.log.index.file.cache.ttl.ms", "remote.log.manager.copier.thread.pool.size",
-        "remote.log.manager.copy.max.bytes.per.second", "remote.log.manager.copy.quota.window.num",
-        "remote.log.manager.copy.quota.window.size.seconds", "remote.log.manager.expiration.thread.pool.size",
-        "remote.log.manager.fetch.max.bytes.per.second", "remote.log.manager.fetch.quota.window.num",
-        "remote.log.manager.fetch.quota.window.size.seconds", "remote.log.manager.follower.thread.pool.size",
-        "remote.log.manager.task.interval.ms", "remote.log.manager.task.retry.backoff.max.ms",
-        "remote.log.manager.task.retry.backoff.ms", "remote.log.manager.task.retry.jitter",
-        "remote.log.manager.thread.pool.size", "remote.log.metadata.custom.metadata.max.bytes",
-        "remote.log.metadata.manager.class.name", "remote.log.metadata.manager.class.path",
-        "remote.log.metadata.manager.impl.prefix", "remote.log.metadata.manager.listener.name",
-        "remote.log.reader.max.pending.tasks", "remote.log.reader.threads", "remote.log.storage.manager.class.name",
+    (REMOTE_PLUG_INS, &[
+        "remote.log.metadata.custom.metadata.max.bytes", "remote.log.metadata.manager.class.name",
+        "remote.log.metadata.manager.class.path", "remote.log.metadata.manager.impl.prefix",
+        "remote.log.metadata.manager.listener.name", "remote.log.storage.manager.class.name",
         "remote.log.storage.manager.class.path", "remote.log.storage.manager.impl.prefix",
-        "remote.log.storage.system.enable",
+    ]),
+    ("the indexes of objects are kept in memory, and ottla.remote.cache.bytes bounds the cache on disk", &[
+        "remote.log.index.file.cache.total.size.bytes", "remote.log.index.file.cache.ttl.ms",
+    ]),
+    ("tiered storage sizes its other tasks, its queues and the windows of its quotas itself", &[
+        "remote.log.manager.copy.quota.window.num", "remote.log.manager.copy.quota.window.size.seconds",
+        "remote.log.manager.expiration.thread.pool.size", "remote.log.manager.fetch.quota.window.num",
+        "remote.log.manager.fetch.quota.window.size.seconds", "remote.log.manager.follower.thread.pool.size",
+        "remote.log.manager.task.retry.jitter", "remote.log.manager.thread.pool.size",
+        "remote.log.reader.max.pending.tasks",
     ]),
     ("there are no JVM metrics reporters", &[
         "auto.include.jmx.reporter", "kafka.metrics.polling.interval.secs", "kafka.metrics.reporters",
@@ -147,9 +149,14 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
     ]),
 ];
 
-/// Prefixes of open families: no key that begins so has an effect.
-pub(super) const FAMILIES: &[(&str, &str)] =
-    &[("zookeeper.ssl.", ZOOKEEPER), ("confluent.", CONFLUENT), ("jmx.", JVM)];
+/// Prefixes of open families: no key that begins so has an effect, unless the table of keys has it.
+pub(super) const FAMILIES: &[(&str, &str)] = &[
+    ("zookeeper.ssl.", ZOOKEEPER),
+    ("confluent.", CONFLUENT),
+    ("jmx.", JVM),
+    ("rlmm.config.", REMOTE_PLUG_INS),
+    ("rsm.config.", REMOTE_PLUG_INS),
+];
 
 /// Keys that users rely on: ignoring them would be worse than refusing them.
 pub(super) const REFUSED: &[(&str, &str)] = &[
@@ -182,7 +189,6 @@ const FRACTION: Kind = Kind::Double(f64::MIN, f64::MAX);
 /// they can be set too, without effect.
 const DYNAMIC: &[(&str, Kind)] = &[
     ("background.threads", COUNT),
-    ("follower.fetch.last.tiered.offset.enable", Kind::Boolean),
     ("group.consumer.assignor.offload.enable", Kind::Boolean),
     ("group.coordinator.cached.buffer.max.bytes", Kind::Int(524_288, MAX_INT)),
     ("group.share.assignor.offload.enable", Kind::Boolean),
@@ -192,15 +198,9 @@ const DYNAMIC: &[(&str, Kind)] = &[
     ("num.io.threads", COUNT),
     ("num.network.threads", COUNT),
     ("num.replica.fetchers", COUNT),
-    ("remote.fetch.max.wait.ms", COUNT),
-    ("remote.list.offsets.request.timeout.ms", LONG_COUNT),
     ("remote.log.index.file.cache.total.size.bytes", LONG_COUNT),
-    ("remote.log.manager.copier.thread.pool.size", COUNT),
-    ("remote.log.manager.copy.max.bytes.per.second", LONG_COUNT),
     ("remote.log.manager.expiration.thread.pool.size", COUNT),
-    ("remote.log.manager.fetch.max.bytes.per.second", LONG_COUNT),
     ("remote.log.manager.follower.thread.pool.size", COUNT),
-    ("remote.log.reader.threads", COUNT),
     ("share.coordinator.cached.buffer.max.bytes", Kind::Int(524_288, MAX_INT)),
     ("transaction.partition.verification.enable", Kind::Boolean),
 ];
@@ -268,13 +268,16 @@ pub fn why_ignored(name: &str) -> Option<&'static str> {
         return is_limit.then_some(LISTENER).or_else(|| why_ignored(without_mechanism(rest)));
     }
     let listed = IGNORED.iter().find(|(_, names)| names.contains(&name)).map(|(why, _)| *why);
-    listed
-        .or_else(|| FAMILIES.iter().find(|(start, _)| name.starts_with(start)).map(|(_, why)| *why))
+    let family = FAMILIES.iter().find(|(start, _)| name.starts_with(start));
+    listed.or(family.filter(|_| KEYS.iter().all(|key| key.name != name)).map(|(_, why)| *why))
 }
 
-/// True for the keys that release 0.2.0 ignored, whatever their values: those of share groups.
+/// True for the keys that release 0.2.0 ignored, whatever their values: those of share groups and of
+/// tiered storage.
 pub(super) fn was_ignored(name: &str) -> bool {
-    ["group.share.", "share.", "errors.deadletterqueue."].iter().any(|it| name.starts_with(it))
+    let starts =
+        ["group.share.", "share.", "errors.deadletterqueue.", "remote.", "follower.fetch."];
+    starts.iter().any(|start| name.starts_with(start))
 }
 
 /// The most keys that a line names.

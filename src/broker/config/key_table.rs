@@ -59,6 +59,8 @@ pub static KEYS: &[Key] = key_table! {
         "How the names of dead-letter topics must begin; empty: anyhow.";
     "fetch.max.bytes" Int(1024, MAX_INT), Some("57671680"), ReadOnly,
         "No answer to a fetch is larger, but for a first batch that is.";
+    "follower.fetch.last.tiered.offset.enable" Boolean, Some("false"), ClusterWide,
+        "Whether a new follower of a tiered partition begins behind the last object in the store, and not where its leader's local log begins.";
     "follower.replication.throttled.rate" Long(0, MAX_LONG), Some("9223372036854775807"), ClusterWide,
         "The bytes a second that replicas of this broker get from their leaders, if a topic names them in follower.replication.throttled.replicas and they are not in sync.";
     "group.consumer.assignment.interval.ms" Int(0, MAX_INT), Some("1000"), ClusterWide,
@@ -243,6 +245,24 @@ pub static KEYS: &[Key] = key_table! {
         "How long a voter's old directory must have been unreachable before the same node with an empty disk takes its place.";
     "ottla.quorum.snapshot.entries" Int(1, MAX_INT), Some("5000"), ReadOnly,
         "After how many entries of the metadata log a snapshot takes the place of those before.";
+    "ottla.remote.cache.bytes" Long(1, MAX_LONG), Some("1073741824"), ClusterWide,
+        "How much disk holds records that were read back from the store.";
+    "ottla.remote.cache.dir" ANY, None, ReadOnly,
+        "The directory in which that cache has its folder; the default is the first of log.dirs.";
+    "ottla.remote.storage.s3.ca.file" ANY, None, ReadOnly,
+        "A PEM file with the authorities that are trusted for the S3 server. If not set: AWS_CA_BUNDLE, or else the machine's.";
+    "ottla.remote.storage.s3.credentials.file" ANY, None, ReadOnly,
+        "A file with the keys for S3, in the format of AWS's credentials file; it is read again while the broker runs. If not set: AWS's environment variables, or else the machine's role.";
+    "ottla.remote.storage.s3.endpoint" ANY, None, ReadOnly,
+        "The S3 server, as https://host:port. If not set: AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL, or else AWS.";
+    "ottla.remote.storage.s3.path.style" Boolean, None, ReadOnly,
+        "Whether requests name the bucket in their path, and not in the host name. If not set: in the path, except at AWS.";
+    "ottla.remote.storage.s3.region" ANY, None, ReadOnly,
+        "The bucket's region. If not set: AWS_REGION.";
+    "ottla.remote.storage.url" ANY, None, ReadOnly,
+        "The store for tiered topics, the same for all brokers: s3://bucket/prefix, or file:///folder for a folder that they share. It switches tiered storage on.";
+    "ottla.remote.sweep.interval.ms" Long(1, MAX_LONG), Some("86400000"), ClusterWide,
+        "How often the store is listed to find and remove what crashes left behind.";
     "ottla.scrub.bytes.per.second" Long(0, MAX_LONG), Some("8388608"), ClusterWide,
         "How fast segments are read to be verified in the background; 0 pauses that.";
     "ottla.scrub.enable" Boolean, Some("true"), ClusterWide,
@@ -255,6 +275,26 @@ pub static KEYS: &[Key] = key_table! {
         "How long a partition remembers an idempotent producer that has fallen silent.";
     "queued.max.request.bytes" Long(-1, MAX_LONG), Some("268435456"), ReadOnly,
         "How many bytes of requests are held at once; -1: no bound.";
+    "remote.fetch.max.wait.ms" Int(1, MAX_INT), Some("500"), ClusterWide,
+        "How long a fetch waits for records that are being read from the store.";
+    "remote.list.offsets.request.timeout.ms" Long(1, MAX_LONG), Some("30000"), ClusterWide,
+        "How long a search for an offset by time may read the store, if the request names no timeout.";
+    "remote.log.manager.copier.thread.pool.size" Int(1, MAX_INT), Some("4"), ClusterWide,
+        "How many segments a broker copies to the store at once. Each copy holds parts of 16 MiB in memory.";
+    "remote.log.manager.copy.max.bytes.per.second" Long(1, MAX_LONG), Some("9223372036854775807"), ClusterWide,
+        "How fast a broker copies segments to the store.";
+    "remote.log.manager.fetch.max.bytes.per.second" Long(1, MAX_LONG), Some("9223372036854775807"), ClusterWide,
+        "How fast a broker reads from the store.";
+    "remote.log.manager.task.interval.ms" Long(1, MAX_LONG), Some("30000"), ReadOnly,
+        "How often a broker looks for segments to copy and objects to delete, and its followers ask what is in the store.";
+    "remote.log.manager.task.retry.backoff.max.ms" Long(1, MAX_LONG), Some("30000"), ReadOnly,
+        "The longest wait before a failed copy or deletion is tried again.";
+    "remote.log.manager.task.retry.backoff.ms" Long(1, MAX_LONG), Some("500"), ReadOnly,
+        "The first wait before a failed copy or deletion is tried again.";
+    "remote.log.reader.threads" Int(1, MAX_INT), Some("10"), ClusterWide,
+        "How many reads from the store a broker has under way at once.";
+    "remote.log.storage.system.enable" Boolean, Some("false"), ReadOnly,
+        "Whether topics can be tiered. If not set: whether ottla.remote.storage.url is set. Without that key the store is a folder beside the first of log.dirs, for trying it out.";
     "replica.alter.log.dirs.io.max.bytes.per.second" Long(0, MAX_LONG), Some("9223372036854775807"), ClusterWide,
         "The bytes a second that this broker copies from one of its log directories to another.";
     "replica.fetch.max.bytes" Int(0, MAX_INT), Some("1048576"), ReadOnly,
@@ -271,6 +311,12 @@ pub static KEYS: &[Key] = key_table! {
         "org.apache.kafka.common.replica.RackAwareReplicaSelector lets consumers read from a replica in their rack.";
     "replica.socket.timeout.ms" Int(1, MAX_INT), Some("30000"), ReadOnly,
         "How long a request to another broker may take.";
+    "rlmm.config.remote.log.metadata.topic.min.isr" Int(1, MAX_SHORT), Some("2"), ReadOnly,
+        "The min.insync.replicas that __remote_log_metadata is made with. If neither this nor the factor is set: 2 once the topic has 3 replicas.";
+    "rlmm.config.remote.log.metadata.topic.num.partitions" Int(1, MAX_INT), Some("50"), ReadOnly,
+        "How many partitions __remote_log_metadata is made with.";
+    "rlmm.config.remote.log.metadata.topic.replication.factor" Int(1, MAX_SHORT), Some("3"), ReadOnly,
+        "How many replicas __remote_log_metadata is made with. If not set: one for each broker, up to 3, also for those that join later.";
     "security.inter.broker.protocol" Text(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
         Some("PLAINTEXT"), ReadOnly,
         "The protocol between brokers; inter.broker.listener.name says more.";

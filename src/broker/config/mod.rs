@@ -10,7 +10,7 @@
 //! 3. The typed parts, a file for each family of keys. `roles`, [`listeners`], `quorum`,
 //!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`shares`], [`transactions`],
 //!    `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`],
-//!    [`bootstrap`].
+//!    [`bootstrap`], `remote`.
 //! 4. The whole. `broker_config`: [`BrokerConfig`]; `misread_directories`: finds data that earlier
 //!    builds kept under a misread name; [`internal_replicas`]: the replicas of new internal topics;
 //!    [`kafka_environment`]: makes it of the variables of Kafka's images.
@@ -46,6 +46,7 @@ mod misread_directories;
 pub mod origin;
 mod precedence;
 mod quorum;
+mod remote;
 mod replica;
 mod review;
 mod roles;
@@ -66,6 +67,7 @@ pub use listeners::{ListenerConfig, Listeners};
 pub use live::LiveConfig;
 pub use origin::{Origin, environment_name};
 pub use quorum::Voter;
+pub use remote::RemoteConfig;
 pub use replica::ReplicaConfig;
 pub use scrub::ScrubConfig;
 pub use security::SecurityConfig;

@@ -37,6 +37,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("num.recovery.threads.per.data.dir", "Without a value there is one thread for each core."),
     ("queued.max.request.bytes", "Requests take a bounded amount of memory."),
+    ("remote.log.manager.copier.thread.pool.size", "Each copy holds parts of 16 MiB in memory."),
     ("sasl.enabled.mechanisms", KERBEROS),
     ("sasl.mechanism.controller.protocol", KERBEROS),
     ("sasl.mechanism.inter.broker.protocol", KERBEROS),

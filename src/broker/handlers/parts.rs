@@ -15,6 +15,7 @@ use crate::broker::schemas::Schemas;
 use crate::broker::security::{Authority, Delegation, Limits};
 use crate::broker::shares::ShareServices;
 use crate::broker::start::controller_link::ControllerLink;
+use crate::broker::tiering::RemoteServices;
 use crate::broker::transactions::TransactionServices;
 use crate::controller::{BrokerLifecycle, Controller};
 use crate::coordinator::group_coordinator::GroupCoordinator;
@@ -56,6 +57,7 @@ pub(crate) struct BrokerWork<'a> {
     pub activity: &'a Arc<Activity>,
     pub schemas: &'a Arc<Schemas>,
     pub mirror_driver: &'a Arc<MirrorDriver>,
+    pub remote: &'a RemoteServices,
 }
 
 impl Parts {

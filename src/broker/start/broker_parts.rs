@@ -31,8 +31,10 @@ use crate::broker::shares::state_client::ShareStateClient;
 use crate::broker::shares::{SharePartitions, ShareServices};
 use crate::broker::start::directories::Directories;
 use crate::broker::start::open_files;
+use crate::broker::start::remote_storage::RemoteParts;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::this_broker::{IsrLink, ThisBroker};
+use crate::broker::tiering::RemoteServices;
 use crate::broker::transactions::TransactionServices;
 use crate::broker::transactions::enrolment::Enrolment;
 use crate::broker::transactions::marker_sender::MarkerSender;
@@ -46,9 +48,10 @@ use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::shard::ShardSeams;
 use crate::coordinator::share_coordinator::ShareCoordinator;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
-use crate::metadata::Endpoint;
+use crate::metadata::{Endpoint, features};
 use crate::net::server::Server as NetServer;
 use crate::net::{HostPort, Network};
+use crate::remote_store::Bucket;
 use crate::replication::{ReplicaOptions, Replicas, ReplicasParts};
 use crate::types::watch;
 
@@ -62,6 +65,7 @@ pub(super) struct Broker {
     pub rebalances: Arc<Rebalances>,
     pub caught_up: watch::Receiver<bool>,
     pub mirror_fetcher: Arc<MirrorFetcher>,
+    pub remote: RemoteServices,
 }
 
 /// The parts of the node that a broker is built on.
@@ -74,6 +78,8 @@ pub(super) struct BrokerParts<'a> {
     /// The network without this node's credentials.
     pub plain_network: &'a Arc<dyn Network>,
     pub notices: &'a Arc<Notices>,
+    /// None if the broker has no store for tiered topics.
+    pub bucket: Option<&'a Arc<Bucket>>,
 }
 
 impl BrokerParts<'_> {
@@ -105,6 +111,7 @@ impl BrokerParts<'_> {
         let groups = self.groups(&replicas, history, Arc::clone(&rebalances), share_state, tasks);
         let transaction_services = self.transactions(&replicas, &groups, tasks);
         let mirror_fetcher = self.mirror_fetcher(&replicas, tasks);
+        let remote = self.remote(&replicas, parts, tasks);
         Broker {
             lifecycle,
             replicas,
@@ -114,7 +121,21 @@ impl BrokerParts<'_> {
             rebalances,
             caught_up,
             mirror_fetcher,
+            remote,
         }
+    }
+
+    /// Starts tiered storage.
+    fn remote(
+        &self,
+        replicas: &Arc<Replicas>,
+        parts: &Parts,
+        tasks: &mut JoinSet<()>,
+    ) -> RemoteServices {
+        let Self { live, controller, directories, seams, .. } = self;
+        let (metadata, auto_create) = (controller.metadata(), parts.auto_create());
+        let remote = RemoteParts { live, seams, directories, metadata, replicas, auto_create };
+        remote.start(self.bucket, |purpose| self.connections(purpose), tasks)
     }
 
     /// Starts to fetch the mirrored partitions that this broker leads, once there are any.
@@ -193,6 +214,7 @@ impl BrokerParts<'_> {
     /// Begins to register the broker, with these endpoints.
     fn lifecycle(&self, endpoints: Vec<Endpoint>) -> Arc<BrokerLifecycle> {
         let Self { config, controller, directories, seams, .. } = self;
+        let store = self.bucket.map(|_| features::of_remote_store());
         let registration = RegisterBroker {
             node_id: config.node_id,
             cluster_id: directories.metadata.cluster_id(),
@@ -201,7 +223,7 @@ impl BrokerParts<'_> {
             rack: config.rack.clone(),
             directories: directories.registered(),
             has_offline_directories: !directories.unopened.is_empty(),
-            features: seams.build.features.clone(),
+            features: seams.build.features.iter().cloned().chain(store).collect(),
         };
         let options = LifecycleOptions {
             registration,

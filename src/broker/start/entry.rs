@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::broker::background::cordons::Cordons;
+use crate::broker::start::remote_storage::StoreCheck;
 use crate::broker::start::service::Gate;
 use crate::controller::Controller;
 use crate::controller::lifecycle::{BrokerLifecycle, BrokerState};
@@ -25,6 +26,7 @@ pub(crate) struct IntoService {
     pub cordons: Arc<Cordons>,
     /// The directories of `log.dirs` that could be opened.
     pub directories: Vec<Arc<LogDirectory>>,
+    pub store: StoreCheck,
     /// Ends the node once it has a reason.
     pub failure: watch::Sender<Option<String>>,
     pub offload: Arc<dyn Offload>,
@@ -40,7 +42,12 @@ impl IntoService {
         let Some(version) = self.version_where(|broker| broker.broker_epoch >= epoch).await else {
             return;
         };
-        if let Err(reason) = self.claim_directories(epoch).await {
+        let Some(cluster_id) = self.cluster_id().await else { return };
+        let checked = async {
+            self.claim_directories(epoch, &cluster_id).await?;
+            self.store.run(&self.controller.metadata().image(), &cluster_id).await
+        };
+        if let Err(reason) = checked.await {
             self.failure.send_replace(Some(reason));
             return;
         }
@@ -65,13 +72,17 @@ impl IntoService {
             // Until then it would refuse them as their leader and coordinator.
             self.lifecycle.confirm_unfenced(LIVE_WAIT).await;
             self.gate.let_in();
+            self.store.report(self.controller.metadata().image()).await;
         }
     }
 
     /// Binds every data directory to the cluster before a log in it is touched. One that belongs to
     /// another cluster ends the node: its logs would be set aside, as their topics are unknown here.
-    async fn claim_directories(&self, epoch: BrokerEpoch) -> Result<(), String> {
-        let Some(cluster_id) = self.cluster_id().await else { return Ok(()) };
+    async fn claim_directories(
+        &self,
+        epoch: BrokerEpoch,
+        cluster_id: &Arc<str>,
+    ) -> Result<(), String> {
         let image = self.controller.metadata().image();
         for directory in &self.directories {
             let now = LogOwner { cluster_id: cluster_id.clone(), metadata_offset: image.offset() };

@@ -5,7 +5,7 @@
 //! - the steps of a start: `binding`: binds the listeners; `directories`: opens the data
 //!   directories; `quorum`: joins the metadata quorum; `serving`: builds the services and serves the
 //!   listeners; `broker_parts`: starts what only a broker has; `entry`: brings the broker into
-//!   service
+//!   service; `remote_storage`: opens and checks the store of tiered topics
 //! - `bootstrap`: a new cluster's id, users and topics, and when the node is ready;
 //!   [`bootstrap_file`]: keeps the id and the users until the cluster has them
 //! - [`seams`]: access to disks, sockets, clocks and randomness; [`open_files`]: the limit on open
@@ -25,6 +25,7 @@ pub(in crate::broker) mod dynamic_listeners;
 pub(in crate::broker) mod entry;
 pub mod open_files;
 mod quorum;
+mod remote_storage;
 pub mod seams;
 pub mod server;
 pub(in crate::broker) mod service;

@@ -1,4 +1,4 @@
-//! The node's access to the world: disks, catalogs, sockets, clocks, randomness and blocking work.
+//! The node's access to the world: disks, catalogs, the store, sockets, clocks, randomness and blocking work.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use crate::broker::start::open_files;
 use crate::controller::Build;
 use crate::log::{CatalogOpener, LogEnvironment, kernel_boot_id};
 use crate::net::{Network, TcpNetwork};
+use crate::remote_store::{self, StoreOpener};
 use crate::storage::{
     BoundedDisk, Catalog, CatalogError, Disk, FileDisk, Offload, SledCatalog, ThreadOffload, cores,
 };
@@ -37,6 +38,8 @@ pub struct Seams {
     pub disk: Arc<dyn Disk>,
     /// Opens a directory's catalog.
     pub catalog_opener: CatalogOpener,
+    /// Opens the store of tiered topics.
+    pub store_opener: StoreOpener,
     /// Connections.
     pub network: Arc<dyn Network>,
     /// The wall clock and the monotonic one.
@@ -89,6 +92,7 @@ impl Seams {
         Ok(Seams {
             disk: Arc::new(BoundedDisk::new(Arc::new(FileDisk), for_segments)),
             catalog_opener: Arc::new(open_catalog),
+            store_opener: Arc::new(remote_store::open),
             network: Arc::new(TcpNetwork),
             clock: Arc::new(SystemClock::new()),
             random: Arc::new(SystemRandom),

@@ -30,6 +30,7 @@ use crate::broker::start::broker_parts::Broker;
 use crate::broker::start::directories::{self, Directories};
 use crate::broker::start::open_files;
 use crate::broker::start::quorum::start_controller;
+use crate::broker::start::remote_storage::open_bucket;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::serving::{Serving, Started};
 use crate::broker::start::start_error::StartError;
@@ -38,6 +39,7 @@ use crate::controller::Controller;
 use crate::controller::lifecycle::BrokerState;
 use crate::net::server::Server as NetServer;
 use crate::net::{HostPort, Network};
+use crate::remote_store::Bucket;
 use crate::replication::Replicas;
 use crate::storage::{DirLock, Offload, offload};
 use crate::types::{Clock, watch};
@@ -88,6 +90,7 @@ impl Server {
         let network = dialers.secure(&config, &seams.network, &seams.random);
         let plain_network = Arc::clone(&seams.network);
         let seams = Seams { network, ..seams };
+        let bucket = open_bucket(&config, &seams)?;
         let bound = bind(&config, &seams).await?;
         let config = Arc::new(config);
         let (own_config, own_seams) = (Arc::clone(&config), seams.clone());
@@ -152,7 +155,7 @@ impl Server {
         let (controller, clock) = (Arc::clone(&server.controller), Arc::clone(&server.clock));
         server.tasks.spawn(notices.deliver(controller, clock));
         server.balance(&seams);
-        server.serve(bound, &seams, &plain_network)?;
+        server.serve(bound, &seams, &plain_network, bucket.as_ref())?;
         server.watch_failures();
         server.bootstrap(file, seams);
         Ok(server)
@@ -216,6 +219,7 @@ impl Server {
         bound: Vec<Bound>,
         seams: &Seams,
         plain_network: &Arc<dyn Network>,
+        bucket: Option<&Arc<Bucket>>,
     ) -> Result<(), StartError> {
         let serving = Serving {
             config: &self.config,
@@ -229,6 +233,7 @@ impl Server {
             schemas: &self.schemas,
             entrances: &self.entrances,
             notices: &self.notices,
+            bucket,
             failure: &self.failure,
             tasks: &mut self.tasks,
         };
@@ -364,6 +369,7 @@ impl Server {
                 lifecycle: Arc::clone(&broker.lifecycle),
                 caught_up: broker.caught_up.clone(),
                 directories: self.directories.data.clone(),
+                tiering: broker.remote.tiering.clone(),
             }),
         }
     }
@@ -381,6 +387,7 @@ impl Server {
                 shares: broker.shares.clone(),
                 rebalances: Arc::clone(&broker.rebalances),
                 mirror_fetcher: Arc::clone(&broker.mirror_fetcher),
+                tiering: broker.remote.tiering.clone(),
             }),
             clock: Arc::clone(&self.clock),
             entrances: Arc::clone(&self.entrances),
@@ -408,6 +415,7 @@ impl Server {
             broker.shares.partitions.stop().await;
             broker.shares.coordinator.stop().await;
             broker.transaction_services.transactions.stop().await;
+            broker.remote.coordinator.stop().await;
         }
         self.net.shutdown(DRAIN).await;
         if let Some(broker) = &self.broker {

@@ -25,12 +25,14 @@ use crate::broker::start::controller_link::ControllerLink;
 use crate::broker::start::directories::Directories;
 use crate::broker::start::dynamic_listeners::{DynamicListeners, endpoint};
 use crate::broker::start::entry::IntoService;
+use crate::broker::start::remote_storage::StoreCheck;
 use crate::broker::start::seams::Seams;
 use crate::broker::start::service::{Gate, NodeService};
 use crate::broker::start::start_error::StartError;
 use crate::controller::Controller;
 use crate::net::server::{Class, Server as NetServer};
 use crate::net::{HostPort, Network};
+use crate::remote_store::Bucket;
 use crate::types::watch;
 
 /// The parts of the node that its services are built on.
@@ -48,6 +50,8 @@ pub(super) struct Serving<'a> {
     pub schemas: &'a Arc<Schemas>,
     pub entrances: &'a Arc<Entrances>,
     pub notices: &'a Arc<Notices>,
+    /// None if this node has no store for tiered topics.
+    pub bucket: Option<&'a Arc<Bucket>>,
     /// Ends the node once it has a reason.
     pub failure: &'a watch::Sender<Option<String>>,
     pub tasks: &'a mut JoinSet<()>,
@@ -174,6 +178,7 @@ impl Serving<'_> {
             seams,
             plain_network: self.plain_network,
             notices: self.notices,
+            bucket: self.bucket,
         };
         let endpoints = of_brokers(bound).map(endpoint).collect();
         let broker = own.start(endpoints, history, parts, self.net, self.failure, self.tasks);
@@ -195,6 +200,7 @@ impl Serving<'_> {
             activity: &activity,
             schemas: self.schemas,
             mirror_driver: &mirror_driver,
+            remote: &broker.remote,
         };
         let service = parts.broker_service(&work, searches);
         // Other members of the quorum reach a pure broker at the listener that brokers use.
@@ -255,6 +261,7 @@ impl Serving<'_> {
             controller: Arc::clone(self.controller),
             cordons: Arc::clone(&cordons),
             directories: self.directories.data.clone(),
+            store: StoreCheck { bucket: self.bucket.cloned() },
             failure: self.failure.clone(),
             offload: Arc::clone(&self.seams.offload),
             gate: gate.clone(),

@@ -50,6 +50,9 @@ pub enum StartError {
     /// The key store for connections to other nodes cannot be used.
     #[error("connections to other nodes: {0}")]
     Tls(#[from] TlsError),
+    /// The store of tiered topics cannot be opened.
+    #[error("{0}")]
+    Store(String),
     /// Blocking work failed.
     #[error("{0}")]
     Blocking(String),

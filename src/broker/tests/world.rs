@@ -170,6 +170,7 @@ pub fn seams() -> Seams {
     Seams {
         disk: Arc::new(MemoryDisk::new()),
         catalog_opener: Arc::new(open_catalog),
+        store_opener: Arc::new(|_| Err("this test has no store".to_owned())),
         network: Arc::new(NodeNetwork { switch: Arc::<Switch>::default(), host: "1".to_owned() }),
         clock: Arc::new(SystemClock::new()),
         random: Arc::new(SystemRandom),

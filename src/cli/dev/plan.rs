@@ -16,6 +16,8 @@ use crate::types::{NodeId, properties};
 
 /// Where the brokers keep their files, unless the user says otherwise.
 pub(in crate::cli) const DEFAULT_DIRECTORY: &str = "./ottla-data";
+/// The folder in it that all brokers use as the store of tiered topics.
+const STORE: &str = "remote";
 /// The first port to try for HTTP.
 const FIRST_HTTP_PORT: u16 = 8080;
 /// Where clients of schema registries look by default.
@@ -322,6 +324,10 @@ impl Plan {
         set("share.coordinator.state.topic.min.isr", &in_sync);
         // As in Kafka's sample properties: the first consumer of a group starts at once.
         set("group.initial.rebalance.delay.ms", &0);
+        let store = format!("file://{}", self.directory.join(STORE).display());
+        set("ottla.remote.storage.url", &properties::escape(&store));
+        // Whoever tries tiered storage out wants to see it at work.
+        set("remote.log.manager.task.interval.ms", &1000);
         let registry =
             self.registry_port.map(|port| format!(",http://{}:{port}", Ipv4Addr::LOCALHOST));
         let listeners = broker.console() + &registry.unwrap_or_default();
@@ -406,6 +412,8 @@ mod tests {
                 "share.coordinator.state.topic.replication.factor=3",
                 "share.coordinator.state.topic.min.isr=2",
                 "group.initial.rebalance.delay.ms=0",
+                "ottla.remote.storage.url=file:///data/remote",
+                "remote.log.manager.task.interval.ms=1000",
                 "ottla.http.listeners=http://127.0.0.1:8081",
             ]
         );
