@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::broker::background::full_directories::Fullness;
 use crate::broker::config::BrokerConfig;
+use crate::broker::tiering::Tiering;
 use crate::controller::Controller;
 use crate::controller::lifecycle::{BrokerLifecycle, BrokerState};
 use crate::log::LogDirectory;
@@ -94,6 +95,7 @@ pub(super) struct BrokerProbe {
     pub lifecycle: Arc<BrokerLifecycle>,
     pub caught_up: watch::Receiver<bool>,
     pub directories: Vec<Arc<LogDirectory>>,
+    pub tiering: Option<Arc<Tiering>>,
 }
 
 impl BrokerProbe {
@@ -103,6 +105,17 @@ impl BrokerProbe {
         let said: Vec<String> =
             short.filter_map(|directory| Some(directory.shortage()?.to_string())).collect();
         (!said.is_empty()).then(|| said.join("; "))
+    }
+
+    /// Anybody may ask for a node's health, so this names neither topics nor the store.
+    fn tiering_trouble(&self) -> Option<String> {
+        let count = self.tiering.as_ref()?.troubled_partitions();
+        (count > 0).then(|| {
+            format!(
+                "tiered storage has trouble with {count} of the partitions led here: \
+                 `ottla remote --describe` says why"
+            )
+        })
     }
 }
 
@@ -125,10 +138,12 @@ impl HealthProbe {
             }
         };
         // No reason to send clients away: it may be the controller's clock that is wrong.
-        let reason = match self.controller.clock_offset().filter(|offset| offset.is_large()) {
-            Some(offset) => format!("{}; {offset}", reason.trim_end_matches('.')),
-            None => reason,
-        };
+        let clock = self.controller.clock_offset().filter(|offset| offset.is_large());
+        // Nor is this: all brokers have the same store, and local records are served.
+        let tiering = self.broker.as_ref().and_then(BrokerProbe::tiering_trouble);
+        let warnings = clock.map(|offset| offset.to_string()).into_iter().chain(tiering);
+        let reason = warnings
+            .fold(reason, |reason, warning| format!("{}; {warning}", reason.trim_end_matches('.')));
         Health { node_id: self.node_id, roles, state, reason }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - `families`: every metric there is; `page`: writes them; `sources`: the parts of the node that they come from
 //! - `cluster`, `replicas`, `logs`, `requests`, `groups`, `shares`, `transactions`, `mirrors`,
-//!   `process`: the values, by their source
+//!   `tiering`, `process`: the values, by their source
 //! - `jmx`: the same under the names that the JMX exporter gives to Kafka's metrics
 //! - `rebalances`: counts the rebalances of groups by cause
 //!
@@ -24,6 +24,7 @@ mod shares;
 mod sources;
 #[cfg(test)]
 mod tests;
+mod tiering;
 mod transactions;
 
 use std::fmt;

@@ -9,12 +9,15 @@ use super::families::{
 };
 use super::page::{Page, Value};
 use super::rebalances::Rebalances;
-use super::{cluster, groups, logs, mirrors, process, replicas, requests, shares, transactions};
+use super::{
+    cluster, groups, logs, mirrors, process, replicas, requests, shares, tiering, transactions,
+};
 use crate::broker::health::{HealthProbe, HealthState};
 use crate::broker::mirror::MirrorFetcher;
 use crate::broker::security::{Entrances, Limits};
 use crate::broker::shares::ShareServices;
 use crate::broker::start::directories::Directories;
+use crate::broker::tiering::Tiering;
 use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::net::server::Server as NetServer;
@@ -40,6 +43,7 @@ pub(in crate::broker) struct BrokerSources {
     pub transactions: Arc<TransactionCoordinator>,
     pub rebalances: Arc<Rebalances>,
     pub mirror_fetcher: Arc<MirrorFetcher>,
+    pub tiering: Option<Arc<Tiering>>,
 }
 
 impl fmt::Debug for Sources {
@@ -77,6 +81,11 @@ impl Sources {
         groups::write_metrics(page, broker.map(|it| (&*it.groups, &*it.rebalances)))?;
         shares::write_metrics(page, broker.map(|it| (&it.shares, &*it.groups)), &image)?;
         transactions::write_metrics(page, broker.map(|it| &*it.transactions), self.clock.wall())?;
-        mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))
+        mirrors::write_metrics(page, broker.map(|it| &*it.mirror_fetcher))?;
+        tiering::write_metrics(page, self.tiering())
+    }
+
+    pub(super) fn tiering(&self) -> Option<&Tiering> {
+        self.broker.as_ref()?.tiering.as_deref()
     }
 }

@@ -43,6 +43,14 @@ families! {
     FAILED_FETCHES Counter "kafka_server_brokertopicmetrics_failedfetchrequests_total" ["topic"] "Those that failed, but not for another leader, their offset or the disk.";
     REPLICATION_IN Counter "kafka_server_brokertopicmetrics_replicationbytesin_total" [] "Bytes from leaders.";
     REPLICATION_OUT Counter "kafka_server_brokertopicmetrics_replicationbytesout_total" [] "Bytes to followers.";
+    REMOTE_SEGMENTS Gauge "kafka_server_brokertopicmetrics_remotelogmetadatacount" ["topic"] "Objects of the tiered partitions led here. The sample without a topic is the sum, in the next five too.";
+    REMOTE_LOG_SIZE Gauge "kafka_server_brokertopicmetrics_remotelogsizebytes" ["topic"] "Size of those objects.";
+    REMOTE_COPY_LAG_SEGMENTS Gauge "kafka_server_brokertopicmetrics_remotecopylagsegments" ["topic"] "Sealed segments that are not in the store yet.";
+    REMOTE_COPY_LAG_BYTES Gauge "kafka_server_brokertopicmetrics_remotecopylagbytes" ["topic"] "Size of those segments.";
+    REMOTE_DELETE_LAG_SEGMENTS Gauge "kafka_server_brokertopicmetrics_remotedeletelagsegments" ["topic"] "Objects that wait for their deletion.";
+    REMOTE_DELETE_LAG_BYTES Gauge "kafka_server_brokertopicmetrics_remotedeletelagbytes" ["topic"] "Size of those objects.";
+    REMOTE_COPY_BYTES Counter "kafka_server_brokertopicmetrics_remotecopybytes_total" ["topic"] "Bytes to the store. There is only the sum, without a topic.";
+    REMOTE_FETCH_BYTES Counter "kafka_server_brokertopicmetrics_remotefetchbytes_total" ["topic"] "Bytes from the store, likewise. What the cache serves again does not count.";
     REQUESTS Counter "kafka_network_requestmetrics_requests_total" ["request"] "Requests of all versions. A Fetch also counts as FetchConsumer or FetchFollower.";
     ERRORS Counter "kafka_network_requestmetrics_errors_total" ["request", "error"] "Error codes in responses, other than NONE.";
     TOTAL_TIME Gauge "kafka_network_requestmetrics_totaltimems" ["request", "quantile"] "Milliseconds from a request's arrival until the socket has taken its response.";

@@ -1,7 +1,7 @@
 //! Kafka's metrics, under the names that the usual rules of the JMX exporter give them.
 //!
 //! - `families`: every metric there is
-//! - `cluster`, `replicas`, `requests`: the values, by their source
+//! - `cluster`, `replicas`, `requests`, `tiering`: the values, by their source
 //! - `recent`: quantiles and idle time of the last minutes
 //!
 //! As in Kafka, a broker's metrics have no samples on a node that is only a controller, and the other
@@ -12,6 +12,7 @@ mod families;
 mod recent;
 mod replicas;
 mod requests;
+mod tiering;
 
 use std::fmt;
 use std::time::Duration;
@@ -45,6 +46,7 @@ impl Jmx {
     pub fn write_metrics(&self, page: &mut Page<'_>, sources: &Sources) -> fmt::Result {
         cluster::write_metrics(page, sources)?;
         replicas::write_metrics(page, sources.broker.as_ref().map(|it| &*it.replicas))?;
+        tiering::write_metrics(page, sources.tiering())?;
         let now = Reading {
             at: sources.clock.monotonic(),
             busy: busy_time(self.runtime.as_ref()),
