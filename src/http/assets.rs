@@ -78,6 +78,7 @@ assets![
     "shell.js",
     "signin.js",
     "sleepers.js",
+    "storage.js",
     "story.js",
     "table.js",
     "theme.js",

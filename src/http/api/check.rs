@@ -1,7 +1,7 @@
 //! Checks the cluster for problems that the metadata does not show, in the background, so that no page
 //! waits for a node that is gone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use futures::future::join_all;
 use crate::client::Cluster;
 use crate::http::api::attention::{Attention, Severity};
 use crate::http::api::mirrors::view::{MirrorProblemKind, MirrorsView};
+use crate::http::api::topic::topic_partitions;
 use crate::http::node::Node;
 use crate::protocol::messages::describe_quorum::ReplicaState;
 use crate::protocol::own::describe_activity::DescribeActivityRequest;
@@ -19,6 +20,10 @@ use crate::types::NodeId;
 const CLOCK_PATIENCE: Duration = Duration::from_secs(2);
 /// The most problems of mirrors in the overview.
 const MAX_MIRROR_PROBLEMS: usize = 3;
+/// The most topics whose problems with remote storage are in the overview.
+const MAX_REMOTE_PROBLEMS: usize = 3;
+/// The longest wait for a broker to tell those.
+const REMOTE_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Starts a check if one is due.
 pub(super) fn begin(node: &Arc<Node>) {
@@ -32,7 +37,8 @@ pub(super) fn begin(node: &Arc<Node>) {
         let image = node.image();
         let fenced = image.brokers.values().filter(|it| it.fenced).map(|it| it.node_id);
         node.vitals.take(&voters, &fenced.collect(), &sizes, &clocks);
-        node.vitals.take_mirrors(mirrors(&node).await);
+        let (mirrors, remote) = tokio::join!(mirrors(&node), remote_storage(&node));
+        node.vitals.take_transfers([mirrors, remote].concat());
     });
 }
 
@@ -54,6 +60,24 @@ async fn mirrors(node: &Node) -> Vec<Attention> {
         Some(Attention::new(severity, format!("Mirror: {}", problem.sentence)))
     });
     problems.take(MAX_MIRROR_PROBLEMS).collect()
+}
+
+/// The first notice of some tiered topics. Their pages have all.
+async fn remote_storage(node: &Node) -> Vec<Attention> {
+    let image = node.image();
+    let partitions: BTreeSet<_> = image.tiered_topics().flat_map(topic_partitions).collect();
+    if partitions.is_empty() {
+        return Vec::new();
+    }
+    let Ok(cluster) = node.cluster() else { return Vec::new() };
+    let logs = cluster.remote_logs(&partitions, REMOTE_PATIENCE).await.unwrap_or_default();
+    let mut seen = BTreeSet::new();
+    let firsts = logs.notices().filter(|(partition, _)| seen.insert(partition.topic.clone()));
+    let problems = firsts.map(|(partition, notice)| Attention {
+        topic: Some(partition.topic.to_string()),
+        ..Attention::new(Severity::Warning, format!("Remote storage: {notice}"))
+    });
+    problems.take(MAX_REMOTE_PROBLEMS).collect()
 }
 
 async fn voters(node: &Node) -> Vec<ReplicaState> {

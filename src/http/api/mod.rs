@@ -5,7 +5,7 @@
 //!   metadata does not show, which `check` looks for; `consoles`: the addresses of other nodes' consoles
 //! - `topics`: lists, creates, deletes and extends topics. `topic`: one topic with its partitions.
 //!   `purge`: empties a topic. `copies`: copies a topic; `copier`: copies its records; `copy_list`:
-//!   this node's copies
+//!   this node's copies; `storage`: what of a topic is local, and what is in remote storage
 //! - `configs`: shows and changes configurations; `schemas`: the schemas of a topic
 //! - `messages`: reads pages of records and writes one; `page_reader`: a page's part of one partition;
 //!   `message`: the format of a record;
@@ -59,6 +59,7 @@ mod schemas;
 mod search;
 mod search_params;
 mod selection;
+mod storage;
 mod tail;
 mod throughput;
 mod timeline;
@@ -97,6 +98,7 @@ pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
         .routes(routes!(groups::of_topic))
         .routes(routes!(producers::of_topic))
         .routes(routes!(schemas::of_topic))
+        .routes(routes!(storage::of_topic))
         .routes(routes!(transactions::of_topic))
         .routes(routes!(transactions::interruptions))
         .routes(routes!(group::show, groups::delete))

@@ -1,5 +1,5 @@
 //! Problems that the metadata does not show: controllers that do not answer, disks that are nearly
-//! full, clocks that are wrong, mirrors that get no further.
+//! full, clocks that are wrong, mirrors and uploads that get no further.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,8 +32,9 @@ struct Seen {
     /// The time of the last check.
     at: Option<Monotonic>,
     attention: Vec<Attention>,
-    of_mirrors: Vec<Attention>,
-    /// Rises with each change of `attention` or `of_mirrors`.
+    /// The problems of mirrors and of remote storage.
+    of_transfers: Vec<Attention>,
+    /// Rises with each change of `attention` or `of_transfers`.
     version: u64,
     /// Controllers that the active one has never heard from. After an election these are all
     /// others, so only controllers that are in this set twice in a row are reported.
@@ -44,14 +45,14 @@ impl Vitals {
     /// The problems that need attention.
     pub(super) fn attention(&self) -> Vec<Attention> {
         let seen = self.0.lock();
-        seen.attention.iter().chain(&seen.of_mirrors).cloned().collect()
+        seen.attention.iter().chain(&seen.of_transfers).cloned().collect()
     }
 
-    /// Takes over the problems of mirrors, which take longer to find than the others.
-    pub(super) fn take_mirrors(&self, attention: Vec<Attention>) {
+    /// Takes over the problems of mirrors and of remote storage, which take longer to find than the others.
+    pub(super) fn take_transfers(&self, attention: Vec<Attention>) {
         let mut seen = self.0.lock();
-        if attention != seen.of_mirrors {
-            seen.of_mirrors = attention;
+        if attention != seen.of_transfers {
+            seen.of_transfers = attention;
             seen.version += 1;
         }
     }

@@ -17,12 +17,13 @@ import { purge } from './purge.js';
 import { readers } from './readers.js';
 import { go, link } from './router.js';
 import { schemas } from './schemas.js';
+import { storage } from './storage.js';
 import { events } from './timeline.js';
 import { create } from './topics.js';
 
 const TABS = {
-  '': 'Messages', partitions: 'Partitions', producers: 'Producers', groups: 'Groups', schemas: 'Schemas',
-  configuration: 'Configuration', events: 'Events',
+  '': 'Messages', partitions: 'Partitions', storage: 'Storage', producers: 'Producers', groups: 'Groups',
+  schemas: 'Schemas', configuration: 'Configuration', events: 'Events',
 };
 
 export function show(main, { path: [, name, tab = ''], query }, signal) {
@@ -34,6 +35,8 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
       h('a', {
         href: link(['topics', name, at].filter(Boolean)), 'aria-current': at === tab ? 'page' : null,
       }, text)));
+  const storageTab = tabs.children[Object.keys(TABS).indexOf('storage')];
+  storageTab.hidden = tab !== 'storage';
   const copied = h('div');
   const moving = h('div');
   main.append(
@@ -43,6 +46,7 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
   const parts = {
     '': (whileThere) => messages(name, query, whileThere),
     partitions,
+    storage: (whileThere) => storage(name, whileThere),
     producers: (whileThere) => producers(name, whileThere),
     schemas: (whileThere) => schemas(name, whileThere),
     groups: (whileThere) => readers(name, whileThere),
@@ -74,6 +78,7 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
     },
     show: (topic) => {
       tabs.hidden = false;
+      storageTab.hidden = tab !== 'storage' && !isTiered(topic);
       draw(facts, summary(topic));
       draw(moving, mirrored(topic), underWay(topic));
       draw(actions, canChange() && !topic.internal && [
@@ -94,6 +99,9 @@ export function show(main, { path: [, name, tab = ''], query }, signal) {
   });
 }
 
+const isTiered = ({ configs: all }) =>
+  all.some(({ name, value }) => name === 'remote.storage.enable' && value?.trim().toLowerCase() === 'true');
+
 function summary(topic) {
   // Who leads a partition knows where it ends.
   const known = topic.partitions.filter((partition) => partition.end_offset != null);
@@ -104,6 +112,7 @@ function summary(topic) {
     plural(topic.partitions.length, 'partition'), ' × ',
     plural(replicas(topic), 'replica'),
     known.length > 0 && `, ${count(records)} offsets, ${bytes(sum((partition) => partition.size_bytes))}`,
+    known.length > 0 && isTiered(topic) && ' local',
     known.length < topic.partitions.length && `, ${plural(topic.partitions.length - known.length, 'partition')} not known`,
     own.map((config) => `, ${config.name}=${config.value}`),
   ];
