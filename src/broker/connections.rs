@@ -53,6 +53,19 @@ impl BrokerConnections {
         connection.call(request).await.map_err(|error| error.to_string())
     }
 
+    /// Like [`Self::call`], for one of Ottla's own APIs. Those are not advertised, so no version is negotiated.
+    ///
+    /// # Errors
+    /// As [`Self::call`].
+    pub async fn call_own<R: Request>(
+        &self,
+        node: NodeId,
+        request: &R,
+    ) -> Result<R::Response, Reason> {
+        let connection = self.connection(node).await?;
+        connection.call_at(0, request).await.map_err(|error| error.to_string())
+    }
+
     /// Makes later requests to a broker connect anew. A connection closes itself when a response is overdue,
     /// but only if its caller still waits. So this is for callers that give up sooner.
     pub fn forget(&self, node: NodeId) {

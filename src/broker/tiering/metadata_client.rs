@@ -123,7 +123,7 @@ async fn call_at(
     operation: &Operation,
 ) -> RemoteResult {
     let request = request(partition, operation).ok_or(ErrorCode::InvalidRequest)?;
-    let response = connections.call(node, &request).await.map_err(|reason| {
+    let response = connections.call_own(node, &request).await.map_err(|reason| {
         tracing::debug!(%node, reason, "a tiered partition's coordinator does not answer");
         ErrorCode::CoordinatorNotAvailable
     })?;
