@@ -14,7 +14,7 @@ use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 type Aborted = (i64, i64, i64);
 
 /// Appends about `count` batches of five producers, whose transactions overlap. Most are aborted.
-fn write_transactions(log: &Log, count: usize, mut seed: u64) -> Vec<Aborted> {
+pub fn write_transactions(log: &Log, count: usize, mut seed: u64) -> Vec<Aborted> {
     let (mut aborted, mut open, mut sequences) = (Vec::new(), BTreeMap::new(), [0; 5]);
     for _ in 0..count {
         let index = next_mixed(&mut seed) as usize % sequences.len();
@@ -46,7 +46,7 @@ fn write_transactions(log: &Log, count: usize, mut seed: u64) -> Vec<Aborted> {
 }
 
 /// Makes two checkpoints: the second one pages out what the first one has stored.
-fn page_out(directory: &LogDirectory, log: &Log) {
+pub fn page_out(directory: &LogDirectory, log: &Log) {
     for _ in 0..2 {
         log.append_as_leader(batch(1), EPOCH, AppendOrigin::Client).unwrap();
         log.set_high_watermark(log.log_end_offset());
