@@ -9,6 +9,8 @@
 #   ./scripts/sim.sh --mirror N [--from SEED]   N runs that mirror another cluster and promote, with faults on both sides
 #   ./scripts/sim.sh --queues N [--from SEED]   N runs of a share group whose workers stall and die, beside the usual faults;
 #                                               most have delays, back-off or an order of keys
+#   ./scripts/sim.sh --tiering N [--from SEED]  N runs on tiered topics whose object store fails too, beside the usual faults;
+#                                               every fourth has unclean elections instead
 #   ./scripts/sim.sh --seed SEED                one seed again; its timeline goes to sim-SEED.txt
 #
 # With --twice each seed is played again, and has to give the same timeline.
@@ -20,7 +22,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,19s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,21s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -37,6 +39,7 @@ while [ $# -gt 0 ]; do
     --kafka) number "$@"; export OTTLA_SIM_SEEDS=$2; test=round_trips_to_kafka; shift 2 ;;
     --mirror) number "$@"; export OTTLA_SIM_SEEDS=$2; test=mirrored_topics_keep; shift 2 ;;
     --queues) number "$@"; export OTTLA_SIM_SEEDS=$2; test=queues_settle; shift 2 ;;
+    --tiering) number "$@"; export OTTLA_SIM_SEEDS=$2; test=tiered_topics_keep; shift 2 ;;
     --every-step) export OTTLA_SIM_EVERY_STEP=1; shift ;;
     --twice) export OTTLA_SIM_TWICE=1; shift ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;

@@ -23,7 +23,7 @@ struct Known<'a> {
 }
 
 /// The records of one partition's replicas, each with the name of its machine. They begin where the
-/// last of the replicas begins: each replica may have deleted earlier records by itself.
+/// last of the replicas begins on its disk: each replica may have deleted earlier records by itself.
 pub struct Copies {
     place: TopicPartition,
     topic_id: Uuid,
@@ -117,7 +117,7 @@ impl<'a> Known<'a> {
 
     fn read(&self, place: TopicPartition) -> Result<Copies, String> {
         let replicas = self.replicas(&place)?;
-        let starts = replicas.iter().map(|(_, replica)| replica.log().log_start_offset());
+        let starts = replicas.iter().map(|(_, replica)| replica.log().local_log_start_offset());
         let start = starts.max().unwrap_or(Offset::ZERO);
         let read = |(name, replica): (String, Arc<Partition>)| match read(&replica.log(), start) {
             Ok(records) => Ok((name, records)),

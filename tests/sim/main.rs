@@ -8,6 +8,7 @@
 //! - [`round_trip`]: to Kafka and back, with crashes on the way
 //! - [`mirror`]: a move from another cluster, with faults on both sides
 //! - [`queues`]: a share group whose workers stall and die
+//! - [`tiering`]: topics whose old records lie in an object store that fails too
 //! - [`invariants`]: conditions that must hold at every moment
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
 //!   the logs
@@ -43,6 +44,7 @@ mod queues;
 mod round_trip;
 mod run;
 mod seeds;
+mod tiering;
 mod trace;
 mod workload;
 mod world;
@@ -100,4 +102,9 @@ fn mirrored_topics_keep_their_offsets() {
 #[test]
 fn queues_settle_each_record_once() {
     seeds::run_all(Options::queues, 3);
+}
+
+#[test]
+fn tiered_topics_keep_their_records() {
+    seeds::run_all(Options::tiering, 2);
 }

@@ -18,6 +18,8 @@ use crate::panics;
 use crate::queues::plan::QueuePlan;
 use crate::queues::{self, Queue};
 use crate::round_trip::RoundTrips;
+use crate::tiering::plan::{Retention, TieringPlan};
+use crate::tiering::{self, Tiers};
 use crate::trace::{self, Trace};
 use crate::workload::plan::{Plan, Sending};
 use crate::workload::recorder::Recorder;
@@ -307,6 +309,41 @@ impl Options {
         }
     }
 
+    /// Returns a run whose topics are tiered. Where elections are unclean, a lost marker would leave its
+    /// transaction open for good, and deleted records would come back: those runs have neither.
+    pub fn tiering(seed: u64) -> Options {
+        let (drawn, tiering) = (Options::drawn(seed), TieringPlan::of(seed));
+        let is_clean = !tiering.is_unclean;
+        let scripted = drawn.scripted && is_clean;
+        let generation = [Generation::Old, Generation::New][mix(seed ^ 0x9e4) as usize % 2];
+        let plan = Plan {
+            partitions: drawn.plan.partitions.min(2),
+            producers: vec![Sending::Once, Sending::Idempotent],
+            members: drawn.plan.members.iter().copied().take(usize::from(is_clean)).collect(),
+            transactional: is_clean.then_some(generation).into_iter().collect(),
+            founders: u32::from(is_clean && drawn.plan.founders > 1),
+            upkeep: is_clean && (drawn.plan.upkeep || tiering.retention != Retention::Forever),
+            moves: drawn.plan.moves,
+            reassigns: is_clean && drawn.plan.reassigns,
+            leisure: 10,
+            tiering: Some(tiering),
+            ..Plan::quiet()
+        };
+        Options {
+            nodes: drawn.nodes.min(if is_clean { 4 } else { 3 }),
+            plan,
+            working: Duration::from_secs(if is_clean { 7 } else { 9 }),
+            faults: true,
+            scripted,
+            fills: false,
+            walled: false,
+            copied: false,
+            hasty: drawn.hasty || !is_clean,
+            mixed: false,
+            ..drawn
+        }
+    }
+
     /// Returns the properties that all nodes have in addition.
     fn properties(&self) -> String {
         // Set on the brokers, so that internal topics have it, too.
@@ -327,7 +364,8 @@ impl Options {
         let rules = if self.plan.rules { rules::PROPERTIES } else { "" };
         let balance = self.balance();
         let queue = self.queue.as_ref().map(QueuePlan::properties).unwrap_or_default();
-        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}")
+        let tiering = self.plan.tiering.as_ref().map(TieringPlan::properties).unwrap_or_default();
+        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}")
     }
 }
 
@@ -335,6 +373,8 @@ impl Options {
 pub struct Outcome {
     pub lines: Vec<String>,
     pub operations: u64,
+    /// The events that the run is about, by the words for their count.
+    pub counts: BTreeMap<&'static str, u64>,
     pub simulated: Duration,
     pub complaint: Option<String>,
     /// The allowed anomalies.
@@ -358,7 +398,14 @@ pub fn run(options: &Options) -> Outcome {
         trace.note("verdict", complaint);
     }
     let (lines, operations) = (trace.lines(), recorder.operations());
-    Outcome { lines, operations, simulated: trace.now(), complaint, report }
+    Outcome {
+        lines,
+        operations,
+        counts: recorder.counts(),
+        simulated: trace.now(),
+        complaint,
+        report,
+    }
 }
 
 struct Run<'a> {
@@ -376,6 +423,7 @@ struct Run<'a> {
     round_trips: Option<RoundTrips>,
     mirroring: Option<Mirroring>,
     queue: Option<Queue>,
+    tiers: Option<Tiers>,
 }
 
 impl Run<'_> {
@@ -415,7 +463,8 @@ impl Run<'_> {
         }
         let source = options.mirror.map(|_| mirror::SOURCE);
         let workers = options.queue.iter().flat_map(|_| queues::MACHINES);
-        let clients = clients::MACHINES.into_iter().chain(source).chain(workers);
+        let historian = options.plan.tiering.map(|_| tiering::MACHINE);
+        let clients = clients::MACHINES.into_iter().chain(source).chain(workers).chain(historian);
         let around = Surroundings {
             seed: options.seed,
             nodes: options.nodes,
@@ -438,6 +487,7 @@ impl Run<'_> {
             }
         }
         let queue = options.queue.map(|plan| Queue::start(plan, &mut sim, &around));
+        let tiers = options.plan.tiering.map(|it| Tiers::start(it, &mut sim, &machines, &around));
         let invariants = Invariants::new(&around.responses, options);
         let round_trips = (options.round_trips > 0)
             .then(|| RoundTrips::new(options.round_trips, &machines, configurations, &around));
@@ -454,6 +504,7 @@ impl Run<'_> {
             round_trips,
             mirroring,
             queue,
+            tiers,
         }
     }
 
@@ -472,19 +523,26 @@ impl Run<'_> {
                 None if !was_calm => self.faults.end(&mut self.sim, &self.machines, &self.around),
                 None => {}
             }
+            self.tiers.iter_mut().for_each(Tiers::act);
             was_calm = is_calm;
         }
         self.faults.end(&mut self.sim, &self.machines, &self.around);
         self.upgrade();
         self.around.trace.note("run", "nothing fails any more");
         self.queue.iter().for_each(Queue::begin_ending);
+        self.tiers.iter_mut().for_each(Tiers::begin_ending);
         let patience = self.around.trace.now() + HEALING;
         let copies = loop {
             let has_moved = self.mirroring.as_ref().map_or(Ok(()), Mirroring::is_complete);
             let is_worked_off =
                 self.queue.as_mut().map_or(Ok(()), |queue| queue.is_complete(&self.machines));
+            let is_tiered = self.tiers.as_ref().map_or(Ok(()), Tiers::is_complete);
             // Reading the logs finds rotten records, which are mended then.
-            match has_moved.and(is_worked_off).and_then(|()| ending::healed(&self.machines)) {
+            match has_moved
+                .and(is_worked_off)
+                .and(is_tiered)
+                .and_then(|()| ending::healed(&self.machines))
+            {
                 Ok(copies) => break copies,
                 Err(unhealed) if self.around.trace.now() > patience => {
                     return Err(format!("{HEALING:?} after the last fault: {unhealed}"));
@@ -502,6 +560,9 @@ impl Run<'_> {
         }
         if let Some(queue) = &self.queue {
             queue.judge(&self.machines)?;
+        }
+        if let Some(tiers) = &self.tiers {
+            tiers.add_remote_records(&mut history)?;
         }
         let report = checker::check(&history);
         match report.failures()[..] {
@@ -548,6 +609,9 @@ impl Run<'_> {
         }
         if let Some(queue) = &mut self.queue {
             queue.look(&self.machines, &self.invariants)?;
+        }
+        if let Some(tiers) = &mut self.tiers {
+            tiers.look(&self.machines, &self.invariants)?;
         }
         if let Some(copies) = &mut self.copies {
             if now >= COPIED && !copies.are_started() {

@@ -125,7 +125,9 @@ fn summary(seed: u64, outcome: &Outcome) -> String {
     let verdict = outcome.complaint.as_deref().unwrap_or("ok");
     let verdict = verdict.lines().next().unwrap_or_default();
     let simulated = outcome.simulated.as_secs_f64();
-    format!("seed {seed}: {simulated:.1} s simulated, {} operations: {verdict}", outcome.operations)
+    let counts = outcome.counts.iter().map(|(what, count)| format!("{count} {what}, "));
+    let (counts, operations) = (counts.collect::<String>(), outcome.operations);
+    format!("seed {seed}: {simulated:.1} s simulated, {counts}{operations} operations: {verdict}")
 }
 
 /// Describes a failed seed: its complaint, how to play it again, and the end of its timeline.

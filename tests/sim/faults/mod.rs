@@ -19,6 +19,7 @@ use ottla::types::random::{SeededRandom, mix};
 use ottla::types::{Random, TopicPartition};
 use turmoil::Sim;
 
+use crate::ending;
 use crate::run::{LATENCY, Options};
 use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
@@ -49,6 +50,9 @@ const SHORT_MS: u64 = 1_400;
 /// The time between two faults in steady runs.
 const RECOVERY: Duration = Duration::from_millis(400);
 
+/// The time when a follower first leaves its leader alone, in runs with unclean elections.
+const STRANDS: Duration = Duration::from_millis(2_200);
+
 /// The time when a late node joins.
 const JOINS: Duration = Duration::from_millis(3_000);
 
@@ -59,6 +63,10 @@ pub struct Faults {
     steady: bool,
     /// True if nothing fails except that leaders hear late of their successors.
     deposes: bool,
+    /// True if nothing fails except that a follower dies, and its leader as soon as it is back.
+    strands: bool,
+    /// The leader that dies next.
+    left_alone: Option<i32>,
     /// The node whose disk will be full while nothing else fails.
     fills: Option<i32>,
     /// True if nobody will be able to connect to the active controller while nothing else fails.
@@ -95,6 +103,8 @@ impl Faults {
             enabled: options.faults,
             steady: options.steady,
             deposes: options.queue.is_some_and(|queue| queue.deposes),
+            strands: options.plan.is_unclean(),
+            left_alone: None,
             fills: options.fills.then_some(1 + (mix(options.seed ^ 0xf111) % 3) as i32),
             walls: options.walled,
             disk: options.disk,
@@ -156,6 +166,10 @@ impl Faults {
             self.withhold_metadata(sim, machines, around);
             return;
         }
+        if self.strands {
+            self.strand(sim, machines, around);
+            return;
+        }
         self.next = now + Duration::from_millis(100 + self.random.below(900)) / self.haste;
         let machine = self.strike(machines);
         let kind = Kind::draw(&*self.random, machine, machines, around);
@@ -194,6 +208,29 @@ impl Faults {
             Kind::Cut(vec![(controller.name.clone(), format!("n{leader}"))], Some(CONTROLLER));
         let lasts = Duration::from_millis(200 + self.random.below(600));
         self.next = around.trace.now() + lasts + Duration::from_millis(50);
+        around.trace.note("fault", format_args!("{kind:?} for {lasts:?}"));
+        self.begin(kind, lasts, sim, machines, around);
+    }
+
+    /// Kills the only follower of the clients' first partition, and the leader when the follower starts again. The
+    /// follower is then elected without the records that were committed meanwhile.
+    fn strand(&mut self, sim: &mut Sim<'_>, machines: &[Arc<Machine>], around: &Surroundings) {
+        let now = around.trace.now();
+        let (id, pause) = match self.left_alone.take() {
+            Some(leader) => (leader, RECOVERY),
+            None if now < STRANDS || !self.losses.is_whole(machines) => return,
+            None => {
+                let Some(image) = ending::newest_image(machines) else { return };
+                let Some(first) = image.partition(&TopicPartition::new(TOPIC, 0)) else { return };
+                let follower = first.replicas.iter().find(|node| Some(**node) != first.leader);
+                let Some(follower) = follower else { return };
+                self.left_alone = first.leader.map(|leader| leader.0);
+                (follower.0, Duration::ZERO)
+            }
+        };
+        let (kind, lasts) =
+            (Kind::Killed(id), Duration::from_millis(1_800 + self.random.below(1_200)));
+        self.next = now + lasts + pause;
         around.trace.note("fault", format_args!("{kind:?} for {lasts:?}"));
         self.begin(kind, lasts, sim, machines, around);
     }

@@ -320,7 +320,7 @@ impl History {
     /// Compares the committed records of a replica with those of others. Returns the offset up to
     /// which it did.
     fn compare(&mut self, log: &Log, ends: Ends, compared: Offset) -> Result<Offset, String> {
-        let mut from = compared.min(ends.end).max(ends.start);
+        let mut from = compared.min(ends.end).max(log.local_log_start_offset());
         // Only the source compacts a mirrored topic.
         let is_compacted =
             log.config().cleanup_compact && log.segment_count() > 1 && self.mirrored_end.is_none();

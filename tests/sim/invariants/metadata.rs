@@ -27,11 +27,16 @@ impl Metadata {
         self.images.last_key_value().map(|(_, image)| image)
     }
 
-    /// Checks a node's present metadata.
+    /// Checks a node's present metadata. `unclean_topic` has `unclean.leader.election.enable`.
     ///
     /// # Errors
     /// An invariant does not hold.
-    pub fn look(&mut self, node: i32, image: &Arc<Image>) -> Result<(), String> {
+    pub fn look(
+        &mut self,
+        node: i32,
+        image: &Arc<Image>,
+        unclean_topic: Option<&str>,
+    ) -> Result<(), String> {
         let offset = image.offset();
         if self.seen.insert(node, offset) == Some(offset) {
             return Ok(());
@@ -50,7 +55,7 @@ impl Metadata {
         let after = self.images.range(offset..).next().map(|(_, image)| image);
         let pairs = [before.map(|before| (before, image)), after.map(|after| (image, after))];
         for (before, after) in pairs.into_iter().flatten() {
-            follows(before, after)?;
+            follows(before, after, unclean_topic)?;
         }
         self.images.insert(offset, Arc::clone(image));
         while self.images.len() > REMEMBERED {
@@ -90,12 +95,13 @@ impl Metadata {
 }
 
 /// Checks that `after` may follow `before`, at once or later.
-fn follows(before: &Image, after: &Image) -> Result<(), String> {
+fn follows(before: &Image, after: &Image, unclean_topic: Option<&str>) -> Result<(), String> {
     let (from, to) = (before.offset(), after.offset());
     for (topic, index, new) in after.partitions() {
         let known = before.topic_by_id(topic.id).and_then(|topic| topic.partition(index));
         let Some(old) = known.filter(|old| **old != *new) else { continue };
-        follows_in(old, new, after, before.awaits_first_leader(topic.id, index)).map_err(
+        let is_first = before.awaits_first_leader(topic.id, index);
+        follows_in(old, new, after, is_first, unclean_topic == Some(topic.name.as_str())).map_err(
             |what| format!("{}-{index}: {what}: {old:?} at {from}, {new:?} at {to}", topic.name),
         )?;
     }
@@ -117,6 +123,7 @@ fn follows_in(
     new: &Partition,
     image: &Image,
     is_first: bool,
+    allows_unclean: bool,
 ) -> Result<(), &'static str> {
     if new.partition_epoch <= old.partition_epoch {
         return Err("it has changed and its epoch has not risen");
@@ -133,6 +140,9 @@ fn follows_in(
         return Ok(());
     };
     if old.isr.contains(&elected) || old.elr.contains(&elected) {
+        return Ok(());
+    }
+    if allows_unclean && new.recovery == LeaderRecoveryState::Recovering {
         return Ok(());
     }
     // Rule `takeover`: the greatest log may be one that was not in sync, and then that has to be said.

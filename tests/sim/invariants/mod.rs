@@ -29,6 +29,7 @@ use ottla::metadata::Image;
 use ottla::types::{BrokerEpoch, NodeId, PartitionId, TopicId};
 
 use crate::run::Options;
+use crate::workload::TOPIC;
 use crate::world::machine::Machine;
 use fencings::Fencings;
 use full_disk::FullDisk;
@@ -52,6 +53,8 @@ pub struct Invariants {
     prompt: bool,
     /// True if nothing happens except that one disk is full: the others have to go on soon.
     fills: bool,
+    /// True if the clients' topic asks for unclean elections. It has no one history then: `tiering` checks it.
+    is_unclean: bool,
     full_disk: FullDisk,
     /// Only in runs where no process dies or is cut off for long.
     fencings: Option<Fencings>,
@@ -77,6 +80,7 @@ impl Invariants {
                 && options.round_trips == 0,
             // A leader that loses its vote is replaced first, which takes longer.
             fills: options.fills && !options.plan.votes,
+            is_unclean: options.plan.is_unclean(),
             full_disk: FullDisk::default(),
             fencings: (options.steady || options.slow_disks).then(Fencings::default),
             successor: options.walled.then(Successor::default),
@@ -177,10 +181,14 @@ impl Invariants {
                 return Err(format!("is active in term {term}, and so is n{known}"));
             }
         }
-        self.metadata.look(machine.id, &server.controller().metadata().image())?;
+        let unclean_topic = self.is_unclean.then_some(TOPIC);
+        self.metadata.look(machine.id, &server.controller().metadata().image(), unclean_topic)?;
         for partition in server.replicas().map(|all| all.online()).unwrap_or_default() {
             let key = (partition.topic_id(), partition.topic_partition().partition);
             let name = partition.topic_partition();
+            if unclean_topic == Some(name.topic.as_str()) {
+                continue;
+            }
             let history = self.histories.entry(key).or_insert_with(|| History::of(name.clone()));
             let is_paused = machine.pause.is_on();
             let moment = Moment { step: self.steps, now, server, is_paused, newest };

@@ -10,6 +10,7 @@
 //! - [`access`]: access rules; [`reassigning`]: reassignments
 //! - [`takeover`]: Kafka's directories, and the way back; [`mirroring`]: a move from a running cluster
 //! - [`queues`]: share groups; [`sleepers`]: their delays, back-off and order of keys
+//! - [`tiering`]: tiered storage
 //! - [`plant`]: a copy of this package in which all of them can be chosen
 //!
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
@@ -27,6 +28,7 @@ mod schemas;
 mod serving;
 mod sleepers;
 mod takeover;
+mod tiering;
 mod transactions;
 
 use std::collections::BTreeSet;
@@ -55,6 +57,8 @@ impl Bug {
             "mirrored_topics_keep"
         } else if is_among(queues::BUGS) || is_among(sleepers::BUGS) {
             "queues_settle"
+        } else if is_among(tiering::BUGS) {
+            "tiered_topics_keep"
         } else {
             "acknowledged_records_survive"
         }
@@ -76,6 +80,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         mirroring::BUGS,
         queues::BUGS,
         sleepers::BUGS,
+        tiering::BUGS,
     ];
     rooms.into_iter().flatten()
 }

@@ -8,6 +8,7 @@ use ottla::protocol::messages::create_topics::{
 use ottla::types::ErrorCode;
 
 use super::{Surroundings, TOPIC};
+use crate::tiering::plan::TieringPlan;
 
 /// Creates the topic that clients write and read, and tries until that has been done.
 pub async fn create(around: Surroundings) -> turmoil::Result {
@@ -16,7 +17,7 @@ pub async fn create(around: Surroundings) -> turmoil::Result {
         let topic = CreatableTopic {
             name: TOPIC.into(),
             num_partitions: around.plan.partitions,
-            replication_factor: 3,
+            replication_factor: if around.plan.is_unclean() { 2 } else { 3 },
             configs: configs(&around),
             ..Default::default()
         };
@@ -38,7 +39,11 @@ pub async fn create(around: Surroundings) -> turmoil::Result {
 /// Returns the configuration of all new topics. In some runs everything is on the disk before it is
 /// acknowledged.
 pub fn configs(around: &Surroundings) -> Vec<CreatableTopicConfig> {
-    let flushed =
-        || CreatableTopicConfig { name: "flush.messages".into(), value: Some("1".into()) };
-    around.flush.then(flushed).into_iter().collect()
+    let flushed = around.flush.then(|| ("flush.messages", "1".to_owned()));
+    let tiered = around.plan.tiering.iter().flat_map(TieringPlan::topic_config);
+    let config = |(name, value): (&str, String)| CreatableTopicConfig {
+        name: name.into(),
+        value: Some(value.as_str().into()),
+    };
+    flushed.into_iter().chain(tiered).map(config).collect()
 }

@@ -144,8 +144,9 @@ impl Producer {
 
     /// Sends a batch, if one is due.
     async fn turn(&mut self, ends: bool) -> turmoil::Result {
-        if self.lost && !self.around.plan.upkeep && !self.is_forgotten {
-            // A broker may forget a producer only where the oldest records are deleted.
+        let plan = &self.around.plan;
+        if self.lost && !plan.upkeep && !plan.is_unclean() && !self.is_forgotten {
+            // A broker may forget a producer only where the oldest records are deleted, or the newest lost.
             return Err("is told that a batch is missing, and has sent all again".into());
         }
         if (self.lost || self.tired) && self.under_way.is_empty() {

@@ -6,6 +6,7 @@ use ottla::types::random::{SeededRandom, mix};
 use super::extras::Extras;
 use super::member::Protocol;
 use super::transactional::Generation;
+use crate::tiering::plan::TieringPlan;
 
 /// The way in which a producer sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +50,8 @@ pub struct Plan {
     /// The factor by which producers pause longer than usual.
     pub leisure: u64,
     pub extras: Extras,
+    /// The tiers, if the clients' topics have two.
+    pub tiering: Option<TieringPlan>,
 }
 
 impl Plan {
@@ -91,6 +94,7 @@ impl Plan {
             visits_kafka: false,
             leisure: 1,
             extras: Extras::default(),
+            tiering: None,
         }
     }
 
@@ -114,7 +118,13 @@ impl Plan {
             visits_kafka: false,
             leisure: 1,
             extras: Extras::default(),
+            tiering: None,
         }
+    }
+
+    /// True if the clients' topic loses committed records in unclean elections.
+    pub fn is_unclean(&self) -> bool {
+        self.tiering.is_some_and(|tiering| tiering.is_unclean)
     }
 
     /// Adds what scenarios of faults need: records that are acknowledged by the leader alone, and

@@ -9,6 +9,7 @@ use ottla::protocol::messages::alter_partition_reassignments::{
 use ottla::types::{ErrorCode, Random};
 
 use super::{Surroundings, TOPIC};
+use crate::client::Client;
 
 /// Acknowledged records are always on two machines at least.
 const FEWEST: u64 = 2;
@@ -22,23 +23,34 @@ pub async fn run(around: Surroundings, until: Duration) -> turmoil::Result {
             .await;
         let partition_index = around.some_partition(&*random);
         let replicas = (random.below(6) > 0).then(|| some_nodes(around.nodes, &*random));
-        let description = format!("{TOPIC}-{partition_index} gets {replicas:?}");
-        let request = AlterPartitionReassignmentsRequest {
-            timeout_ms: 500,
-            allow_replication_factor_change: true,
-            topics: vec![ReassignableTopic {
-                name: TOPIC.into(),
-                partitions: vec![ReassignablePartition { partition_index, replicas }],
-            }],
-        };
-        let Ok(answer) = client.ask(&client.any(), &request).await else { continue };
-        around.recorder.answered();
-        let results = answer.responses.iter().flat_map(|topic| &topic.partitions);
-        let codes = results.map(|result| ErrorCode::from_code(result.error_code));
-        let codes: Vec<_> = codes.chain([ErrorCode::from_code(answer.error_code)]).collect();
-        around.trace.note(name, format_args!("{description}: {codes:?}"));
+        reassign(&around, name, &mut client, partition_index, replicas).await;
     }
     Ok(())
+}
+
+/// Asks once for these replicas; none takes a reassignment back.
+pub async fn reassign(
+    around: &Surroundings,
+    name: &str,
+    client: &mut Client,
+    partition_index: i32,
+    replicas: Option<Vec<i32>>,
+) {
+    let description = format!("{TOPIC}-{partition_index} gets {replicas:?}");
+    let request = AlterPartitionReassignmentsRequest {
+        timeout_ms: 500,
+        allow_replication_factor_change: true,
+        topics: vec![ReassignableTopic {
+            name: TOPIC.into(),
+            partitions: vec![ReassignablePartition { partition_index, replicas }],
+        }],
+    };
+    let Ok(answer) = client.ask(&client.any(), &request).await else { return };
+    around.recorder.answered();
+    let results = answer.responses.iter().flat_map(|topic| &topic.partitions);
+    let codes = results.map(|result| ErrorCode::from_code(result.error_code));
+    let codes: Vec<_> = codes.chain([ErrorCode::from_code(answer.error_code)]).collect();
+    around.trace.note(name, format_args!("{description}: {codes:?}"));
 }
 
 /// Draws two to all of the nodes, in any order.

@@ -33,6 +33,8 @@ struct State {
     /// Topics by their ids: each incarnation has its own number.
     topics: BTreeMap<Uuid, u32>,
     answered: u64,
+    /// The events that a run is about, by the words for their count.
+    counts: BTreeMap<&'static str, u64>,
 }
 
 impl State {
@@ -98,6 +100,29 @@ impl Recorder {
     /// Returns the number of requests that were answered with success.
     pub fn operations(&self) -> u64 {
         self.state.lock().answered
+    }
+
+    /// Counts an event that the run is about.
+    pub fn count(&self, what: &'static str) {
+        *self.state.lock().counts.entry(what).or_default() += 1;
+    }
+
+    pub fn count_of(&self, what: &str) -> u64 {
+        self.state.lock().counts.get(what).copied().unwrap_or(0)
+    }
+
+    pub fn counts(&self) -> BTreeMap<&'static str, u64> {
+        self.state.lock().counts.clone()
+    }
+
+    /// Returns the highest offset before which anybody has asked to delete records.
+    pub fn requested_start(&self, of: Log) -> Offset {
+        let state = self.state.lock();
+        let requested = state.history.operations.iter().filter_map(|it| match it.action {
+            Action::DeleteRecords { log, before, .. } if log == of => Some(before),
+            _ => None,
+        });
+        requested.max().unwrap_or_default()
     }
 
     /// Returns the name of a client.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use ottla::broker::logging::loggers::{DEFAULT_DIRECTIVES, Loggers};
 use ottla::broker::{Seams, Server};
 use ottla::controller::{BrokerState, Build};
+use ottla::remote_store::ObjectStore;
 use ottla::storage::{
     BoundedDisk, Catalog, CatalogError, Disk, InlineOffload, MemoryCatalog, MemoryDisk, Offload,
     OpenMode,
@@ -67,6 +68,7 @@ struct State {
     is_upgraded: bool,
     keeps_files_open: bool,
     server: Weak<Server>,
+    store: Option<Arc<dyn ObjectStore>>,
 }
 
 impl Machine {
@@ -194,6 +196,11 @@ impl Machine {
                 blocked.lock().get_or_insert(complaint);
             }
         });
+    }
+
+    /// Gives its processes this object store, whatever their settings name.
+    pub fn connect_to(&self, store: Arc<dyn ObjectStore>) {
+        self.state.lock().store = Some(store);
     }
 
     /// Keeps all files open, whatever the seed says.
@@ -355,7 +362,10 @@ impl Machine {
         // With every other seed only few files may be open at a time.
         let has_few = self.seed.is_multiple_of(2) && !self.state.lock().keeps_files_open;
         let most_open = if has_few { 4 } else { usize::MAX };
+        let store =
+            self.state.lock().store.clone().ok_or("this run has no object store".to_owned());
         Seams {
+            store_opener: Arc::new(move |_| store.clone()),
             disk: Arc::new(BoundedDisk::new(Arc::new(disk), most_open)),
             catalog_opener: Arc::new(open_catalog),
             network: Arc::new(SimNetwork::new(&self.name, &self.links)),

@@ -1,6 +1,6 @@
 //! The nodes that play the parts of a scenario.
 
-use ottla::metadata::topic_name::SHARE_GROUP_STATE;
+use ottla::metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
 use ottla::metadata::{Image, Partition};
 use ottla::protocol::own::SCHEMAS;
 use ottla::types::{NodeId, Random, TopicPartition};
@@ -31,10 +31,13 @@ impl Cast {
         let schemas = image.topic(SCHEMAS).filter(|_| random.below(3) == 0);
         // So has the state of share groups.
         let shares = image.topic(SHARE_GROUP_STATE).filter(|_| random.below(2) == 0);
-        let (name, topic) = match (schemas, shares) {
-            (Some(schemas), _) => (SCHEMAS, schemas),
-            (None, Some(shares)) => (SHARE_GROUP_STATE, shares),
-            (None, None) => (TOPIC, image.topic(TOPIC)?),
+        // And the list of the remote segments.
+        let remote = image.topic(REMOTE_LOG_METADATA).filter(|_| random.below(3) == 0);
+        let (name, topic) = match (schemas, shares, remote) {
+            (Some(schemas), ..) => (SCHEMAS, schemas),
+            (None, Some(shares), _) => (SHARE_GROUP_STATE, shares),
+            (None, None, Some(remote)) => (REMOTE_LOG_METADATA, remote),
+            (None, None, None) => (TOPIC, image.topic(TOPIC)?),
         };
         let fit =
             topic.partitions.iter().filter(|(_, partition)| is_well(world, &image, partition));

@@ -1,0 +1,127 @@
+//! All batches that any leader of one partition has written, committed or not. Leader epochs select the
+//! batches of one log from them, so the ledger also holds across an unclean election.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use bytes::Bytes;
+use ottla::log::Log;
+use ottla::record::{BatchHeader, batches};
+use ottla::types::{LeaderEpoch, Offset};
+
+/// Leader epochs, each with its first offset. Oldest first.
+pub type Epochs = Vec<(LeaderEpoch, Offset)>;
+
+#[derive(Debug, Default)]
+pub struct Ledger {
+    batches: BTreeMap<(LeaderEpoch, Offset), BatchHeader>,
+    /// The end of the batches of each epoch.
+    ends: BTreeMap<LeaderEpoch, Offset>,
+    /// The epochs of each leader's log when it was first seen to lead.
+    reigns: BTreeMap<LeaderEpoch, Epochs>,
+    /// The highest last stable offset that any replica has had.
+    pub stable: Offset,
+    /// The highest log start that any replica has had.
+    pub start: Offset,
+}
+
+/// Returns the headers of whole batches whose checksums are right.
+pub fn headers(records: &Bytes) -> Result<Vec<BatchHeader>, String> {
+    let checked = batches(records).map(|batch| {
+        let batch = batch?;
+        batch.verify_crc().map(|()| batch.header)
+    });
+    checked.collect::<Result<_, _>>().map_err(|error| error.to_string())
+}
+
+impl Ledger {
+    /// Adds the batches that no replica has had before. Returns false if the disk fails.
+    pub fn learn(&mut self, log: &Log) -> bool {
+        let epochs = log.epoch_starts();
+        let ends = epochs.iter().skip(1).map(|(_, start)| *start).chain([log.log_end_offset()]);
+        for ((epoch, start), end) in epochs.iter().zip(ends) {
+            let known = self.ends.get(epoch).copied().unwrap_or_default();
+            let mut from = known.max(*start).max(log.local_log_start_offset());
+            while from < end {
+                let read = log.read(from, end, 1 << 20, true).ok();
+                let read = read.and_then(|slice| headers(&slice.records).ok());
+                let Some(read) = read.filter(|read| !read.is_empty()) else { return false };
+                for header in read {
+                    from = header.next_offset();
+                    self.add(header);
+                }
+            }
+        }
+        true
+    }
+
+    fn add(&mut self, header: BatchHeader) {
+        self.ends.insert(header.partition_leader_epoch, header.next_offset());
+        self.batches.insert((header.partition_leader_epoch, header.base_offset), header);
+    }
+
+    /// Notes the log of a leader.
+    pub fn note_leader(&mut self, epoch: LeaderEpoch, log: &Log) {
+        self.reigns.entry(epoch).or_insert_with(|| log.epoch_starts());
+    }
+
+    pub fn newest_reign(&self) -> LeaderEpoch {
+        self.reigns.keys().next_back().copied().unwrap_or(LeaderEpoch::NONE)
+    }
+
+    /// Returns the batches with records in `offsets` that the leader of that epoch has had.
+    pub fn of_leader(
+        &self,
+        epoch: LeaderEpoch,
+        offsets: Range<Offset>,
+    ) -> Result<Vec<BatchHeader>, String> {
+        let epochs = self.reigns.get(&epoch).ok_or(format!("nobody has led in {epoch}"))?;
+        let first = epochs.first().map_or(offsets.start, |(_, start)| *start);
+        self.select(epochs, offsets.start.max(first)..offsets.end)
+    }
+
+    /// Returns the batches with records in `offsets` that a log with these epochs has.
+    pub fn select(
+        &self,
+        epochs: &[(LeaderEpoch, Offset)],
+        offsets: Range<Offset>,
+    ) -> Result<Vec<BatchHeader>, String> {
+        let (mut all, mut at) = (Vec::new(), offsets.start);
+        while at < offsets.end {
+            let epoch = epochs.iter().rfind(|(_, start)| *start <= at).map(|(epoch, _)| *epoch);
+            let found = epoch.and_then(|epoch| {
+                let (_, last) =
+                    self.batches.range((epoch, Offset::ZERO)..=(epoch, at)).next_back()?;
+                (last.next_offset() > at).then(|| last.clone())
+            });
+            let found = found.ok_or_else(|| format!("no leader wrote {at} in {epochs:?}"))?;
+            at = found.next_offset();
+            all.push(found);
+        }
+        Ok(all)
+    }
+
+    /// Checks that `found` follow each other in the log of the leader of that epoch.
+    pub fn check(&self, epoch: LeaderEpoch, found: &[BatchHeader]) -> Result<(), String> {
+        let (Some(first), Some(last)) = (found.first(), found.last()) else { return Ok(()) };
+        let due = self.of_leader(epoch, first.base_offset..last.next_offset())?;
+        // Batches below the leader's log start are not known to be its own.
+        let differs = found.iter().rev().zip(due.iter().rev()).find(|(found, due)| found != due);
+        match differs {
+            None => Ok(()),
+            Some((found, due)) => Err(format!(
+                "the batch at {} of epoch {}, and the leader of {epoch} has one at {} of epoch {}",
+                found.base_offset,
+                found.partition_leader_epoch,
+                due.base_offset,
+                due.partition_leader_epoch
+            )),
+        }
+    }
+
+    /// Returns the most bytes that any log can have had from `offset` on.
+    pub fn bytes_from(&self, offset: Offset) -> usize {
+        let later = self.batches.values().filter(|batch| batch.next_offset() > offset);
+        later.map(BatchHeader::size_bytes).sum()
+    }
+}

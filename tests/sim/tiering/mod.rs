@@ -1,0 +1,285 @@
+//! Tiered topics: tiny segments go to an object store that loses answers, answers late, lists stale and refuses,
+//! while the usual faults hit leaders, followers and coordinators. In the end a consumer reads each partition
+//! through both tiers, and the checker judges what it got.
+//!
+//! - [`plan`]: the topics and their retention, drawn from the seed
+//! - [`store`]: the store and its faults
+//! - [`reader`]: reads old records; [`operator`]: sees to it that a follower is restored
+//! - [`ledger`]: the batches that leaders have written; [`segments`]: the committed state of the remote segments
+//! - [`tiered`]: checks one partition; [`replicas`]: checks its replicas' starts and restores
+//! - [`scene`]: what the clients and the checks share
+
+mod ledger;
+mod operator;
+pub mod plan;
+mod reader;
+mod replicas;
+mod scene;
+mod segments;
+mod store;
+mod tiered;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::try_join;
+use ottla::metadata::Image;
+use ottla::metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla::replication::Partition;
+use ottla::types::remote::RemoteSegmentState;
+use ottla::types::{TimestampMs, TopicIdPartition};
+use parking_lot::Mutex;
+use turmoil::Sim;
+
+use crate::checker::history::{Action, History, Operation, Outcome};
+use crate::invariants::Invariants;
+use crate::workload::{Surroundings, TOPIC};
+use crate::world::machine::Machine;
+use plan::{Retention, TieringPlan};
+use scene::{Answer, Leader, REMOTE_READS, RESTORES, Scene, UPLOADS};
+use segments::Segments;
+use store::{Request, Store};
+use tiered::{Moment, Tiered};
+
+/// The machine of the reader and the operator.
+pub const MACHINE: &str = "h0";
+
+/// The tiers of one run.
+pub struct Tiers {
+    plan: TieringPlan,
+    around: Surroundings,
+    scene: Arc<Mutex<Scene>>,
+    store: Store,
+    segments: Segments,
+    partitions: BTreeMap<TopicIdPartition, Tiered>,
+    /// The latest time that any clock has shown.
+    latest: TimestampMs,
+}
+
+impl Tiers {
+    /// Gives the machines a store, and starts the reader and the operator. They go on while the cluster heals.
+    pub fn start(
+        plan: TieringPlan,
+        sim: &mut Sim<'_>,
+        machines: &[Arc<Machine>],
+        around: &Surroundings,
+    ) -> Tiers {
+        around.trace.note("run", format_args!("{plan:?}"));
+        let scene = Arc::<Mutex<Scene>>::default();
+        let there = Surroundings { machine: MACHINE.to_owned(), ..around.clone() };
+        let shared = Arc::clone(&scene);
+        sim.host(MACHINE, move || {
+            let reader = reader::run(there.clone(), Arc::clone(&shared));
+            let operator = operator::run(there.clone(), Arc::clone(&shared));
+            async { try_join(reader, operator).await.map(drop) }
+        });
+        Tiers {
+            plan,
+            around: around.clone(),
+            scene,
+            store: Store::new(machines, around),
+            segments: Segments::default(),
+            partitions: BTreeMap::new(),
+            latest: around.timestamp(),
+        }
+    }
+
+    /// Begins and ends the store's faults.
+    pub fn act(&mut self) {
+        self.store.act();
+    }
+
+    pub fn begin_ending(&mut self) {
+        self.store.calm_down();
+        self.scene.lock().is_ending = true;
+    }
+
+    /// Looks at the nodes and the store after a step.
+    ///
+    /// # Errors
+    /// An invariant does not hold.
+    pub fn look(
+        &mut self,
+        machines: &[Arc<Machine>],
+        invariants: &Invariants,
+    ) -> Result<(), String> {
+        let Some(image) = invariants.newest_image() else { return Ok(()) };
+        for machine in machines {
+            // The step has taken a millisecond, and the clocks round.
+            let ahead_ms =
+                machine.skew.ahead_ms(self.around.trace.now() + Duration::from_millis(1));
+            self.latest = self.latest.max(TimestampMs(self.around.timestamp().0 + ahead_ms + 2));
+        }
+        let mut changes = Vec::new();
+        for machine in machines {
+            let online = machine.server().and_then(|server| Some(server.replicas()?.online()));
+            for partition in online.unwrap_or_default() {
+                let name = partition.topic_partition();
+                if name.topic.as_str() == REMOTE_LOG_METADATA {
+                    changes.extend(self.segments.learn(name.partition, &partition.log())?);
+                } else if !name.topic.starts_with('_') {
+                    self.look_at(machine, &partition, image)
+                        .map_err(|what| format!("{}: {name} {what}", machine.name))?;
+                }
+            }
+        }
+        let exists = |place: &TopicIdPartition| image.topic_by_id(place.topic_id).is_some();
+        self.partitions.retain(|place, _| exists(place));
+        self.scene.lock().leaders.retain(|place, _| exists(place));
+        for (place, segment) in changes {
+            let key = segment.key(place).to_string();
+            self.around.trace.note("remote", format_args!("{key} is {:?}", segment.state));
+            let Some(tiered) = self.partitions.get_mut(&place) else { continue };
+            if segment.state == RemoteSegmentState::CopyFinished {
+                self.around.recorder.count(UPLOADS);
+                let object = self.store.objects().remove(&key);
+                tiered.finish(&segment, object).map_err(|what| format!("{key} {what}"))?;
+            } else {
+                tiered.forget(segment.id);
+            }
+        }
+        self.check_answers()?;
+        // A commit that cannot be read yet may explain what has happened.
+        if self.segments.is_behind() {
+            return Ok(());
+        }
+        self.check_requests()?;
+        self.partitions.values_mut().try_for_each(Tiered::check_deleted)
+    }
+
+    fn look_at(
+        &mut self,
+        machine: &Machine,
+        partition: &Arc<Partition>,
+        image: &Image,
+    ) -> Result<(), String> {
+        let name = partition.topic_partition();
+        let place = TopicIdPartition { topic_id: partition.topic_id(), partition: name.partition };
+        let topic = image.topic_by_id(place.topic_id);
+        let Some(registered) = topic.and_then(|it| it.partition(place.partition)) else {
+            return Ok(());
+        };
+        let tiered = self.partitions.entry(place).or_insert_with(|| Tiered::of(name.clone()));
+        let moment = Moment { plan: &self.plan, latest: self.latest, around: &self.around };
+        tiered.look(machine.id, partition, &moment)?;
+        let newest = tiered.ledger.newest_reign();
+        if let Some(epoch) = partition.leadership_epoch().filter(|epoch| *epoch == newest) {
+            let log = partition.log();
+            let leader = Leader {
+                topic: name.topic.clone(),
+                node: machine.id,
+                epoch,
+                replicas: registered.replicas.iter().map(|node| node.0).collect(),
+                log_start: log.log_start_offset(),
+                local_start: log.local_log_start_offset(),
+                log_end: log.log_end_offset(),
+            };
+            self.scene.lock().leaders.insert(place, leader);
+        }
+        Ok(())
+    }
+
+    /// What a leader takes from the bucket is of its own log.
+    fn check_answers(&self) -> Result<(), String> {
+        for (place, epoch, answer) in std::mem::take(&mut self.scene.lock().answers) {
+            let Some(tiered) = self.partitions.get(&place) else { continue };
+            if matches!(answer, Answer::Records(..)) {
+                self.around.recorder.count(REMOTE_READS);
+            }
+            tiered.check(epoch, &answer).map_err(|what| format!("{} {what}", tiered.name))?;
+        }
+        Ok(())
+    }
+
+    /// No upload reaches above the last stable offset, and no object goes while its segment counts as finished.
+    fn check_requests(&self) -> Result<(), String> {
+        for (machine, request, key) in self.store.take_requests() {
+            let stable = self.partitions.get(&key.partition).map(|it| it.ledger.stable);
+            match (request, stable) {
+                (Request::Upload, Some(stable)) if key.next_offset > stable => {
+                    return Err(format!(
+                        "{machine} uploads {key}, and the last stable offset is {stable}"
+                    ));
+                }
+                (Request::Delete, _) if self.segments.is_finished(key.id) => {
+                    return Err(format!("{machine} deletes {key} before that is committed"));
+                }
+                (Request::Upload | Request::Delete, _) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Says what has yet to happen once nothing fails any more.
+    pub fn is_complete(&self) -> Result<(), String> {
+        let scene = self.scene.lock();
+        for (place, tiered) in &self.partitions {
+            let name = &tiered.name;
+            let leader = scene.leaders.get(place).ok_or(format!("{name} has no leader"))?;
+            tiered.is_uploaded(leader).map_err(|what| format!("{name} {what}"))?;
+            if scene.final_reads.get(place).is_none_or(|(_, end)| *end != leader.log_end) {
+                return Err(format!("{name} cannot be read from its start to its end: {leader:?}"));
+            }
+        }
+        self.is_tidy(&scene)?;
+        // Retention may leave nothing to read or to restore.
+        let is_due = self.plan.retention == Retention::Forever;
+        let is_missing = |what: &&str| is_due && self.around.recorder.count_of(what) == 0;
+        let missing = [UPLOADS, REMOTE_READS, RESTORES].into_iter().find(is_missing);
+        missing.map_or(Ok(()), |what| Err(format!("there were no {what}")))
+    }
+
+    /// Checks that the bucket has the objects of the finished segments above the log starts, and nothing else.
+    fn is_tidy(&self, scene: &Scene) -> Result<(), String> {
+        let mut keys = BTreeSet::new();
+        for (place, segment) in self.segments.all() {
+            let (key, state) = (segment.key(*place).to_string(), segment.state);
+            let leader = scene.leaders.get(place);
+            let is_needed = leader.is_some_and(|leader| leader.log_start < segment.next_offset);
+            if state != RemoteSegmentState::CopyFinished || !is_needed {
+                return Err(format!("{key} is still {state:?}: {leader:?}"));
+            }
+            keys.insert(key);
+        }
+        let objects: BTreeSet<_> = self.store.objects().into_keys().collect();
+        if let Some(key) = keys.difference(&objects).next() {
+            return Err(format!("{key} is finished, and not in the bucket"));
+        }
+        let leftover = objects.difference(&keys).next().cloned().or(self.store.open_upload());
+        leftover.map_or(Ok(()), |key| Err(format!("{key} is left in the bucket")))
+    }
+
+    /// Puts what the consumer has read through both tiers in the place of the replicas' local records, which have to
+    /// be the last of them. Tells the checker what retention and unclean elections allow.
+    ///
+    /// # Errors
+    /// The two differ.
+    pub fn add_remote_records(&self, history: &mut History) -> Result<(), String> {
+        let (scene, recorder) = (self.scene.lock(), &self.around.recorder);
+        for (place, tiered) in &self.partitions {
+            let log = recorder.log(place.topic_id.0, place.partition.0);
+            let read = scene.final_reads.get(place).map(|(read, _)| read.clone());
+            let read = read.ok_or(format!("nobody has read {}", tiered.name))?;
+            let local = history.final_reads.insert(log, read.clone()).unwrap_or_default();
+            let from = read.start.max(local.start);
+            let is_common = |(offset, _): &&(_, _)| *offset >= from;
+            if !read.records.iter().filter(is_common).eq(local.records.iter().filter(is_common)) {
+                return Err(format!("a consumer of {} got other records than it has", tiered.name));
+            }
+            history.concessions.entry(log).or_default().may_lose =
+                self.plan.is_unclean && tiered.name.topic.as_str() == TOPIC;
+            if self.plan.retention != Retention::Forever {
+                // Each move of the log start has been checked against the retention.
+                let (before, now) = (tiered.ledger.start, self.around.trace.now());
+                history.operations.push(Operation {
+                    process: recorder.process("retention"),
+                    invoked: now,
+                    completed: Duration::MAX,
+                    action: Action::DeleteRecords { log, before, outcome: Outcome::Unknown },
+                });
+            }
+        }
+        Ok(())
+    }
+}

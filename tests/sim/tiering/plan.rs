@@ -1,0 +1,82 @@
+//! The tiered topic of a run, drawn from its seed.
+
+use ottla::types::Random;
+use ottla::types::random::{SeededRandom, mix};
+
+use crate::mirror::plan::pick;
+
+/// The limit at which records leave both tiers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Retention {
+    Forever,
+    Ms(i64),
+    Bytes(usize),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct TieringPlan {
+    pub retention: Retention,
+    /// True if a replica is elected that lacks records which are in the bucket. The topic has two replicas then.
+    pub is_unclean: bool,
+    segment_bytes: u32,
+    local_retention_ms: u32,
+    local_retention_bytes: u32,
+    task_interval_ms: u32,
+    starts_at_last_tiered: bool,
+    cache_bytes: u32,
+}
+
+impl TieringPlan {
+    /// Draws the plan of a seed. Retention and unclean elections go by turns, so few seeds have all of them.
+    pub fn of(seed: u64) -> TieringPlan {
+        use Retention::{Bytes, Forever, Ms};
+        let random: &dyn Random = &SeededRandom::new(mix(seed ^ 0x71e2));
+        TieringPlan {
+            retention: [Ms(2_500), Forever, Forever, Bytes(8_000), Forever][(seed % 5) as usize],
+            is_unclean: seed % 4 == 2,
+            segment_bytes: pick(random, &[600, 1_200, 2_500]),
+            local_retention_ms: pick(random, &[100, 400, 1_000]),
+            local_retention_bytes: pick(random, &[1, 1_500, 4_000]),
+            task_interval_ms: pick(random, &[20, 50, 150]),
+            starts_at_last_tiered: random.below(3) == 0,
+            cache_bytes: pick(random, &[6_000, 20_000, 1 << 20]),
+        }
+    }
+
+    /// Returns the properties that all nodes have in addition. The machines open no other store than the run's.
+    pub fn properties(&self) -> String {
+        let TieringPlan { task_interval_ms, starts_at_last_tiered, cache_bytes, .. } = self;
+        format!(
+            "ottla.remote.storage.url=s3://simulated/tiers\nottla.remote.sweep.interval.ms=2000\n\
+             remote.log.manager.task.interval.ms={task_interval_ms}\n\
+             remote.log.manager.task.retry.backoff.ms=20\n\
+             remote.log.manager.task.retry.backoff.max.ms=200\n\
+             follower.fetch.last.tiered.offset.enable={starts_at_last_tiered}\n\
+             rlmm.config.remote.log.metadata.topic.num.partitions=2\n\
+             rlmm.config.remote.log.metadata.topic.replication.factor=3\n\
+             ottla.remote.cache.bytes={cache_bytes}\n\
+             log.initial.task.delay.ms=100\nlog.retention.check.interval.ms=100\n"
+        )
+    }
+
+    /// Returns the configuration of all topics that clients create.
+    pub fn topic_config(&self) -> Vec<(&'static str, String)> {
+        let mut config = vec![
+            ("remote.storage.enable", "true".to_owned()),
+            ("internal.segment.bytes", self.segment_bytes.to_string()),
+            ("local.retention.ms", self.local_retention_ms.to_string()),
+            ("local.retention.bytes", self.local_retention_bytes.to_string()),
+            ("file.delete.delay.ms", "200".to_owned()),
+        ];
+        match self.retention {
+            Retention::Forever => {}
+            Retention::Ms(ms) => config.push(("retention.ms", ms.to_string())),
+            Retention::Bytes(bytes) => config.push(("retention.bytes", bytes.to_string())),
+        }
+        if self.is_unclean {
+            config.push(("unclean.leader.election.enable", "true".to_owned()));
+            config.push(("min.insync.replicas", "1".to_owned()));
+        }
+        config
+    }
+}
