@@ -199,6 +199,15 @@ pub enum ReadError {
         to: Offset,
         reason: String,
     },
+    /// The records lie only in remote storage, and are not here yet.
+    #[error("the records at offset {offset} are being loaded from remote storage")]
+    Loading {
+        /// The offset to wait for, with [`crate::log::RemoteReads::loaded`].
+        offset: Offset,
+    },
+    /// Remote records cannot be read; the text is a whole sentence. It says nothing about the local files.
+    #[error("{0}")]
+    Remote(String),
     /// A file system operation failed.
     #[error("{path}: {source}")]
     Io {
@@ -217,6 +226,7 @@ impl ReadError {
             ReadError::Damaged { .. } | ReadError::Io { .. } | ReadError::WouldBlock => {
                 ErrorCode::KafkaStorageError
             }
+            ReadError::Loading { .. } | ReadError::Remote(_) => ErrorCode::KafkaStorageError,
         }
     }
 }

@@ -55,7 +55,7 @@ impl Log {
     pub(crate) fn forget_mirrored(&self, writer: &mut Writer) {
         if writer.producers.mirrored().is_some() {
             let mut transactions = self.transactions.lock();
-            let offsets = self.log_start_offset()..self.log_end_offset();
+            let offsets = self.local_log_start_offset()..self.log_end_offset();
             forget_mirrored(&mut writer.producers, &mut transactions, offsets);
             self.publish_first_unstable(&transactions);
         }
@@ -64,7 +64,7 @@ impl Log {
     /// The producers as the batches from `from` on show them.
     fn producers_from(&self, from: Offset) -> Result<Producers, ReadError> {
         let mut producers = Producers::default();
-        if self.log_start_offset() > from {
+        if self.local_log_start_offset() > from {
             producers.set_incomplete();
         }
         self.read_producers(from, &mut producers, &mut Transactions::default())?;

@@ -11,11 +11,13 @@
 //! - `integrity`: verifies the data on the disk, and mends it
 //! - `mirrored_producers`: keeps the producers of mirrored records apart from this cluster's
 //! - `moving`: moves a log to another data directory of the same broker
+//! - `tiered`: the part of a log that lies only in remote storage
 //! - [`takeover`]: makes a directory from the logs in one of Kafka's
 //! - [`to_kafka`]: makes a stopped node's directories Kafka's
 //!
 //! Parts:
 //! - `segment`: one file of records
+//! - `object`: a segment as remote storage keeps it
 //! - `stored`: the catalog's keys and values
 //! - `known`: a log's state beside its records: epochs, producers, transactions
 //! - `replace`: puts one new file in the place of segments, safely across crashes
@@ -37,6 +39,7 @@ mod integrity;
 mod known;
 mod mirrored_producers;
 mod moving;
+mod object;
 mod partition_log;
 mod read;
 mod replace;
@@ -44,6 +47,7 @@ mod segment;
 mod shared;
 mod stored;
 pub mod takeover;
+mod tiered;
 pub mod to_kafka;
 mod together;
 mod trim;
@@ -75,6 +79,7 @@ pub use integrity::scrubbed::ScrubProgress;
 pub use integrity::verify::SegmentCheck;
 pub use known::epochs::{EpochEnd, EpochStart};
 pub use known::incidents::{Incident, IncidentKind, KEPT_INCIDENTS};
+pub use known::index::FoundByTime;
 pub use known::names::{
     METADATA_TOPIC, METADATA_TOPIC_ID, NEST, NESTED_ROOT, is_too_long_for_a_future,
 };
@@ -84,12 +89,21 @@ pub use known::recovery_summary::RecoverySummary;
 pub use known::transactions::AbortedTransaction;
 pub use known::verification::VerificationGuard;
 pub use moving::promote::{CheckpointTurn, PromoteError, settle_moves};
+pub use object::candidate::UploadCandidate;
+pub use object::chunk::CheckedChunk;
+pub use object::footer::{ChunkIndex, ObjectDamage, ObjectIndex, Section};
+pub use object::snapshot::ProducerSnapshot;
+#[cfg(test)]
+pub(crate) use object::tests as object_tests;
+pub use object::writer::{ObjectWriter, WrittenObject};
 pub use partition_log::Log;
 pub use read::Slice;
-pub use read::lookup::FoundByTime;
 pub use read::stretch::Stretch;
 pub use replace::{Replaced, ReplacementFile};
 pub use segment::{ReadMode, Segment};
+pub use tiered::backlog::Backlog;
+pub use tiered::reads::{RemoteChunk, RemoteReads};
+pub use tiered::restore::RemoteStart;
 pub use together::rounds::{Round, Rounds, Unserved};
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! One partition's log: the handle that every other module uses, its offsets, and its locks; and the state
 //! that it shares with the other logs of its directory, since each refers to the other.
 //!
-//! Lock order: `trimming`, `writer`, then the catalog's gate, then the leaves `epochs` and `transactions`.
+//! Lock order: `trimming`, `writer`, then the catalog's gate, then the leaves `epochs`, `transactions` and `attached`.
 //! Readers take only the leaves: they see the segment list and the published sizes.
 
 use std::collections::BTreeSet;
@@ -27,6 +27,7 @@ use crate::log::known::recovery_summary::RecoverySummary;
 use crate::log::known::transactions::Transactions;
 use crate::log::known::verification::{VerificationGuard, Verifications};
 use crate::log::segment::Segment;
+use crate::log::tiered::reads::RemoteReads;
 use crate::log::together::gathering::Gathering;
 use crate::meters::Histogram;
 use crate::storage::{Disk, Offload};
@@ -49,6 +50,31 @@ pub(crate) struct Writer {
 /// disk syncs, so it is never taken on an async worker.
 #[derive(Debug, Default)]
 pub(crate) struct Trimming;
+
+/// The two starts of a log. The records between them lie only in remote storage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Starts {
+    pub(crate) log: Offset,
+    pub(crate) local: Offset,
+}
+
+impl Starts {
+    /// The starts of a log that has all its records here.
+    pub(crate) fn at(offset: Offset) -> Self {
+        Self { log: offset, local: offset }
+    }
+
+    pub(crate) fn has_remote(self) -> bool {
+        self.log < self.local
+    }
+}
+
+/// What the broker has told a log about remote storage.
+#[derive(Debug, Default)]
+pub(crate) struct Attached {
+    pub(crate) tiered_end: Option<Offset>,
+    pub(crate) reads: Option<Arc<dyn RemoteReads>>,
+}
 
 /// A log, and the leader epoch that begins at its end.
 pub(crate) type NewEpoch = (Arc<Log>, LeaderEpoch);
@@ -128,6 +154,8 @@ pub struct Log {
     pub(crate) incidents: Mutex<Incidents>,
     pub(crate) rot: Rot,
     pub(crate) delay_warnings: DelayWarnings,
+    /// Shared with the log whose place this one took, so that nothing is lost that the old one is told meanwhile.
+    pub(crate) attached: ArcSwap<Mutex<Attached>>,
 }
 
 /// The monotonic times before which a log does not warn of delays again.
@@ -145,7 +173,7 @@ pub(crate) struct LogParts {
     pub(crate) topic_id: TopicId,
     pub(crate) path: PathBuf,
     pub(crate) config: TopicConfig,
-    pub(crate) log_start: Offset,
+    pub(crate) starts: Starts,
     pub(crate) high_watermark: Offset,
     pub(crate) recovery_point: Offset,
     pub(crate) compacted: Offset,
@@ -174,7 +202,7 @@ impl LogParts {
             topic_id,
             path,
             config,
-            log_start: Offset::ZERO,
+            starts: Starts::at(Offset::ZERO),
             high_watermark: Offset::ZERO,
             recovery_point: Offset::ZERO,
             compacted: Offset::ZERO,
@@ -190,13 +218,15 @@ impl LogParts {
     }
 }
 
-/// The offsets of a log. Invariant: log start ≤ last stable offset ≤ high watermark ≤ log end, and
-/// recovery point ≤ flushed ≤ log end.
+/// The offsets of a log. Invariant: log start ≤ last stable offset ≤ high watermark ≤ log end,
+/// log start ≤ local start ≤ high watermark, and recovery point ≤ flushed ≤ log end.
 #[derive(Debug, Default)]
 pub(crate) struct Ends {
     pub(crate) log_start: AtomicI64,
-    /// The log start that the catalog should hold: ahead of `log_start` while that is being moved.
+    pub(crate) local_start: AtomicI64,
+    /// The starts that the catalog should hold: ahead of the others while those are being moved.
     pub(crate) log_start_target: AtomicI64,
+    pub(crate) local_start_target: AtomicI64,
     pub(crate) log_end: AtomicI64,
     pub(crate) high_watermark: AtomicI64,
     /// `i64::MAX` if no transaction is open.
@@ -221,7 +251,7 @@ pub(crate) struct Ends {
 
 impl Log {
     pub(crate) fn from_parts(shared: Arc<DirectoryShared>, parts: LogParts) -> Arc<Log> {
-        let log_end = parts.segments.last().map_or(parts.log_start, |last| last.next_offset());
+        let log_end = parts.segments.last().map_or(parts.starts.local, |last| last.next_offset());
         let at = |offset: Offset| AtomicI64::new(offset.0);
         let now = shared.clock.wall();
         for segment in &parts.segments {
@@ -245,8 +275,10 @@ impl Log {
             transactions: Mutex::new(parts.transactions),
             segments: ArcSwap::from_pointee(parts.segments),
             ends: Ends {
-                log_start: at(parts.log_start),
-                log_start_target: at(parts.log_start),
+                log_start: at(parts.starts.log),
+                local_start: at(parts.starts.local),
+                log_start_target: at(parts.starts.log),
+                local_start_target: at(parts.starts.local),
                 log_end: at(log_end),
                 high_watermark: at(parts.high_watermark),
                 first_unstable: at(first_unstable),
@@ -275,6 +307,7 @@ impl Log {
             incidents: Mutex::new(parts.incidents),
             rot: Rot::default(),
             delay_warnings: DelayWarnings::default(),
+            attached: ArcSwap::default(),
         });
         log.note_change();
         log
@@ -316,7 +349,11 @@ impl Log {
 
     /// Replaces the configuration; the next append obeys it.
     pub fn set_config(&self, config: TopicConfig) {
+        let is_tiered = config.remote.is_enabled;
         self.config.store(Arc::new(config));
+        if !is_tiered {
+            self.set_tiered_end(None);
+        }
     }
 
     /// The findings of recovery when the log was opened.
@@ -347,9 +384,33 @@ impl Log {
         is_new
     }
 
-    /// The first readable offset.
+    /// The first readable offset. It may lie in remote storage.
     pub fn log_start_offset(&self) -> Offset {
         Offset(self.ends.log_start.load(Ordering::Acquire))
+    }
+
+    /// The first offset that is readable from this log's own segments.
+    pub fn local_log_start_offset(&self) -> Offset {
+        Offset(self.ends.local_start.load(Ordering::Acquire))
+    }
+
+    pub(crate) fn starts(&self) -> Starts {
+        // In this order, a log without remote records never seems to have any while its start rises.
+        let local = self.local_log_start_offset();
+        Starts { log: self.log_start_offset().min(local), local }
+    }
+
+    /// Moves both starts for readers. A log without remote records has none at any moment in between.
+    pub(crate) fn publish_starts(&self, starts: Starts) {
+        self.ends.log_start.fetch_max(starts.log.0, Ordering::AcqRel);
+        self.ends.local_start.store(starts.local.0, Ordering::Release);
+        self.ends.log_start.store(starts.log.0, Ordering::Release);
+    }
+
+    /// Sets the starts that the catalog should hold. The caller is behind the catalog's gate.
+    pub(crate) fn aim_at(&self, starts: Starts) {
+        self.ends.log_start_target.store(starts.log.0, Ordering::Release);
+        self.ends.local_start_target.store(starts.local.0, Ordering::Release);
     }
 
     /// The offset after the last record.
@@ -362,9 +423,9 @@ impl Log {
         Offset(self.ends.high_watermark.load(Ordering::Acquire))
     }
 
-    /// Sets the high watermark, bounded by log start and log end. Only replication decides it.
+    /// Sets the high watermark, bounded by local log start and log end. Only replication decides it.
     pub fn set_high_watermark(&self, high_watermark: Offset) {
-        let bounded = high_watermark.min(self.log_end_offset()).max(self.log_start_offset());
+        let bounded = high_watermark.min(self.log_end_offset()).max(self.local_log_start_offset());
         self.ends.high_watermark.store(bounded.0, Ordering::Release);
         self.note_change();
         if self.ends.first_unstable.load(Ordering::Acquire) != i64::MAX {
@@ -397,7 +458,7 @@ impl Log {
         Offset(self.ends.recovery_point.load(Ordering::Acquire))
     }
 
-    /// The size of all segments together.
+    /// The size of all local segments together.
     pub fn size_bytes(&self) -> u64 {
         self.segments.load().iter().map(|segment| segment.size_bytes()).sum()
     }

@@ -63,7 +63,7 @@ pub(super) fn agree(reports: &[Report], options: &Options) -> Result<Agreement, 
     if image.cluster_id.is_none() {
         return Err(ToKafkaError::NoMetadata);
     }
-    check_promoted(&image)?;
+    check_topics(&image)?;
     let mut notes = check_members(&reports, metadata, &image, &options.without)?;
     let mut records = choose_leaders(&image, &reports, &mut notes)?;
     records.extend(image.brokers.values().map(|broker| fenced(broker, &reports)));
@@ -95,8 +95,12 @@ pub(super) fn agree(reports: &[Report], options: &Options) -> Result<Agreement, 
     Ok(Agreement { image, snapshot, outcome })
 }
 
-/// Checks that no topic is still mirrored.
-pub(super) fn check_promoted(image: &Image) -> Result<(), ToKafkaError> {
+/// Checks that no topic is tiered, or still mirrored.
+pub(super) fn check_topics(image: &Image) -> Result<(), ToKafkaError> {
+    let tiered = first_of(image.tiered_topics().map(|topic| &topic.name), 10);
+    if !tiered.is_empty() {
+        return Err(ToKafkaError::Tiered(tiered));
+    }
     let mirrored = image.topics.values().filter(|topic| image.mirrors.is_read_only(topic.id));
     let names = first_of(mirrored.map(|topic| &topic.name), 10);
     if names.is_empty() { Ok(()) } else { Err(ToKafkaError::Mirrored(names)) }

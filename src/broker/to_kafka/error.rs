@@ -90,6 +90,13 @@ pub enum ToKafkaError {
     )]
     Mirrored(String),
     #[error(
+        "Kafka cannot read Ottla's objects in remote storage, which is on for these topics: {0}. Start Ottla \
+         again, after --cancel on the nodes that are prepared. Copy the records that you need into a topic \
+         without tiering. Then delete the topics, or give up their remote records: `ottla configs --alter \
+         --topic TOPIC --add-config remote.storage.enable=false,remote.log.delete.on.disable=true`"
+    )]
+    Tiered(String),
+    #[error(
         "share groups have records that wait for a delay, a back-off or their key, and Kafka would take \
          them for done: {0}. Start Ottla again, after --cancel on the nodes that are prepared. Stop the \
          producers, and let the workers finish these records: `ottla share-groups --group GROUP --topic \

@@ -11,7 +11,7 @@ use crate::broker::config::BrokerConfig;
 use crate::broker::start::directories::open_one;
 use crate::broker::start::seams::Seams;
 use crate::broker::takeover::{self, Owner, Stage};
-use crate::broker::to_kafka::agreement::check_promoted;
+use crate::broker::to_kafka::agreement::check_topics;
 use crate::broker::to_kafka::error::ToKafkaError;
 use crate::broker::to_kafka::progress::{self, Progress, REPORT};
 use crate::broker::to_kafka::report::{Report, ReportedDirectory, ReportedMetadata};
@@ -134,7 +134,7 @@ async fn open_and_stage(
     }
     let metadata = StoppedMetadata::read(first, &environment(seams)).await?;
     let image = metadata.as_ref().map(|metadata| Arc::clone(&metadata.image)).unwrap_or_default();
-    check_promoted(&image)?;
+    check_topics(&image)?;
     let metadata = metadata.map(ReportedMetadata::of).transpose();
     let minimum = config.topic_defaults.get("min.insync.replicas");
     let address = config.controller_address.clone();

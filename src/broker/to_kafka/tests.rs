@@ -20,7 +20,7 @@ use crate::coordinator::share::record::{LooseChange, ShareStateRecord, ShareUpda
 use crate::kraft::{self, KafkaMetadata, Position};
 use crate::log::to_kafka::LogEnd;
 use crate::log::{AppendOrigin, MetaProperties};
-use crate::metadata::features::MIRROR_VERSION;
+use crate::metadata::features::{MIRROR_VERSION, REMOTE_VERSION};
 use crate::metadata::share_settings::{BACKOFF, ORDER};
 use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{
@@ -124,6 +124,18 @@ fn read(name: &str, bytes: &Bytes) -> KafkaMetadata {
 fn kafkas_view(reports: &[Report], options: &Options) -> KafkaMetadata {
     let snapshot = agree(reports, options).unwrap().snapshot;
     read(&snapshot.file_name, &snapshot.bytes)
+}
+
+#[test]
+fn tiered_topics_keep_the_cluster_from_kafka() {
+    let mut image = image(&[1, 2, 3], &[]);
+    image.features.insert(REMOTE_VERSION.to_owned(), 1);
+    let resource = ConfigResource::Topic("orders".into());
+    let (key, value) = ("remote.storage.enable".to_owned(), Some("true".to_owned()));
+    image.apply(&MetadataRecord::Config { resource, key, value }).unwrap();
+    let reports = [1, 2, 3].map(|node| report(node, &image, (5, 10), true));
+    let refusal = agree(&reports, &Options::default()).err().unwrap().to_string();
+    assert!(refusal.contains("on for these topics: orders. Start Ottla"), "{refusal}");
 }
 
 #[test]

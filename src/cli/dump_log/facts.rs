@@ -141,6 +141,9 @@ fn print_log(out: &mut impl Write, log: &KnownLog) -> io::Result<()> {
         )?,
         None => writeln!(out, "no checkpoint yet")?,
     }
+    if let Some(progress) = log.progress.filter(|it| it.local_log_start > it.log_start) {
+        writeln!(out, "localLogStartOffset: {}", progress.local_log_start)?;
+    }
     print_epochs(out, &log.epochs)?;
     print_producers(out, &log.producers)?;
     print_aborted(out, &log.aborted)?;

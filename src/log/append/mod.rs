@@ -101,9 +101,9 @@ impl Log {
         }
     }
 
-    /// True if it holds no record.
+    /// True if it holds no local record.
     fn is_empty(&self) -> bool {
-        self.log_start_offset() == self.log_end_offset()
+        self.local_log_start_offset() == self.log_end_offset()
     }
 
     /// As [`Log::append_as_follower`], for an empty log whose start lies within the first batch:
@@ -131,13 +131,13 @@ impl Log {
         let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
-        let log_start = self.log_start_offset();
+        let log_start = self.local_log_start_offset();
         let is_around = first.base_offset < log_start && first.last_offset() >= log_start;
         if !self.is_empty() || !is_around {
             return Err(AppendError::OffsetGap { expected: log_start, got: first.base_offset });
         }
         let anew = |writer: &mut Writer, offset| {
-            let begun = self.start_anew(&trimming, writer, offset, log_start);
+            let begun = self.start_anew(&trimming, writer, self.beginning_at(offset, log_start));
             begun.map_err(|error| StorageError::Poisoned(error.to_string()))
         };
         anew(&mut writer, first.base_offset)?;

@@ -1,17 +1,22 @@
 //! Decides when a segment is sealed and another begins: by size, by age, or when its offsets no
 //! longer fit the format's relative offsets. This happens on an append; retention also rolls a
-//! segment that is entirely old.
+//! segment that is entirely old, and tiering one that has waited long enough for its upload.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::log::append::extent::{Extent, Filled};
-use crate::log::error::AppendError;
+use crate::log::error::{AppendError, StorageError};
 use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::Segment;
+use crate::storage::offload;
 use crate::topic_config::TopicConfig;
-use crate::types::Offset;
 use crate::types::random::mix;
+use crate::types::{Offset, TimestampMs};
+
+/// A smaller segment is sealed for `local.retention.bytes` only if that is 0, as in Kafka. Otherwise a low
+/// limit would make an object of each round's few records. It is the least `segment.bytes`.
+const LEAST_SEALED: u64 = 1 << 20;
 
 impl Log {
     /// True if batches of this extent must go into a new segment.
@@ -53,6 +58,51 @@ impl Log {
         Duration::from_millis(mix(number) % bound)
     }
 
+    /// Seals the active segment of a tiered log if it is past local retention or `segment.ms`, although nothing is being
+    /// appended: only sealed segments are uploaded. Returns true if it did.
+    pub async fn roll_if_idle(self: &Arc<Self>, now: TimestampMs) -> Result<bool, StorageError> {
+        if !self.is_overdue(&self.writer.lock(), now) {
+            return Ok(false);
+        }
+        let log = Arc::clone(self);
+        offload(&*self.shared.offload, move || log.roll_if_idle_blocking(now)).await?
+    }
+
+    /// As [`Log::roll_if_idle`], on the caller's thread.
+    pub fn roll_if_idle_blocking(&self, now: TimestampMs) -> Result<bool, StorageError> {
+        let mut writer = self.writer.lock();
+        self.check_open()?;
+        let is_overdue = self.is_overdue(&writer, now);
+        if is_overdue {
+            self.roll_at_end(&mut writer)?;
+        }
+        Ok(is_overdue)
+    }
+
+    fn is_overdue(&self, writer: &Writer, now: TimestampMs) -> bool {
+        let (config, active) = (self.config.load(), self.active());
+        let remote = &config.remote;
+        if !remote.is_enabled || remote.copy_disabled || active.size_bytes() == 0 {
+            return false;
+        }
+        let oldest = active.first_timestamp().unwrap_or(writer.active_since);
+        let newest = Some(active.max_timestamp()).filter(|it| it.0 >= 0).unwrap_or(oldest);
+        let jitter = self.jitter(&config, active.base_offset());
+        let is_too_large = |limit: u64| limit == 0 || active.size_bytes() > limit.max(LEAST_SEALED);
+        is_older(oldest, config.segment_ms.saturating_sub(jitter), now)
+            || remote.local_retention_ms.is_some_and(|limit| is_older(newest, limit, now))
+            || remote.local_retention_bytes.is_some_and(is_too_large)
+    }
+
+    /// Seals the active segment, which must have records, and begins another at the log's end.
+    pub(crate) fn roll_at_end(&self, writer: &mut Writer) -> Result<(), StorageError> {
+        match self.roll(writer, self.log_end_offset()) {
+            Ok(_) => Ok(()),
+            Err(AppendError::Storage(storage)) => Err(storage),
+            Err(other) => Err(StorageError::Poisoned(other.to_string())),
+        }
+    }
+
     /// Seals the active segment and begins another at `base_offset`.
     pub(crate) fn roll(
         &self,
@@ -80,4 +130,10 @@ impl Log {
         writer.active_since = now;
         Ok(fresh)
     }
+}
+
+/// True if `timestamp` is a time, and lies more than `limit` before `now`.
+pub(crate) fn is_older(timestamp: TimestampMs, limit: Duration, now: TimestampMs) -> bool {
+    let age_ms = now.0.saturating_sub(timestamp.0);
+    timestamp >= TimestampMs(0) && u128::try_from(age_ms).is_ok_and(|age| age > limit.as_millis())
 }

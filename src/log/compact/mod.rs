@@ -46,7 +46,7 @@ impl Segment {
 impl Log {
     /// The end of the compacted part: below it no key occurs twice.
     pub fn compacted_to(&self) -> Offset {
-        Offset(self.ends.compacted.load(Ordering::Acquire)).max(self.log_start_offset())
+        Offset(self.ends.compacted.load(Ordering::Acquire)).max(self.local_log_start_offset())
     }
 
     /// The part of the log that may be compacted: whole sealed segments, committed, without open

@@ -13,20 +13,21 @@ use crate::log::directory::to_open::LogToOpen;
 use crate::log::error::{ReadError, StorageError};
 use crate::log::known::applied::note_producer;
 use crate::log::known::applied::seen_at;
-use crate::log::known::epochs::EpochHistory;
+use crate::log::known::epochs::{EpochHistory, EpochStart};
 use crate::log::known::incidents::{Incident, IncidentKind, Incidents};
 use crate::log::known::index::SegmentIndex;
 use crate::log::known::owner::LogOwner;
 use crate::log::known::producers::{Forgotten, Producers};
 use crate::log::known::recovery_summary::RecoverySummary;
 use crate::log::known::transactions::{AbortedTransaction, Transactions};
-use crate::log::partition_log::{Log, LogParts};
+use crate::log::partition_log::{Log, LogParts, Starts};
 use crate::log::replace::swap::finish_swaps;
 use crate::log::segment::scan::Headers;
 use crate::log::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, Segment, base_offset_of};
 use crate::log::shared::{DAMAGED_KEPT, DirectoryShared};
 use crate::log::stored::format::SegmentEntry;
 use crate::log::stored::{self, StoredLog};
+use crate::log::tiered::start_file::{START_FILE, StartFile};
 use crate::types::{Offset, ProducerId, TimestampMs, TopicIdPartition, TopicPartition};
 
 /// Opens an existing log.
@@ -50,6 +51,9 @@ struct Recovery<'a> {
     name: TopicPartition,
     stored: StoredLog,
     log_start: Offset,
+    local_start: Offset,
+    /// `None` if the folder has no such file, and `Some(None)` if it is damaged.
+    start_file: Option<Option<StartFile>>,
     recovery_point: Offset,
     segments: Vec<Arc<Segment>>,
     tail: Tail,
@@ -92,7 +96,9 @@ impl<'a> Recovery<'a> {
             shared,
             path: log.path.clone(),
             name: log.topic_partition.clone(),
-            log_start: Offset(progress.log_start),
+            log_start: progress.first_offset(),
+            local_start: Offset(progress.log_start),
+            start_file: None,
             recovery_point: Offset(progress.recovery_point),
             segments: Vec::new(),
             tail,
@@ -110,14 +116,15 @@ impl<'a> Recovery<'a> {
     fn read_files(&mut self) -> Result<(), StorageError> {
         let bases = self.list()?;
         if self.summary.rebuilt {
-            self.log_start = bases.first().copied().unwrap_or(Offset::ZERO);
+            self.derive_starts(bases.first().copied().unwrap_or(Offset::ZERO));
         }
         let bases = self.without_strangers(bases)?;
         let last_stored = self.stored.segments.last_key_value().map(|(&base, _)| base);
         let mut missing = self.missing(&bases).into_iter().peekable();
         for (index, &base) in bases.iter().enumerate() {
             let segment = Segment::open(&self.shared.disk, &self.path, base)?;
-            let ends_below_start = bases.get(index + 1).is_some_and(|&next| next <= self.log_start);
+            let ends_below_start =
+                bases.get(index + 1).is_some_and(|&next| next <= self.local_start);
             if ends_below_start {
                 // A crash interrupted its removal, which was decided.
                 self.shared.discard_file(segment.path(), Duration::ZERO)?;
@@ -146,6 +153,25 @@ impl<'a> Recovery<'a> {
         missing.next().map_or(Ok(()), |gone| self.cut_at_missing(gone))
     }
 
+    /// Finds the starts of a log that the catalog does not know, and whose segments begin at `first_base`.
+    fn derive_starts(&mut self, first_base: Offset) {
+        (self.log_start, self.local_start) = match &self.start_file {
+            None => (first_base, first_base),
+            Some(Some(file)) => (file.starts.log, file.starts.local.max(first_base)),
+            Some(None) => {
+                // A leader deletes the remote records below its log start, so in doubt that is low.
+                tracing::error!(log = %self.name, "the catalog is lost and {START_FILE} is damaged: the log starts at 0, and the leader epochs of its remote records are unknown");
+                (Offset::ZERO, first_base)
+            }
+        };
+        let known = self.remote_epochs().iter().chain(self.tail.epochs.entries());
+        self.tail.epochs = EpochHistory::from_entries(known.copied());
+    }
+
+    fn remote_epochs(&self) -> &[EpochStart] {
+        self.start_file.iter().flatten().next().map_or(&[], |file| &file.epochs)
+    }
+
     fn list(&mut self) -> Result<Vec<Offset>, StorageError> {
         let disk = &self.shared.disk;
         let entries = disk.list(&self.path).map_err(StorageError::io("list", &self.path))?;
@@ -155,6 +181,8 @@ impl<'a> Recovery<'a> {
                 self.shared.discard_later(self.path.join(&entry.name), Duration::ZERO);
             } else if entry.name.ends_with(DAMAGED_SUFFIX) {
                 self.shared.discard_later(self.path.join(&entry.name), DAMAGED_KEPT);
+            } else if entry.name == START_FILE {
+                self.start_file = Some(StartFile::read(&**disk, &self.path)?);
             } else if let Some(base) = base_offset_of(&entry.name) {
                 bases.push(base);
             }
@@ -175,7 +203,7 @@ impl<'a> Recovery<'a> {
         bases.retain(|base| !strangers.contains(base));
         for base in strangers {
             let segment = Segment::open(&self.shared.disk, &self.path, base)?;
-            if base < self.log_start {
+            if base < self.local_start {
                 self.shared.discard_file(segment.path(), Duration::ZERO)?;
             } else {
                 self.set_aside(&segment, "the catalog knows no such segment")?;
@@ -187,7 +215,7 @@ impl<'a> Recovery<'a> {
     /// Returns the segments with records that the catalog lists but that are not among `bases`.
     fn missing(&self, bases: &[Offset]) -> Vec<Offset> {
         let has_records = |entry: &SegmentEntry| {
-            entry.size_bytes > 0 && Offset(entry.next_offset) > self.log_start
+            entry.size_bytes > 0 && Offset(entry.next_offset) > self.local_start
         };
         let stored = self.stored.segments.iter();
         let gone = stored.filter(|(base, entry)| !bases.contains(base) && has_records(entry));
@@ -195,15 +223,20 @@ impl<'a> Recovery<'a> {
     }
 
     fn log_end(&self) -> Offset {
-        self.segments.last().map_or(self.log_start, |segment| segment.next_offset())
+        self.segments.last().map_or(self.local_start, |segment| segment.next_offset())
     }
 
     /// Returns a description if something is missing between the segments so far and one that
     /// begins at `base`. If the catalog knows that segment, it may begin later. Compaction leaves
     /// gaps only within a segment.
     fn gap_before(&self, base: Offset) -> Option<String> {
-        let end = self.segments.last()?.next_offset();
         let known = self.stored.segments.contains_key(&base);
+        let Some(end) = self.segments.last().map(|last| last.next_offset()) else {
+            // A crash has interrupted the emptying of a log that was to begin further back.
+            let start = self.local_start;
+            return (base > start && !known)
+                .then(|| format!("the first segment, {base}, lies behind the start at {start}"));
+        };
         let gap_allowed = base > end && known && !self.summary.lost_below_recovery_point;
         (base != end && !gap_allowed).then(|| {
             format!("the segment {base} does not begin where the one before ends, at {end}")
@@ -344,18 +377,23 @@ impl<'a> Recovery<'a> {
     }
 
     fn finish(mut self, log: LogToOpen) -> Result<Arc<Log>, StorageError> {
-        if self.log_end().max(self.log_start) < self.recovery_point && !self.summary.rebuilt {
+        if self.log_end().max(self.local_start) < self.recovery_point && !self.summary.rebuilt {
             self.summary.lost_below_recovery_point = true;
             self.damage.lost()?;
         }
-        if self.log_end() < self.log_start {
+        if self.log_end() < self.local_start {
             for segment in std::mem::take(&mut self.segments) {
                 self.shared.set_aside_file(segment.path())?;
+            }
+            if self.summary.rebuilt {
+                // What was derived from those segments belongs to a log that was about to be emptied.
+                let epochs = EpochHistory::from_entries(self.remote_epochs().iter().copied());
+                self.tail = Tail { epochs, ..Tail::default() };
             }
         }
         self.note_outcome(log.catalog_lost);
         if self.segments.is_empty() {
-            let fresh = Segment::open(&self.shared.disk, &self.path, self.log_start)?;
+            let fresh = Segment::open(&self.shared.disk, &self.path, self.local_start)?;
             self.segments.push(Arc::new(fresh));
         }
         for sealed in self.segments.iter().rev().skip(1) {
@@ -369,11 +407,11 @@ impl<'a> Recovery<'a> {
         self.repair_producers(log_end)?;
         let progress = self.stored.progress.clone().unwrap_or_default();
         let stored_high_watermark = if self.summary.rebuilt { -1 } else { progress.high_watermark };
-        let high_watermark = Offset(stored_high_watermark).min(log_end).max(self.log_start);
+        let high_watermark = Offset(stored_high_watermark).min(log_end).max(self.local_start);
         self.tail.transactions.hold_uncommitted(high_watermark);
         self.tail.transactions.replicated_to(high_watermark);
         let recovery_point =
-            if self.summary.rebuilt { self.log_start } else { self.recovery_point };
+            if self.summary.rebuilt { self.local_start } else { self.recovery_point };
         let compacted = self.stored.compacted.unwrap_or(Offset::ZERO);
         if compacted > log_end {
             // Correct it before anything is appended there.
@@ -393,7 +431,7 @@ impl<'a> Recovery<'a> {
                 topic_id: log.topic_id,
                 path: log.path,
                 config: log.config,
-                log_start: self.log_start,
+                starts: Starts { log: self.log_start, local: self.local_start },
                 high_watermark,
                 recovery_point: recovery_point.min(log_end),
                 compacted: compacted.min(log_end),
@@ -410,12 +448,13 @@ impl<'a> Recovery<'a> {
         opened.ends.stored_high_watermark.store(stored_high_watermark, Ordering::Release);
         opened.ends.durable_epoch.store(durable_epoch, Ordering::Release);
         forget_what_is_gone(&opened, &self.stored.segments, &self.stored.aborted)?;
+        correct_start_file(&opened, self.start_file)?;
         Ok(opened)
     }
 
     /// Notes the outcome as incidents, which the catalog keeps.
     fn note_outcome(&mut self, catalog_lost: bool) {
-        let (log_start, log_end) = (self.log_start, self.log_end());
+        let (log_start, log_end) = (self.local_start, self.log_end());
         if self.summary.rebuilt && catalog_lost {
             let reason = "the catalog was lost: all was derived from the segments".to_owned();
             let scanned_bytes = self.summary.scanned_bytes;
@@ -436,7 +475,7 @@ impl<'a> Recovery<'a> {
 
     /// Corrects the producers' state, which may be ahead of a log that lost stored records.
     fn repair_producers(&mut self, log_end: Offset) -> Result<(), StorageError> {
-        if self.summary.rebuilt && self.log_start > Offset::ZERO {
+        if self.summary.rebuilt && self.local_start > Offset::ZERO {
             self.tail.producers.set_incomplete();
         }
         if log_end >= self.recovery_point {
@@ -448,7 +487,7 @@ impl<'a> Recovery<'a> {
         }
         let now = self.shared.clock.wall();
         self.tail.producers.clear();
-        if self.log_start > Offset::ZERO {
+        if self.local_start > Offset::ZERO {
             self.tail.producers.set_incomplete();
         }
         self.tail.transactions.clear();
@@ -463,6 +502,21 @@ impl<'a> Recovery<'a> {
             }
         }
         Ok(())
+    }
+}
+
+/// Makes the start file agree with the log: a crash may have come between it and the catalog, or it was damaged.
+fn correct_start_file(log: &Log, found: Option<Option<StartFile>>) -> Result<(), StorageError> {
+    if found == log.starts().has_remote().then(|| Some(log.start_file())) {
+        return Ok(());
+    }
+    match log.update_start_file() {
+        // The log must open, so that retention can make room. That writes the file too.
+        Err(error @ StorageError::DiskFull(_)) => {
+            tracing::warn!(log = %log.topic_partition(), %error, "{START_FILE} is out of date");
+            Ok(())
+        }
+        updated => updated,
     }
 }
 

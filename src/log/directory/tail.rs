@@ -138,6 +138,8 @@ fn unreadable(error: ReadError) -> NoBatch {
         ReadError::Corrupt { .. }
         | ReadError::Damaged { .. }
         | ReadError::OutOfRange { .. }
+        | ReadError::Loading { .. }
+        | ReadError::Remote(_)
         | ReadError::WouldBlock => NoBatch::Damaged(error.to_string()),
     }
 }

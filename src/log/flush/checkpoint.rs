@@ -138,10 +138,10 @@ fn put(batch: &mut CatalogBatch, noted: Noted) -> Put {
     if epoch.map_or(-1, |epoch| epoch.0) != log.ends.durable_epoch.load(Ordering::Acquire) {
         stored::put_epochs(batch, log);
     }
-    // The log's start may have passed segments since they were noted.
-    let log_start = Offset(log.ends.log_start_target.load(Ordering::Acquire));
+    // The local start may have passed segments since they were noted.
+    let local_start = Offset(log.ends.local_start_target.load(Ordering::Acquire));
     let is_removed = |point: &SegmentPoint| {
-        point.segment.next_offset() <= log_start && !Arc::ptr_eq(&point.segment, &log.active())
+        point.segment.next_offset() <= local_start && !Arc::ptr_eq(&point.segment, &log.active())
     };
     for point in noted.plan.segments.iter().filter(|point| !is_removed(point)) {
         stored::put_segment(batch, log, point);

@@ -16,6 +16,8 @@ use crate::types::{Offset, ProducerId, TimestampMs, TopicIdPartition, TopicParti
 pub struct KnownProgress {
     /// The first readable offset.
     pub log_start: Offset,
+    /// The first offset that is readable from the local segments.
+    pub local_log_start: Offset,
     pub high_watermark: Offset,
     /// Everything below this offset was on the device.
     pub recovery_point: Offset,
@@ -81,7 +83,8 @@ fn known(id: TopicIdPartition, mut log: StoredLog) -> KnownLog {
         })
         .collect();
     let progress = log.progress.map(|progress| KnownProgress {
-        log_start: Offset(progress.log_start),
+        log_start: progress.first_offset(),
+        local_log_start: Offset(progress.log_start),
         high_watermark: Offset(progress.high_watermark),
         recovery_point: Offset(progress.recovery_point),
     });

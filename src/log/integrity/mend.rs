@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::log::error::{AppendError, MendError, StorageError};
+use crate::log::error::MendError;
 use crate::log::integrity::finding::Finding;
 use crate::log::integrity::verify::SegmentCheck;
 use crate::log::known::epochs::EpochHistory;
@@ -90,7 +90,7 @@ impl Mending {
             file,
             damaged,
             epochs: log.epochs.read().clone(),
-            log_start: log.log_start_offset(),
+            log_start: log.local_log_start_offset(),
             position: 0,
             next: segment.base_offset(),
             written: segment.base_offset(),
@@ -220,10 +220,7 @@ impl Log {
         if Arc::ptr_eq(&self.active(), segment) {
             self.check_writable()?;
             tracing::info!(log = %self.topic_partition, "closing the damaged active segment");
-            self.roll(&mut writer, self.log_end_offset()).map_err(|error| match error {
-                AppendError::Storage(storage) => storage,
-                other => StorageError::Poisoned(other.to_string()),
-            })?;
+            self.roll_at_end(&mut writer)?;
         }
         Ok(())
     }

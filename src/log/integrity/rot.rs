@@ -39,9 +39,11 @@ impl Log {
             // A lack of open files says nothing about the segment.
             ReadError::Io { source, .. } if is_short_of_files(source) => return,
             ReadError::Corrupt { path, .. } | ReadError::Io { path, .. } => path,
-            ReadError::OutOfRange { .. } | ReadError::Damaged { .. } | ReadError::WouldBlock => {
-                return;
-            }
+            ReadError::OutOfRange { .. }
+            | ReadError::Damaged { .. }
+            | ReadError::WouldBlock
+            | ReadError::Loading { .. }
+            | ReadError::Remote(_) => return,
         };
         let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
         let Some(base) = base_offset_of(&name) else { return };

@@ -141,10 +141,6 @@ impl EpochHistory {
         self.starts[0].start_offset = log_start;
         changed
     }
-
-    pub fn clear(&mut self) {
-        self.starts.clear();
-    }
 }
 
 #[cfg(test)]

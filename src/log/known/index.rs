@@ -3,7 +3,10 @@
 //! the memory once the segment is sealed, keep only the marks: an entry per
 //! [`MARK_INTERVAL_BYTES`].
 
-use crate::types::{Offset, TimestampMs};
+use crate::types::{LeaderEpoch, Offset, TimestampMs};
+
+/// A record that was found by time.
+pub type FoundByTime = (TimestampMs, Offset, LeaderEpoch);
 
 /// Bytes between two entries while the segment is written.
 pub const DENSE_INTERVAL_BYTES: u64 = 16 << 10;

@@ -391,6 +391,17 @@ impl Producers {
         self.states.clear();
     }
 
+    /// Takes over the producers of another replica, after [`Self::clear`].
+    pub fn adopt(&mut self, other: Producers) {
+        self.changed.extend(other.states.keys());
+        self.states = other.states;
+        let highest = self.forgotten.highest.max(other.forgotten.highest);
+        self.forgotten = Forgotten { highest, ..other.forgotten };
+        if let Some(mirrored) = self.mirrored {
+            self.set_mirrored(mirrored);
+        }
+    }
+
     /// The open transactions: the first offset of each, and its producer.
     pub fn open_transactions(&self) -> impl Iterator<Item = (Offset, ProducerId)> {
         self.states.iter().filter_map(|(&id, state)| Some((state.transaction_start?, id)))

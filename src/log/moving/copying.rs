@@ -38,7 +38,7 @@ impl Log {
                 }
                 // Compaction has merged a batch that was copied before with a later one.
                 Err(AppendError::OffsetGap { got, expected }) if got < expected => {
-                    self.truncate_to_blocking(got.max(self.log_start_offset()))?;
+                    self.truncate_to_blocking(got.max(self.local_log_start_offset()))?;
                 }
                 Err(error) => {
                     if matches!(error, AppendError::Invalid(_)) {
@@ -56,8 +56,9 @@ impl Log {
 
     /// Cuts this log back to the point up to which it agrees with `source`.
     fn converge(&self, source: &Log) -> Result<(), CopyError> {
-        let start = source.log_start_offset();
-        if self.log_end_offset() < start {
+        let start = source.local_log_start_offset();
+        // The source's start goes back if it is cut below its local records.
+        if self.log_end_offset() < start || self.local_log_start_offset() > start {
             self.truncate_fully_and_start_at_blocking(start)?;
         }
         while let Some(epoch) = self.latest_epoch() {
@@ -75,7 +76,7 @@ impl Log {
             if agreed >= end {
                 return Ok(());
             }
-            if agreed < self.log_start_offset() {
+            if agreed < self.local_log_start_offset() {
                 self.truncate_fully_and_start_at_blocking(start)?;
                 return Ok(());
             }
@@ -92,15 +93,15 @@ impl Log {
         Ok(())
     }
 
-    /// Takes over the state of `source` beside its records: epochs, producers, transactions and log
-    /// start, and makes all of it durable. This log must have every record of `source`, which must
+    /// Takes over the state of `source` beside its records: epochs, producers, transactions and both
+    /// starts, and makes all of it durable. This log must have every record of `source`, which must
     /// not change meanwhile. Blocks.
     pub(crate) fn become_copy_of(&self, source: &Log) -> Result<(), CopyError> {
         let (end, theirs) = (self.log_end_offset(), source.log_end_offset());
         if end != theirs {
             return Err(CopyError::Behind { end, source_end: theirs });
         }
-        self.advance_log_start_blocking(source.log_start_offset())?;
+        self.advance_log_start_blocking(source.local_log_start_offset())?;
         self.set_high_watermark(source.high_watermark());
         let (producers, transactions) = {
             let trimming = source.trimming.lock();
@@ -124,7 +125,14 @@ impl Log {
         }
         *self.epochs.write() = EpochHistory::from_entries(source.epochs());
         self.ends.durable_epoch.store(-1, Ordering::Release);
+        let (had_remote, starts) = (self.starts().has_remote(), source.starts());
+        // A crash leaves a future log, whose starts mean nothing.
+        self.aim_at(starts);
+        self.publish_starts(starts);
         self.settle(&mut writer, |_| {})?;
+        if had_remote || starts.has_remote() {
+            self.update_start_file()?;
+        }
         Ok(())
     }
 

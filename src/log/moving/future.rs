@@ -11,7 +11,7 @@ use crate::log::directory::meta_properties::{read_partition_metadata, write_part
 use crate::log::directory::to_open::LogToOpen;
 use crate::log::error::{CreateError, StorageError};
 use crate::log::known::names::{DirectoryName, discarded_name, is_too_long_for_a_future};
-use crate::log::partition_log::{Log, LogParts};
+use crate::log::partition_log::{Log, LogParts, Starts};
 use crate::log::segment::Segment;
 use crate::log::shared::DirectoryShared;
 use crate::log::stored;
@@ -69,7 +69,7 @@ impl LogDirectory {
         let segment = Arc::new(Segment::open(&self.shared.disk, &path, start)?);
         let name = topic_partition.clone();
         let parts = LogParts {
-            log_start: start,
+            starts: Starts::at(start),
             high_watermark: start,
             recovery_point: start,
             ..LogParts::empty(name.clone(), topic_id, path, config, segment)

@@ -113,6 +113,7 @@ impl LogDirectory {
             return Err(StorageError::Poisoned(reason));
         }
         log.set_high_watermark(source.high_watermark());
+        log.attached.store(source.attached.load_full());
         if let Some(mirrored) = source.mirrored() {
             log.set_mirrored_blocking(mirrored)?;
         }

@@ -25,6 +25,21 @@ impl Log {
         from: Offset,
         to: Offset,
     ) -> Result<Vec<AbortedTransaction>, ReadError> {
+        let local_from = from.max(self.local_log_start_offset());
+        let local = match local_from < to || local_from == from {
+            true => self.local_aborted(mode, local_from, to)?,
+            false => Vec::new(),
+        };
+        // Afterwards: what local retention has forgotten meanwhile is below the local start by now.
+        self.with_remote_aborted(from..to, local)
+    }
+
+    fn local_aborted(
+        &self,
+        mode: ReadMode,
+        from: Offset,
+        to: Offset,
+    ) -> Result<Vec<AbortedTransaction>, ReadError> {
         let (newest, paged_out_below) = {
             let transactions = self.transactions.lock();
             (transactions.aborted_between(from, to), transactions.paged_out_below())

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use crate::log::error::ReadError;
 use crate::log::partition_log::Log;
+use crate::log::read::FirstBatch;
 use crate::log::segment::ReadMode;
 use crate::record::BatchHeader;
 use crate::types::Offset;
@@ -40,10 +41,23 @@ impl Log {
         let log_end = self.log_end_offset();
         self.check_range(offsets.start, log_end)?;
         let limit = self.undamaged_limit(offsets.start, offsets.end.min(log_end))?;
-        let Some((segment, first)) = self.locate(mode, offsets.start, cuts)? else {
-            return Ok(Vec::new());
+        let read = |first: FirstBatch| {
+            first.headers(mode, offsets.start, max_records, max_bytes).map(Some)
         };
-        let from = offsets.start.max(first.header.base_offset);
+        Ok(self.at_first_batch(mode, offsets.start..limit, cuts, read)?.unwrap_or_default())
+    }
+}
+
+impl FirstBatch {
+    fn headers(
+        self,
+        mode: ReadMode,
+        from: Offset,
+        max_records: i64,
+        max_bytes: usize,
+    ) -> Result<Vec<BatchHeader>, ReadError> {
+        let FirstBatch { segment, first, limit } = self;
+        let from = from.max(first.header.base_offset);
         let mut following = segment.headers_after(&first, mode);
         let (mut headers, mut size_bytes, mut next) = (Vec::new(), 0, first.header.clone());
         loop {

@@ -1,16 +1,14 @@
-//! Finding records by time.
+//! Finds records by time, in the local segments.
 
 use std::sync::Arc;
 
 use crate::log::error::ReadError;
+use crate::log::known::index::FoundByTime;
 use crate::log::partition_log::Log;
 use crate::log::segment::Segment;
 use crate::log::segment::scan::{Headers, Located};
 use crate::record::Record;
-use crate::types::{LeaderEpoch, Offset, TimestampMs};
-
-/// A record that was found by time.
-pub type FoundByTime = (TimestampMs, Offset, LeaderEpoch);
+use crate::types::TimestampMs;
 
 impl Log {
     /// The first record whose timestamp is at least `timestamp`.
@@ -18,7 +16,7 @@ impl Log {
         &self,
         timestamp: TimestampMs,
     ) -> Result<Option<FoundByTime>, ReadError> {
-        let log_start = self.log_start_offset();
+        let log_start = self.local_log_start_offset();
         for segment in self.segments.load().iter() {
             if segment.max_timestamp() < timestamp || segment.next_offset() <= log_start {
                 continue;

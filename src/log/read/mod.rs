@@ -16,6 +16,7 @@ mod headers;
 pub(in crate::log) mod lookup;
 pub(in crate::log) mod stretch;
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -26,6 +27,7 @@ use crate::log::known::incidents::IncidentKind;
 use crate::log::partition_log::Log;
 use crate::log::segment::scan::{Located, misplaced};
 use crate::log::segment::{ReadMode, Segment};
+use crate::log::tiered::reads::RemoteChunk;
 use crate::record::{BatchHeader, BatchSpan, HEADER_BYTES, RecordError, verify_crc};
 use crate::types::{LeaderEpoch, Offset};
 
@@ -58,11 +60,19 @@ impl Slice {
     }
 }
 
+/// The batch with which a read begins.
+struct FirstBatch {
+    segment: Arc<Segment>,
+    first: Located,
+    /// The read must end below this offset.
+    limit: Offset,
+}
+
 impl Log {
     /// Reads batches from the one that holds `from` on, all of whose records lie below `limit`, as
     /// many as fit into `max_bytes`. With `at_least_one` the first batch is returned even if it is
-    /// larger, so that a reader always makes progress. A read ends at the end of a segment at the
-    /// latest.
+    /// larger, so that a reader always makes progress. A read ends at the end of a segment, or of a
+    /// chunk of remote records, at the latest.
     pub fn read(
         &self,
         from: Offset,
@@ -133,17 +143,27 @@ impl Log {
         if let Some(slice) = self.read_on(mode, from, limit, max_bytes, cuts)? {
             return Ok(slice);
         }
-        let Some((segment, first)) = self.locate(mode, from, cuts)? else { return Ok(nothing) };
-        if first.header.last_offset() >= limit {
-            return Ok(nothing);
-        }
+        let read = |first| self.read_at(mode, from, first, max_bytes, at_least_one, cuts);
+        Ok(self.at_first_batch(mode, from..limit, cuts, read)?.unwrap_or(nothing))
+    }
+
+    /// Reads from the batch `first` on, for a reader that wants the offset `from`.
+    fn read_at(
+        &self,
+        mode: ReadMode,
+        from: Offset,
+        FirstBatch { segment, first, limit }: FirstBatch,
+        max_bytes: usize,
+        at_least_one: bool,
+        cuts: u64,
+    ) -> Result<Option<Slice>, ReadError> {
         let first_bytes = first.header.size_bytes();
         if first_bytes > max_bytes && !at_least_one {
             if first.header.base_offset == from && cuts != UNDER_THE_LOCK {
                 // The reader comes back for it.
                 segment.note_read_end(from, from, first.position, cuts);
             }
-            return Ok(nothing);
+            return Ok(None);
         }
         let available = segment.size_bytes().saturating_sub(first.position);
         let wanted = (max_bytes.max(first_bytes) as u64).min(available);
@@ -157,7 +177,7 @@ impl Log {
         if cuts != UNDER_THE_LOCK {
             segment.note_read_end(from, next_offset, first.position + length as u64, cuts);
         }
-        Ok(Slice { records: shortened(records, length), next_offset })
+        Ok(Some(Slice { records: shortened(records, length), next_offset }))
     }
 
     /// As [`Self::read_published`], where another read ended at `from`: the first batch's header is
@@ -249,9 +269,49 @@ impl Log {
         Ok(())
     }
 
-    /// Finds the batch that holds `offset`, or the first after it, in a log that was cut `cuts`
-    /// times.
-    pub(crate) fn locate(
+    /// Calls `read` with the batch that holds `offsets.start`, or the first after it, in whichever tier that lies. Returns
+    /// `None` if no such batch ends within `offsets`.
+    fn at_first_batch<T>(
+        &self,
+        mode: ReadMode,
+        Range { start: mut from, end: limit }: Range<Offset>,
+        cuts: u64,
+        read: impl FnOnce(FirstBatch) -> Result<Option<T>, ReadError>,
+    ) -> Result<Option<T>, ReadError> {
+        let read = |segment, first: Located, limit| match first.header.last_offset() < limit {
+            true => read(FirstBatch { segment, first, limit }),
+            false => Ok(None),
+        };
+        while from < limit {
+            if from >= self.local_log_start_offset() {
+                let found = self.locate(mode, from, cuts);
+                // If local retention has taken the segment meanwhile, a later batch was found: the reader would skip records.
+                if from >= self.local_log_start_offset() {
+                    return found?.map_or(Ok(None), |(segment, first)| read(segment, first, limit));
+                }
+            }
+            self.check_range(from, self.log_end_offset())?;
+            if from >= self.local_log_start_offset() {
+                continue;
+            }
+            let RemoteChunk { segment, next_offset, .. } = self.remote_chunk(from)?;
+            let blame = |error| match error {
+                ReadError::WouldBlock => error,
+                error => self.blame_chunk(from, error),
+            };
+            let found = segment.headers_on_from(from, cuts, mode).next().transpose();
+            match found.map_err(blame)?.filter(|it| it.header.base_offset < next_offset) {
+                Some(first) => return read(segment, first, limit.min(next_offset)).map_err(blame),
+                // The chunk ends with a gap.
+                None => from = next_offset,
+            }
+        }
+        Ok(None)
+    }
+
+    /// Finds the local batch that holds `offset`, or the first after it, in a log that was cut
+    /// `cuts` times.
+    fn locate(
         &self,
         mode: ReadMode,
         offset: Offset,

@@ -11,7 +11,7 @@ use tokio::sync::SemaphorePermit;
 
 use crate::log::error::ReadError;
 use crate::log::partition_log::{DirectoryShared, Log};
-use crate::log::read::Walk;
+use crate::log::read::{FirstBatch, Walk};
 use crate::log::segment::{MAX_CACHED_READ_BYTES, ReadMode, Segment};
 use crate::record::{BatchSpan, HEADER_BYTES};
 use crate::storage::offload_bulk;
@@ -77,7 +77,19 @@ impl Log {
         if from >= limit || (max_bytes == 0 && !at_least_one) {
             return Ok(None);
         }
-        let Some((segment, first)) = self.locate(mode, from, cuts)? else { return Ok(None) };
+        let find = |first| self.find_at(mode, from, first, max_bytes, at_least_one, cuts);
+        self.at_first_batch(mode, from..limit, cuts, find)
+    }
+
+    fn find_at(
+        &self,
+        mode: ReadMode,
+        from: Offset,
+        FirstBatch { segment, first, limit }: FirstBatch,
+        max_bytes: usize,
+        at_least_one: bool,
+        cuts: u64,
+    ) -> Result<Option<Stretch>, ReadError> {
         let (segment_cuts, position) = (segment.cuts(), first.position);
         let max_bytes = max_bytes.max(if at_least_one { first.header.size_bytes() } else { 0 });
         let available = segment.size_bytes().saturating_sub(position);

@@ -296,6 +296,11 @@ impl Segment {
         self.stored_bytes.load(Ordering::Acquire) != self.size_bytes()
     }
 
+    /// False if the catalog may not know the segment at all.
+    pub(crate) fn is_in_catalog(&self) -> bool {
+        self.stored_bytes.load(Ordering::Acquire) != u64::MAX
+    }
+
     /// True if a checkpoint should store the segment. The first segment of an empty log need not be
     /// stored, which matters where there are thousands of them.
     pub fn is_worth_storing(&self) -> bool {

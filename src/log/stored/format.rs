@@ -4,7 +4,9 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
+use crate::log::known::epochs::EpochStart;
 use crate::protocol::{Message, Reader, Str, Writer};
+use crate::types::Offset;
 
 /// The version in which everything is written.
 const VERSION: i16 = 0;
@@ -66,12 +68,14 @@ crate::message! {
         /// Everything below this offset was on the device.
         recovery_point: i64 [0..];
         high_watermark: i64 [0..];
-        /// The first readable offset.
+        /// The first offset that is readable from the local segments.
         log_start: i64 [0..];
         /// The largest producer id whose state was dropped; -1 if none.
         highest_forgotten_producer: i64 [0..];
         /// True if there may be producers that have written before but are unknown now.
         producers_incomplete: bool [0..];
+        /// The first readable offset, if it lies in remote storage.
+        remote_start: i64 [0.., tag 0] = -1;
     }
 
     /// One segment, as far as it was on the device at a checkpoint.
@@ -121,6 +125,14 @@ crate::message! {
     pub message Epochs (flexible 0) {
         /// Oldest first.
         entries: Vec<EpochEntry> [0..];
+    }
+
+    /// The part of a log that lies only in remote storage.
+    pub message RemotePart (flexible 0) {
+        log_start: i64 [0..];
+        local_log_start: i64 [0..];
+        /// The leader epochs between the two, oldest first.
+        epochs: Vec<EpochEntry> [0..];
     }
 
     /// A remembered batch of a producer.
@@ -257,6 +269,19 @@ crate::message! {
         /// each is 0 if unknown ([`crate::storage::Origin`]).
         mounting: i64 [0.., tag 0];
         born: i64 [0.., tag 1];
+    }
+}
+
+impl Progress {
+    /// The first readable offset, in either tier.
+    pub(crate) fn first_offset(&self) -> Offset {
+        Offset(if self.remote_start >= 0 { self.remote_start } else { self.log_start })
+    }
+}
+
+impl From<&EpochStart> for EpochEntry {
+    fn from(start: &EpochStart) -> Self {
+        Self { epoch: start.epoch.0, start_offset: start.start_offset.0 }
     }
 }
 

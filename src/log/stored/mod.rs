@@ -156,7 +156,8 @@ pub(crate) fn put_progress(
     forgotten: Forgotten,
     recovery_point: Offset,
 ) {
-    let log_start = log.ends.log_start_target.load(Ordering::Acquire);
+    let log_start = log.ends.local_start_target.load(Ordering::Acquire);
+    let remote_start = log.ends.log_start_target.load(Ordering::Acquire);
     let recovery_point = recovery_point.0.max(log_start);
     log.ends.stored_recovery_point.store(recovery_point, Ordering::Release);
     let progress = Progress {
@@ -165,6 +166,7 @@ pub(crate) fn put_progress(
         log_start,
         highest_forgotten_producer: forgotten.highest.map_or(-1, |id| id.0),
         producers_incomplete: forgotten.incomplete,
+        remote_start: if remote_start < log_start { remote_start } else { -1 },
     };
     batch.put(key(log, b'p', &[]), to_bytes(&progress));
 }
@@ -180,10 +182,7 @@ fn put_epochs_of(batch: &mut CatalogBatch, id: TopicIdPartition, epochs: &[Epoch
         chunks.push(&[]);
     }
     for (number, chunk) in chunks.iter().enumerate() {
-        let entries = chunk
-            .iter()
-            .map(|entry| EpochEntry { epoch: entry.epoch.0, start_offset: entry.start_offset.0 })
-            .collect();
+        let entries = chunk.iter().map(EpochEntry::from).collect();
         batch.put(key_of(id, b'e', &[&chunk_number(number)]), to_bytes(&Epochs { entries }));
     }
     batch.delete(key_of(id, b'e', &[&chunk_number(chunks.len())]));
@@ -277,7 +276,11 @@ fn put_producer_of(
         batch.delete(key);
         return;
     };
-    let entry = ProducerEntry {
+    batch.put(key, to_bytes(&producer_entry(state)));
+}
+
+pub(in crate::log) fn producer_entry(state: &ProducerState) -> ProducerEntry {
+    ProducerEntry {
         epoch: state.epoch.0,
         last_seen: state.last_seen.0,
         coordinator_epoch: state.coordinator_epoch,
@@ -294,8 +297,7 @@ fn put_producer_of(
                 timestamp: batch.timestamp.0,
             })
             .collect(),
-    };
-    batch.put(key, to_bytes(&entry));
+    }
 }
 
 /// Puts all producers and deletes those that were forgotten.
@@ -313,13 +315,17 @@ pub(crate) fn put_aborted(batch: &mut CatalogBatch, log: &Log, aborted: &Aborted
 }
 
 fn put_aborted_of(batch: &mut CatalogBatch, id: TopicIdPartition, aborted: &AbortedTransaction) {
-    let entry = AbortedEntry {
+    let entry = aborted_entry(aborted);
+    batch.put(key_of(id, b't', &[&aborted.last_offset.0.to_be_bytes()]), to_bytes(&entry));
+}
+
+pub(in crate::log) fn aborted_entry(aborted: &AbortedTransaction) -> AbortedEntry {
+    AbortedEntry {
         producer_id: aborted.producer_id.0,
         first_offset: aborted.first_offset.0,
         last_offset: aborted.last_offset.0,
         last_stable_offset: aborted.last_stable_offset.0,
-    };
-    batch.put(key_of(id, b't', &[&aborted.last_offset.0.to_be_bytes()]), to_bytes(&entry));
+    }
 }
 
 /// Deletes an aborted transaction that lies outside the log's range.
@@ -547,16 +553,19 @@ fn load_value(
 }
 
 fn aborted_transaction(value: &[u8]) -> Result<AbortedTransaction, FormatError> {
-    let entry = from_bytes::<AbortedEntry>(value)?;
-    Ok(AbortedTransaction {
+    Ok(aborted_of(&from_bytes(value)?))
+}
+
+pub(in crate::log) fn aborted_of(entry: &AbortedEntry) -> AbortedTransaction {
+    AbortedTransaction {
         producer_id: ProducerId(entry.producer_id),
         first_offset: Offset(entry.first_offset),
         last_offset: Offset(entry.last_offset),
         last_stable_offset: Offset(entry.last_stable_offset),
-    })
+    }
 }
 
-fn producer_state(entry: ProducerEntry) -> ProducerState {
+pub(in crate::log) fn producer_state(entry: ProducerEntry) -> ProducerState {
     ProducerState {
         epoch: ProducerEpoch(entry.epoch),
         batches: entry

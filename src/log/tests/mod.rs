@@ -24,10 +24,11 @@
 //! - `slow_disk`: appends and cached reads wait for no sync and no read of the disk
 //! - `aborted`: aborted transactions, in memory and in the catalog
 //! - `mirroring`: another cluster's batches, and its producers
+//! - `tiering`: the oldest records lie only in remote storage, with a crash at every step
 //! - `together`: appends that come at the same time
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-mod aborted;
+pub(super) mod aborted;
 mod appending;
 mod brought_along;
 pub(super) mod compacting;
@@ -51,6 +52,7 @@ mod reserving;
 mod restarting;
 mod rolling;
 mod slow_disk;
+mod tiering;
 mod together;
 mod truncating;
 mod validating;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::log::error::{ReadError, StorageError};
-use crate::types::TopicPartition;
+use crate::types::{Offset, TopicPartition};
 
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {
@@ -17,6 +17,12 @@ pub enum StageError {
     Unreadable { log: TopicPartition, error: ReadError },
     #[error("{0} was moving to a directory that log.dirs does not name: name that directory again")]
     Moving(TopicPartition),
+    #[error(
+        "{log} has its records from offset {from} to {last} only in remote storage, where Kafka cannot read them: start \
+         Ottla, and give them up with remote.storage.enable=false and remote.log.delete.on.disable=true, or copy \
+         the topic into one without tiering"
+    )]
+    Remote { log: TopicPartition, from: Offset, last: Offset },
     #[error("{0} is no log of this cluster, and has folders in it: move it elsewhere")]
     ForeignFolder(PathBuf),
 }

@@ -59,6 +59,10 @@ impl Staging {
         if let Some(log) = logs.iter().find(|log| log.moving_to().is_some()) {
             return Err(StageError::Moving(log.topic_partition().clone()));
         }
+        if let Some(log) = logs.iter().find(|log| log.starts().has_remote()) {
+            let (from, last) = (log.log_start_offset(), log.local_log_start_offset().plus(-1));
+            return Err(StageError::Remote { log: log.topic_partition().clone(), from, last });
+        }
         // Kafka does not start with a log whose topic has no id.
         logs.retain(|log| {
             log.topic_partition().topic.as_str() != METADATA_TOPIC

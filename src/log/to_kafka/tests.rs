@@ -42,7 +42,7 @@ fn history(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
         log.append_as_leader(batch(10), LeaderEpoch(3), AppendOrigin::Client).unwrap();
     }
     log.set_high_watermark(Offset(200));
-    log.ends.log_start.store(5, std::sync::atomic::Ordering::Release);
+    log.publish_starts(crate::log::partition_log::Starts::at(Offset(5)));
     (directory, log)
 }
 

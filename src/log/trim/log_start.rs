@@ -1,11 +1,11 @@
-//! Moves the start of a log: first in the catalog, durably, then for readers, and then the files go. Appends go on
+//! Moves the starts of a log: first in the catalog, durably, then for readers, and then the files go. Appends go on
 //! meanwhile.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::log::error::{StorageError, TruncateError};
-use crate::log::partition_log::{Log, Trimming};
+use crate::log::partition_log::{Log, Starts, Trimming};
 use crate::log::segment::Segment;
 use crate::log::stored;
 use crate::storage::offload;
@@ -13,7 +13,7 @@ use crate::types::Offset;
 
 impl Log {
     /// Deletes the records below `offset` and removes the segments that hold nothing else. The high
-    /// watermark is never below the log start, so it may rise too.
+    /// watermark is never below the log start, so it may rise too. An offset below the local start moves only the log start.
     pub async fn advance_log_start(self: &Arc<Self>, offset: Offset) -> Result<(), TruncateError> {
         let log = Arc::clone(self);
         offload(&*self.shared.offload, move || log.advance_log_start_blocking(offset))
@@ -30,27 +30,35 @@ impl Log {
             return Err(TruncateError::OutOfRange { offset, log_start, log_end });
         }
         if offset > log_start {
-            self.move_log_start(&trimming, offset)?;
+            let local = self.local_log_start_offset().max(offset);
+            self.move_starts(&trimming, Starts { log: offset, local })?;
         }
         Ok(())
     }
 
-    pub(crate) fn move_log_start(
+    /// Moves the starts forward. Remote storage must have the records between the two.
+    pub(crate) fn move_starts(
         &self,
         trimming: &Trimming,
-        offset: Offset,
+        starts: Starts,
     ) -> Result<(), StorageError> {
-        if offset > self.recovery_point() {
+        let offset = starts.local;
+        // Recovery drops a segment below the local start that the catalog does not know, as after a rebuild.
+        let is_unknown =
+            |first: &Arc<Segment>| first.base_offset() < offset && !first.is_in_catalog();
+        if offset > self.recovery_point() || self.segments.load().first().is_some_and(is_unknown) {
             // The stored producers belong to the recovery point, which is never below the start.
             self.checkpoint_alone(trimming)?;
         }
         let mut removed = self.sealed_segments();
         removed.truncate(removed.partition_point(|segment| segment.next_offset() <= offset));
-        self.store_log_start(offset, &removed)?;
+        self.prepare_start_file(starts, || self.epochs.read().clone())?;
+        self.store_starts(starts, &removed)?;
         {
             let mut writer = self.writer.lock();
             self.ends.high_watermark.fetch_max(offset.0, Ordering::AcqRel);
-            self.ends.log_start.store(offset.0, Ordering::Release);
+            // Before the aborted transactions and the segments go: readers look at the starts afterwards.
+            self.publish_starts(starts);
             self.transactions.lock().truncate_start(offset);
             self.forget_mirrored(&mut writer);
             self.segments.store(Arc::new(self.segments.load()[removed.len()..].to_vec()));
@@ -69,16 +77,12 @@ impl Log {
         Ok(())
     }
 
-    fn store_log_start(
-        &self,
-        offset: Offset,
-        removed: &[Arc<Segment>],
-    ) -> Result<(), StorageError> {
+    fn store_starts(&self, starts: Starts, removed: &[Arc<Segment>]) -> Result<(), StorageError> {
         let forgotten = self.writer.lock().producers.forgotten();
         self.store(|batch| {
             // These change behind the catalog's gate, so that no checkpoint stores them without the rest.
-            self.ends.log_start_target.store(offset.0, Ordering::Release);
-            self.epochs.write().truncate_start(offset);
+            self.aim_at(starts);
+            self.epochs.write().truncate_start(starts.log);
             // A checkpoint may have stored more than it has published yet.
             let same = Offset(self.ends.stored_recovery_point.load(Ordering::Acquire));
             stored::put_progress(batch, self, forgotten, same);

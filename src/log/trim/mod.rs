@@ -1,10 +1,11 @@
 //! Moves either end of a log. Read `truncate` first: a follower cuts what its leader does not have.
 //! Retention never removes uncommitted records.
 //!
-//! - `truncate`: moves the end back, or empties the log
-//! - `log_start`: moves the start forward
+//! - `truncate`: moves the end back; `anew`: empties the log
+//! - `log_start`: moves the starts forward
 //! - `retention`: removes old segments, and forgets producers that fell silent
 
+pub(in crate::log) mod anew;
 pub(in crate::log) mod log_start;
 pub(in crate::log) mod retention;
 pub(in crate::log) mod truncate;

@@ -3,16 +3,27 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::error::{AppendError, StorageError};
-use crate::log::partition_log::Log;
+use crate::log::append::rolling::is_older;
+use crate::log::error::StorageError;
+use crate::log::partition_log::{Log, Starts, Trimming};
 use crate::log::segment::Segment;
 use crate::storage::offload;
 use crate::topic_config::TopicConfig;
-use crate::types::TimestampMs;
+use crate::types::{Offset, TimestampMs};
+
+/// What retention keeps of the local segments.
+struct Limits {
+    age: Option<Duration>,
+    size_bytes: Option<u64>,
+    /// No record from this offset on is removed.
+    until: Offset,
+}
 
 impl Log {
     /// Removes the segments that retention by time, by bytes or by log start allows, never beyond
     /// the high watermark, and forgets silent producers. Returns the number of removed segments.
+    ///
+    /// Local retention removes only what remote storage has, and leaves the log start where it is.
     pub async fn delete_old_segments(
         self: &Arc<Self>,
         now: TimestampMs,
@@ -24,29 +35,68 @@ impl Log {
     /// As [`Log::delete_old_segments`], on the caller's thread.
     pub fn delete_old_segments_blocking(&self, now: TimestampMs) -> Result<usize, StorageError> {
         let trimming = self.trimming.lock();
+        let config = self.config();
+        self.expire_producers(&config, now)?;
+        let starts = self.starts();
+        if starts.has_remote() && !config.remote.is_enabled {
+            tracing::info!(log = %self.topic_partition, log_start = %starts.local, "tiering is switched off: the remote records are given up");
+            self.move_starts(&trimming, Starts::at(starts.local))?;
+        }
+        let mut removed = 0;
+        // Otherwise the oldest records are remote, and the leader moves the log start through them.
+        if !self.starts().has_remote() {
+            let limits = Limits {
+                age: config.deleted_after(),
+                size_bytes: config.retention_bytes.filter(|_| config.cleanup_delete),
+                until: self.high_watermark(),
+            };
+            removed += self.remove_oldest(&trimming, &limits, now, Starts::at)?;
+        }
+        if config.remote.is_enabled {
+            let Starts { log, local } = self.starts();
+            let limits = Limits {
+                age: config.remote.local_retention_ms,
+                size_bytes: config.remote.local_retention_bytes,
+                until: self.tiered_end().unwrap_or(local).min(self.high_watermark()).max(local),
+            };
+            removed +=
+                self.remove_oldest(&trimming, &limits, now, |local| Starts { log, local })?;
+        }
+        Ok(removed)
+    }
+
+    fn expire_producers(&self, config: &TopicConfig, now: TimestampMs) -> Result<(), StorageError> {
         let mut writer = self.writer.lock();
         self.check_open()?;
-        let config = self.config();
         writer.producers.expire(now, config.producer_id_expiration);
         writer.verifications.expire(now);
         if writer.producers.has_changed() {
             self.note_change();
         }
+        Ok(())
+    }
+
+    /// Removes the segments beyond `limits`, and returns their number. `starts` is given the new local start.
+    fn remove_oldest(
+        &self,
+        trimming: &Trimming,
+        limits: &Limits,
+        now: TimestampMs,
+        starts: impl FnOnce(Offset) -> Starts,
+    ) -> Result<usize, StorageError> {
+        let mut writer = self.writer.lock();
         let segments = self.segments.load_full();
-        let deletable = self.count_deletable(&segments, &config, now);
+        let deletable = self.count_deletable(&segments, limits, now);
         if deletable == 0 {
             return Ok(0);
         }
         if deletable == segments.len() {
-            self.roll(&mut writer, self.log_end_offset()).map_err(|error| match error {
-                AppendError::Storage(storage) => storage,
-                other => StorageError::Poisoned(other.to_string()),
-            })?;
+            self.roll_at_end(&mut writer)?;
         }
         drop(writer);
-        let log_start = segments[deletable - 1].next_offset();
-        tracing::debug!(log = %self.topic_partition, segments = deletable, %log_start, "retention");
-        self.move_log_start(&trimming, log_start.max(self.log_start_offset()))?;
+        let local_start = segments[deletable - 1].next_offset();
+        tracing::debug!(log = %self.topic_partition, segments = deletable, %local_start, "retention");
+        self.move_starts(trimming, starts(local_start.max(self.local_log_start_offset())))?;
         Ok(deletable)
     }
 
@@ -55,29 +105,24 @@ impl Log {
     fn count_deletable(
         &self,
         segments: &[Arc<Segment>],
-        config: &TopicConfig,
+        limits: &Limits,
         now: TimestampMs,
     ) -> usize {
-        let high_watermark = self.high_watermark();
-        let log_start = self.log_start_offset();
-        let mut excess = config
-            .retention_bytes
-            .filter(|_| config.cleanup_delete)
-            .map_or(0, |limit| self.size_bytes().saturating_sub(limit));
+        let local_start = self.local_log_start_offset();
+        let mut excess =
+            limits.size_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
         let too_old = |segment: &Segment, is_active: bool| {
-            let limit = config.deleted_after();
             let newest = if is_active { segment.max_timestamp() } else { segment.newest() };
-            limit.is_some_and(|limit| is_older(newest, limit, now))
+            limits.age.is_some_and(|limit| is_older(newest, limit, now))
         };
         let mut deletable = 0;
         for (index, segment) in segments.iter().enumerate() {
             let is_active = index + 1 == segments.len();
-            let below_start = !is_active && segment.next_offset() <= log_start;
+            let below_start = !is_active && segment.next_offset() <= local_start;
             let size_bytes = segment.size_bytes();
             let by_size = excess >= size_bytes && excess > 0;
-            let committed = segment.next_offset() <= high_watermark;
             let goes = below_start || (size_bytes > 0 && (by_size || too_old(segment, is_active)));
-            if !goes || !committed {
+            if !goes || segment.next_offset() > limits.until {
                 break;
             }
             excess = excess.saturating_sub(size_bytes);
@@ -85,9 +130,4 @@ impl Log {
         }
         deletable
     }
-}
-
-fn is_older(timestamp: TimestampMs, limit: Duration, now: TimestampMs) -> bool {
-    let age_ms = now.0.saturating_sub(timestamp.0);
-    timestamp >= TimestampMs(0) && u128::try_from(age_ms).is_ok_and(|age| age > limit.as_millis())
 }

@@ -1,4 +1,4 @@
-//! Moves the end of a log back, or empties it, always in this order: the catalog is updated durably, then the files
+//! Moves the end of a log back, always in this order: the catalog is updated durably, then the files
 //! follow. A crash in between leaves more bytes than the catalog knows, never fewer.
 
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::log::known::applied::{note_producer, seen_at};
 use crate::log::known::incidents::IncidentKind;
 use crate::log::known::producers::Producers;
 use crate::log::known::transactions::{AbortedTransaction, Transactions};
-use crate::log::partition_log::{Log, Trimming, Writer};
+use crate::log::partition_log::{Log, Writer};
 use crate::log::segment::scan::Headers;
 use crate::log::segment::{ReadMode, Segment};
 use crate::log::stored;
@@ -26,7 +26,8 @@ struct Cut {
 
 impl Log {
     /// Removes everything from `offset` on. If `offset` lies within a batch, the whole batch is
-    /// removed. Epochs, producers, recovery point and high watermark follow.
+    /// removed. Epochs, producers, recovery point and high watermark follow. A cut below the local
+    /// start empties the log, and keeps the remote records before `offset`.
     pub async fn truncate_to(self: &Arc<Self>, offset: Offset) -> Result<(), TruncateError> {
         let log = Arc::clone(self);
         offload(&*self.shared.offload, move || log.truncate_to_blocking(offset))
@@ -54,6 +55,10 @@ impl Log {
         if offset < log_start {
             return Err(TruncateError::OutOfRange { offset, log_start, log_end });
         }
+        if offset < self.local_log_start_offset() {
+            tracing::info!(log = %self.topic_partition, from = %log_end, to = %offset, "truncating among the remote records");
+            return self.start_anew(&trimming, &mut writer, self.beginning_at(offset, offset));
+        }
         let cut = self.find_cut(offset)?;
         self.page_in_aborted(&trimming)?;
         tracing::info!(log = %self.topic_partition, from = %log_end, to = %cut.log_end, "truncating");
@@ -66,7 +71,7 @@ impl Log {
         self.check_open()?;
         let segments = self.segments.load_full();
         let holding = segments.iter().rfind(|segment| segment.base_offset() <= offset);
-        let holding = holding.filter(|_| offset >= self.log_start_offset());
+        let holding = holding.filter(|_| offset >= self.local_log_start_offset());
         let unshared = holding.map_or(Ok(()), |segment| segment.unshare());
         unshared.map_err(|error| self.poison_unless_full(error))
     }
@@ -81,7 +86,7 @@ impl Log {
                     (located.position, self.end_before_gap(last, offset)?)
                 }
                 Some(located) => {
-                    let batch_start = located.header.base_offset.max(self.log_start_offset());
+                    let batch_start = located.header.base_offset.max(self.local_log_start_offset());
                     (located.position, offset.min(batch_start))
                 }
                 None => (last.size_bytes(), offset),
@@ -102,7 +107,7 @@ impl Log {
             }
             end = header.next_offset();
         }
-        Ok(end.max(self.log_start_offset()))
+        Ok(end.max(self.local_log_start_offset()))
     }
 
     fn cut(&self, writer: &mut Writer, cut: &Cut) -> Result<(), TruncateError> {
@@ -114,6 +119,7 @@ impl Log {
         self.segments.store(Arc::new(segments));
         let ends = &self.ends;
         ends.log_end.store(cut.log_end.0, Ordering::Release);
+        self.cut_tiered_end(cut.log_end);
         for end in [&ends.high_watermark, &ends.recovery_point, &ends.flushed, &ends.resumed_at] {
             end.fetch_min(cut.log_end.0, Ordering::AcqRel);
         }
@@ -201,7 +207,7 @@ impl Log {
         }
         tracing::info!(log = %self.topic_partition, "reading the producers' state from the log");
         writer.producers.clear();
-        if self.log_start_offset() > Offset::ZERO {
+        if self.local_log_start_offset() > Offset::ZERO {
             writer.producers.set_incomplete();
         }
         let mut transactions = Transactions::default();
@@ -250,110 +256,6 @@ impl Log {
                 note_producer(producers, transactions, header, &bytes, seen);
             }
         }
-        Ok(())
-    }
-
-    /// Empties the log and begins it anew at `offset`, for a follower whose log ends below its
-    /// leader's start. The high watermark moves too (rule `divergence`, KAFKA-9491).
-    pub async fn truncate_fully_and_start_at(
-        self: &Arc<Self>,
-        offset: Offset,
-    ) -> Result<(), TruncateError> {
-        let log = Arc::clone(self);
-        offload(&*self.shared.offload, move || log.truncate_fully_and_start_at_blocking(offset))
-            .await
-            .map_err(StorageError::from)?
-    }
-
-    /// As [`Log::truncate_fully_and_start_at`], on the caller's thread.
-    pub fn truncate_fully_and_start_at_blocking(
-        &self,
-        offset: Offset,
-    ) -> Result<(), TruncateError> {
-        let trimming = self.trimming.lock();
-        let mut writer = self.writer.lock();
-        self.check_open()?;
-        tracing::info!(log = %self.topic_partition, at = %offset, "the log is emptied, and begins anew");
-        self.start_anew(&trimming, &mut writer, offset, offset)
-    }
-
-    /// Empties the log. The next batch is appended at `offset`, and records are kept from
-    /// `log_start` on, which may lie within that batch. A failure poisons the log.
-    pub(crate) fn start_anew(
-        &self,
-        trimming: &Trimming,
-        writer: &mut Writer,
-        offset: Offset,
-        log_start: Offset,
-    ) -> Result<(), TruncateError> {
-        self.page_in_aborted(trimming)
-            .map_err(TruncateError::from)
-            .and_then(|()| self.replace_by_nothing(writer, offset, log_start))
-            .inspect_err(|error| self.poison_because(&error.to_string()))
-    }
-
-    fn replace_by_nothing(
-        &self,
-        writer: &mut Writer,
-        offset: Offset,
-        log_start: Offset,
-    ) -> Result<(), TruncateError> {
-        let removed = Vec::clone(&self.segments.load());
-        let (start, end) = (self.log_start_offset(), self.log_end_offset());
-        let reason = format!("begun anew at {offset}: the leader's log does not reach back here");
-        self.note_incident(IncidentKind::Truncated, start, end, self.size_bytes(), &reason);
-        self.epochs.write().clear();
-        let aborted = {
-            let mut transactions = self.transactions.lock();
-            let aborted: Vec<AbortedTransaction> = transactions.aborted().copied().collect();
-            transactions.clear();
-            self.publish_first_unstable(&transactions);
-            aborted
-        };
-        writer.producers.clear();
-        if offset > Offset::ZERO {
-            writer.producers.set_incomplete();
-        }
-        let ends = &self.ends;
-        ends.log_start_target.store(log_start.0, Ordering::Release);
-        ends.durable_epoch.store(-1, Ordering::Release);
-        self.cuts.fetch_add(1, Ordering::AcqRel);
-        self.store(|batch| {
-            stored::put_progress(batch, self, writer.producers.forgotten(), offset);
-            stored::put_epochs(batch, self);
-            stored::put_all_producers(batch, self, writer);
-            stored::put_compacted(batch, self.topic_id_partition(), offset);
-            for aborted in &aborted {
-                stored::delete_aborted(batch, self, aborted);
-            }
-            for segment in &removed {
-                stored::delete_segment(batch, self, segment);
-            }
-        })?;
-
-        for segment in removed.iter().rev() {
-            self.discard_segment(segment)?;
-        }
-        let fresh = Arc::new(Segment::open(&self.shared.disk, &self.path, offset)?);
-        if offset < log_start {
-            // Below the recovery point, recovery ignores segments that the catalog does not know.
-            let point = fresh.point();
-            self.store(|batch| stored::put_segment(batch, self, &point))?;
-            fresh.note_stored(&point);
-        }
-        self.segments.store(Arc::new(vec![fresh]));
-        for end in [&ends.log_start, &ends.high_watermark] {
-            end.store(log_start.0, Ordering::Release);
-        }
-        for end in [&ends.flushed, &ends.recovery_point, &ends.resumed_at, &ends.compacted] {
-            end.store(offset.0, Ordering::Release);
-        }
-        ends.log_end.store(offset.0, Ordering::Release);
-        ends.delays_end.store(offset.0, Ordering::Release);
-        self.forget_mirrored(writer);
-        self.cuts.fetch_add(1, Ordering::AcqRel);
-        self.note_change();
-        self.sync_directory()?;
         Ok(())
     }
 

@@ -1,0 +1,34 @@
+//! Measures the local records from an offset on, which are still to be uploaded.
+
+use crate::log::partition_log::Log;
+use crate::log::segment::Segment;
+use crate::types::Offset;
+
+/// The local records from some offset on.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Backlog {
+    pub sealed_segments: u64,
+    pub sealed_bytes: u64,
+    pub active_bytes: u64,
+}
+
+impl Log {
+    /// Reads no file. Within a segment it counts from the last mark of the index before `offset`.
+    pub fn backlog_from(&self, offset: Offset) -> Backlog {
+        let bytes_of = |segment: &Segment| match segment.next_offset() > offset {
+            true => {
+                let position = segment.with_index(|index| index.position_for_offset(offset));
+                segment.size_bytes().saturating_sub(position)
+            }
+            false => 0,
+        };
+        let segments = self.segments.load();
+        let Some((active, sealed)) = segments.split_last() else { return Backlog::default() };
+        let sealed = &sealed[sealed.partition_point(|segment| segment.next_offset() <= offset)..];
+        Backlog {
+            sealed_segments: sealed.len() as u64,
+            sealed_bytes: sealed.iter().map(|segment| bytes_of(segment)).sum(),
+            active_bytes: bytes_of(active),
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! The part of a log that lies only in remote storage: from the log start to the local log start. The log knows where
+//! that part begins and which leader epochs wrote it. It never calls the store itself.
+//!
+//! - `reads`: the interface through which remote records are read; `chunks`: uses it
+//! - `attached`: what the broker tells an open log about remote storage
+//! - `backlog`: measures what is still to be uploaded
+//! - `start_file`: keeps the log start and the old epochs in case the catalog is lost
+//! - `restore`: begins a follower's log behind the remote records
+
+pub(in crate::log) mod attached;
+pub(in crate::log) mod backlog;
+mod chunks;
+pub(in crate::log) mod reads;
+pub(in crate::log) mod restore;
+pub(in crate::log) mod start_file;

@@ -1,0 +1,169 @@
+//! Empties a log and begins it at another offset: the catalog is updated durably, then the files follow.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use crate::log::error::{StorageError, TruncateError};
+use crate::log::known::epochs::EpochHistory;
+use crate::log::known::incidents::IncidentKind;
+use crate::log::known::producers::Producers;
+use crate::log::known::transactions::{AbortedTransaction, Transactions};
+use crate::log::partition_log::{Log, Starts, Trimming, Writer};
+use crate::log::segment::Segment;
+use crate::log::stored;
+use crate::storage::offload;
+use crate::types::Offset;
+
+/// The state of a log that was just emptied.
+pub(crate) struct Beginning {
+    /// The next batch is appended here. The local start may lie within that batch.
+    pub(crate) next_offset: Offset,
+    pub(crate) starts: Starts,
+    /// Those of the remote records.
+    pub(crate) epochs: EpochHistory,
+    /// `None` if they are unknown.
+    pub(crate) producers: Option<Producers>,
+}
+
+impl Log {
+    /// Empties the log and begins it anew at `offset`, for a follower whose log ends below its
+    /// leader's start. The high watermark moves too (rule `divergence`, KAFKA-9491). If `offset`
+    /// lies among the remote records, those before it stay in the log.
+    pub async fn truncate_fully_and_start_at(
+        self: &Arc<Self>,
+        offset: Offset,
+    ) -> Result<(), TruncateError> {
+        let log = Arc::clone(self);
+        offload(&*self.shared.offload, move || log.truncate_fully_and_start_at_blocking(offset))
+            .await
+            .map_err(StorageError::from)?
+    }
+
+    /// As [`Log::truncate_fully_and_start_at`], on the caller's thread.
+    pub fn truncate_fully_and_start_at_blocking(
+        &self,
+        offset: Offset,
+    ) -> Result<(), TruncateError> {
+        let trimming = self.trimming.lock();
+        let mut writer = self.writer.lock();
+        self.check_open()?;
+        tracing::info!(log = %self.topic_partition, at = %offset, "the log is emptied, and begins anew");
+        self.start_anew(&trimming, &mut writer, self.beginning_at(offset, offset))
+    }
+
+    /// The beginning at `next_offset` that keeps local records from `local_start` on, and the remote ones before that.
+    pub(crate) fn beginning_at(&self, next_offset: Offset, local_start: Offset) -> Beginning {
+        let before = self.starts();
+        let (mut starts, mut epochs) = (Starts::at(local_start), EpochHistory::default());
+        if before.log < local_start && local_start <= before.local {
+            starts.log = before.log;
+            epochs = self.epochs.read().clone();
+            epochs.truncate_end(next_offset);
+        }
+        Beginning { next_offset, starts, epochs, producers: None }
+    }
+
+    /// Empties the log. A failure poisons it, unless nothing has changed.
+    pub(crate) fn start_anew(
+        &self,
+        trimming: &Trimming,
+        writer: &mut Writer,
+        beginning: Beginning,
+    ) -> Result<(), TruncateError> {
+        let (before, starts) = (self.starts(), beginning.starts);
+        // On the way back, the old file has the epochs of all that lies below the old segments: it goes after them.
+        let goes_back = before.has_remote() && starts.local < before.local;
+        if !goes_back {
+            self.prepare_start_file(starts, || beginning.epochs.clone())?;
+        }
+        let replace = || {
+            self.page_in_aborted(trimming)?;
+            self.replace_by_nothing(writer, beginning)?;
+            if goes_back {
+                self.update_start_file()?;
+            }
+            Ok(())
+        };
+        replace().inspect_err(|error: &TruncateError| self.poison_because(&error.to_string()))
+    }
+
+    fn replace_by_nothing(
+        &self,
+        writer: &mut Writer,
+        beginning: Beginning,
+    ) -> Result<(), StorageError> {
+        let Beginning { next_offset: offset, starts, epochs, producers } = beginning;
+        let removed = Vec::clone(&self.segments.load());
+        let (start, end) = (self.local_log_start_offset(), self.log_end_offset());
+        let reason = match starts.has_remote() {
+            true => format!("begun anew at {offset}: the records before are in remote storage"),
+            false => format!("begun anew at {offset}: the leader's log does not reach back here"),
+        };
+        self.note_incident(IncidentKind::Truncated, start, end, self.size_bytes(), &reason);
+        let aborted = self.replace_producers(writer, producers, offset);
+        let ends = &self.ends;
+        // On the way back, recovery must not take the records that follow for committed.
+        ends.high_watermark.fetch_min(starts.local.0, Ordering::AcqRel);
+        ends.durable_epoch.store(-1, Ordering::Release);
+        self.cuts.fetch_add(1, Ordering::AcqRel);
+        self.store(|batch| {
+            // These change behind the catalog's gate, so that no checkpoint stores them without the rest.
+            self.aim_at(starts);
+            *self.epochs.write() = epochs;
+            stored::put_progress(batch, self, writer.producers.forgotten(), offset);
+            stored::put_epochs(batch, self);
+            stored::put_all_producers(batch, self, writer);
+            stored::put_compacted(batch, self.topic_id_partition(), offset);
+            for aborted in &aborted {
+                stored::delete_aborted(batch, self, aborted);
+            }
+            for segment in &removed {
+                stored::delete_segment(batch, self, segment);
+            }
+        })?;
+
+        for segment in removed.iter().rev() {
+            self.discard_segment(segment)?;
+        }
+        let fresh = Arc::new(Segment::open(&self.shared.disk, &self.path, offset)?);
+        if offset < starts.local {
+            // Below the recovery point, recovery ignores segments that the catalog does not know.
+            let point = fresh.point();
+            self.store(|batch| stored::put_segment(batch, self, &point))?;
+            fresh.note_stored(&point);
+        }
+        self.segments.store(Arc::new(vec![fresh]));
+        self.publish_starts(starts);
+        ends.high_watermark.store(starts.local.0, Ordering::Release);
+        for end in [&ends.flushed, &ends.recovery_point, &ends.resumed_at, &ends.compacted] {
+            end.store(offset.0, Ordering::Release);
+        }
+        ends.log_end.store(offset.0, Ordering::Release);
+        ends.delays_end.store(offset.0, Ordering::Release);
+        self.set_tiered_end(None);
+        self.forget_mirrored(writer);
+        self.cuts.fetch_add(1, Ordering::AcqRel);
+        self.note_change();
+        self.sync_directory()
+    }
+
+    /// Sets the producers and transactions of an empty log at `offset`. Returns the aborted transactions that it had.
+    fn replace_producers(
+        &self,
+        writer: &mut Writer,
+        producers: Option<Producers>,
+        offset: Offset,
+    ) -> Vec<AbortedTransaction> {
+        writer.producers.clear();
+        match producers {
+            Some(producers) => writer.producers.adopt(producers),
+            None if offset > Offset::ZERO => writer.producers.set_incomplete(),
+            None => {}
+        }
+        let mut transactions = self.transactions.lock();
+        let aborted = transactions.aborted().copied().collect();
+        *transactions = Transactions::from_parts(writer.producers.open_transactions(), []);
+        self.publish_first_unstable(&transactions);
+        aborted
+    }
+}
