@@ -2,11 +2,12 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use ottla::client::Cluster as Client;
 use ottla::client::options::{ClusterOptions, ConsumerOptions};
 use ottla::client::properties::Properties;
 use ottla::client::reading::PageSize;
+use ottla::client::{ClientFailure, Cluster as Client};
 use ottla::protocol::own::describe_remote_logs::{DescribeRemoteLogsRequest, RequestedRemoteLog};
 use ottla::types::{ErrorCode, Offset, TopicPartition};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -22,7 +23,6 @@ const RECORDS: usize = 4;
 fn start(store: &Path) -> Cluster {
     let settings = format!(
         "ottla.remote.storage.url={}\nremote.log.manager.task.interval.ms=50\n\
-         log.initial.task.delay.ms=0\nlog.retention.check.interval.ms=50\n\
          rlmm.config.remote.log.metadata.topic.num.partitions=1\nremote.fetch.max.wait.ms=1",
         store.display()
     );
@@ -72,6 +72,19 @@ fn objects(cluster: &Cluster, store: &Path) -> Vec<PathBuf> {
     listed.lines().skip(1).map(|row| folder.join(row.rsplit(' ').next().unwrap())).collect()
 }
 
+/// Reads a page as the console does, and returns the number of its records.
+fn read(cluster: &Cluster, from: i64, api_timeout: Duration) -> Result<usize, ClientFailure> {
+    let options = ClusterOptions::new(&cluster.bootstrap(), "test").unwrap();
+    let reading = ConsumerOptions::from_properties(&Properties::default()).unwrap();
+    let (partition, size) =
+        (TopicPartition::new(TOPIC, 0), PageSize { records: 9, bytes: 1 << 20 });
+    Runtime::new().unwrap().block_on(async {
+        let client = Client::connect(ClusterOptions { api_timeout, ..options }).await?;
+        let read = client.read_records(&partition, Offset(from)..Offset(9), size, &reading).await?;
+        Ok(read.records.len())
+    })
+}
+
 #[test]
 fn commands_show_both_tiers_and_name_objects_that_are_changed_or_missing() {
     let store = tempfile::tempdir().unwrap();
@@ -100,6 +113,9 @@ fn commands_show_both_tiers_and_name_objects_that_are_changed_or_missing() {
         " is missing",
     ];
     assert_says(&cluster, "remote --verify", 2, &findings);
+    let refusal = read(&cluster, 3, Duration::from_secs(2)).unwrap_err().to_string();
+    assert!(refusal.contains("archive-0") && refusal.contains("is missing"), "{refusal}");
+    assert_says(&cluster, "remote --describe", 2, &["Problems:", "is missing"]);
 
     let away = store.path().with_extension("away");
     fs::rename(store.path(), &away).unwrap();
@@ -111,15 +127,10 @@ fn commands_show_both_tiers_and_name_objects_that_are_changed_or_missing() {
 fn client_waits_for_remote_records_and_lists_objects_in_pages() {
     let store = tempfile::tempdir().unwrap();
     let cluster = start(store.path());
-    let (none, partition) = (Properties::default(), TopicPartition::new(TOPIC, 0));
-    let options = ClusterOptions::from_properties(&cluster.bootstrap(), "test", &none).unwrap();
+    assert_eq!(read(&cluster, 0, PATIENCE).unwrap(), RECORDS);
+    let options = ClusterOptions::new(&cluster.bootstrap(), "test").unwrap();
     Runtime::new().unwrap().block_on(async {
         let client = Client::connect(options).await.unwrap();
-        let reading = ConsumerOptions::from_properties(&none).unwrap();
-        let size = PageSize { records: 100, bytes: 1 << 20 };
-        let read = client.read_records(&partition, Offset(0)..Offset(9), size, &reading).await;
-        assert_eq!(read.unwrap().records.len(), RECORDS);
-
         let broker = client.any().await.unwrap();
         let page = |segments_from| RequestedRemoteLog {
             topic: TOPIC.into(),

@@ -12,9 +12,7 @@ need_package tmux 'console: ottla watch' || true
 . tests/three_brokers.sh
 
 use_python tests/console/requirements.txt cryptography playwright schemathesis prometheus_client
-# So that the segments of a tiered topic move to the store at once.
-OTTLA_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS=200 OTTLA_LOG_RETENTION_CHECK_INTERVAL_MS=1000 OTTLA_LOG_INITIAL_TASK_DELAY_MS=0 \
-  start_brokers 'console: '
+start_brokers 'console: '
 
 export DEV_LOG="$work/dev.log" BOOTSTRAP="127.0.0.1:$port" WORK="$work"
 CONSOLE=$(sed -n 's/^console: *//p' "$work/dev.log")

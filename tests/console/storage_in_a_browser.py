@@ -19,19 +19,18 @@ def tiers() -> dict:
     return next(iter(ask(f"topics/{TOPIC}/storage")["partitions"]), {})
 
 
-def missing_object_is_named_wherever_it_shows(one) -> None:
+def missing_object_is_named_on_the_tab_and_in_the_overview(one) -> None:
     """Comes first: afterwards the leader's cache has the object."""
     topic_id = ask(f"topics/{TOPIC}")["topic_id"]
     first = min(Path(os.environ["WORK"], "data", "remote").glob(f"*/{topic_id}/0/*.segment"))
     away = first.rename(first.with_suffix(".away"))
     one.open(f"topics/{TOPIC}?from=start&partition=0")
-    one.sees(".notice", f"{TOPIC}-0", "the leader's sentence, in the place of the messages")
+    until("a read to miss the object", lambda: ask(f"topics/{TOPIC}/storage")["notices"])
     one.open(f"topics/{TOPIC}/storage")
     one.sees(".notice.warn", f"{TOPIC}-0")
     one.open("")
     one.sees("main", "Remote storage:", "the problem in the overview")
     away.rename(first)
-    one.troubles = [trouble for trouble in one.troubles if "503" not in trouble]
 
 
 def pages_searches_and_exports_reach_into_the_store(one) -> None:
@@ -50,8 +49,8 @@ def shows_both_tiers_and_the_requests(one) -> None:
     one.page.get_by_role("link", name="Storage").click()
     one.sees("[aria-label=Tiers] td", f"0 to {MESSAGES - 1}", "the remote offsets")
     one.sees("[aria-label=Tiers] td", "none", "the local offsets")
-    one.sees(".hint", f"in {MESSAGES} objects")
-    one.sees(".hint", "The store is file://")
+    one.sees(".facts", f"in {MESSAGES} objects")
+    one.sees(".facts", "The store is file://")
     expect(one.page.locator(".notice.warn")).to_have_count(0)
     leader = next(it for it in ask(f"topics/{TOPIC}/storage")["brokers"] if it["node_id"] == tiers()["leader"])
     assert leader["puts"] >= MESSAGES and leader["gets"] > 0 and leader["uploaded_bytes"] > MESSAGES * 1000, leader
@@ -75,7 +74,7 @@ until("the local segments to go", lambda: tiers().get("local_start_offset") == M
 with browser() as window:
     one = window()
     for step in (
-        missing_object_is_named_wherever_it_shows,
+        missing_object_is_named_on_the_tab_and_in_the_overview,
         pages_searches_and_exports_reach_into_the_store,
         shows_both_tiers_and_the_requests,
         local_topic_has_no_tab_and_its_address_says_how_to_get_one,

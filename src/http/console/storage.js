@@ -12,7 +12,7 @@ const MOST_NOTICES = 5;
 export function storage(topic, signal) {
   const alert = h('div');
   const top = h('div');
-  const stores = h('p.hint');
+  const stores = h('p.facts');
   const tiers = table({
     label: 'Tiers', signal, key: (row) => row.partition, sort: { name: 'Partition', down: false },
     columns: [
@@ -62,7 +62,7 @@ function summary({ partitions, not_known: unknown }) {
   const deleting = sum((it) => it.remote?.deleting_objects);
   const diverged = sum((it) => it.remote?.diverged_objects);
   const waiting = partitions.filter((it) => !it.remote).length;
-  return h('p.hint', null, [
+  return h('p.facts', null, [
     `${bytes(sum((it) => it.remote?.size_bytes))} in ${plural(sum((it) => it.remote?.objects), 'object')}, `
       + `${bytes(sum((it) => it.local_bytes))} on the leaders. Messages are in both tiers until their local retention ends.`,
     deleting > 0 && `${plural(deleting, 'object is', 'objects are')} being deleted.`,
