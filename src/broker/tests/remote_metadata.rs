@@ -134,7 +134,7 @@ async fn claims_fence_over_the_network_and_read_all_pages_after_a_restart() {
     let unknown_state = vec![SegmentInState { state: 4, ..Default::default() }];
     for (action, changes) in [(9, Vec::new()), (CHANGE, unknown_state)] {
         let request = RemoteLogMetadataRequest { action, changes, ..Default::default() };
-        let response = node.connect().await.call(&request).await.unwrap();
+        let response = node.connect().await.call_at(0, &request).await.unwrap();
         assert_eq!(response.error_code, ErrorCode::InvalidRequest.code());
     }
     node.stop().await;
