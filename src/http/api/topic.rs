@@ -16,7 +16,6 @@ use crate::http::api::configs::{ConfigView, configs};
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
 use crate::http::node::Node;
-use crate::metadata::topic_name::is_internal;
 use crate::metadata::{Image, Partition, Topic};
 use crate::types::{NodeId, Offset, PartitionId, TopicPartition};
 
@@ -108,7 +107,7 @@ pub(super) async fn show(
     });
     Ok(Json(TopicView {
         topic_id: topic.id.to_string(),
-        internal: is_internal(&name),
+        internal: topic.is_internal(),
         mirrored_from: mirrored_from(&image, &topic),
         partitions: partitions.collect(),
         configs: configs?,

@@ -201,7 +201,10 @@ impl Produce {
         if !matches!(terms.acks, -1..=1) {
             return Err(ErrorCode::InvalidRequiredAcks.into());
         }
-        if topic_name::is_internal(topic) && !terms.is_admin {
+        // Not even an admin may write there: a record could make brokers delete objects.
+        let is_remote_metadata = topic.as_str() == topic_name::REMOTE_LOG_METADATA
+            && self.metadata.image().topic(topic).is_some_and(|it| it.is_remote_metadata());
+        if is_remote_metadata || (topic_name::is_internal(topic) && !terms.is_admin) {
             return Err(ErrorCode::InvalidTopicException.into());
         }
         let topic_partition = TopicPartition::new(topic.clone(), data.index);
