@@ -60,7 +60,12 @@ impl World {
         let (store, switch) = (MemoryStore::default(), Arc::default());
         let queue = Queue::start_with(seams_of("1", &switch, &store), SETTINGS).await;
         queue.set_for_topic("remote.storage.enable", "true").await;
-        queue.set_for_topic("local.retention.bytes", "1").await;
+        queue.set_for_topic("local.retention.bytes", "0").await;
+        let is_claimed = || {
+            let log = queue.partition(TOPIC)?.log();
+            log.config().remote.local_retention_bytes.and(log.tiered_end())
+        };
+        until("the claim", async || is_claimed()).await;
         World { queue, store, switch }
     }
 

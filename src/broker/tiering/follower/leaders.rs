@@ -31,7 +31,7 @@ pub(super) async fn describe(
     leader: NodeId,
     partitions: Vec<RequestedRemoteLog>,
 ) -> Result<Vec<DescribedRemoteLog>, String> {
-    let response = connections.call(leader, &DescribeRemoteLogsRequest { partitions }).await?;
+    let response = connections.call_own(leader, &DescribeRemoteLogsRequest { partitions }).await?;
     check_code(response.error_code)?;
     Ok(response.partitions)
 }
@@ -49,4 +49,9 @@ fn check_code(code: i16) -> Result<(), String> {
         ErrorCode::None => Ok(()),
         error => Err(format!("the leader answers {}", error.name())),
     }
+}
+
+/// True if so many failures in a row deserve a warning. The first few are usual after an election.
+pub(super) fn is_worth_a_warning(failures: u32) -> bool {
+    failures >= 4 && failures.is_power_of_two()
 }

@@ -29,7 +29,7 @@ pub(crate) async fn run(
     connections: BrokerConnections,
     live: LiveConfig,
 ) {
-    let restorer = Restorer { connections: &connections, bucket: &bucket };
+    let restorer = Restorer::new(&connections, &bucket);
     let restoring = async {
         let mut under_way = FuturesUnordered::new();
         loop {

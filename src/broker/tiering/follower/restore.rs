@@ -2,8 +2,9 @@
 //! object, whose footer has the producers and the open transactions at that offset.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
-use super::leaders::{check, describe, requested};
+use super::leaders::{check, describe, is_worth_a_warning, requested};
 use crate::broker::connections::BrokerConnections;
 use crate::broker::tiering::reader::{ObjectError, read_producers};
 use crate::log::{ProducerSnapshot, RemoteStart};
@@ -18,34 +19,37 @@ use crate::types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 const CANDIDATES: i32 = 16;
 
 /// Why a restore has to be tried again.
-enum Delay {
-    /// That is usual for a moment, after an election.
-    Leader(String),
-    Store(StoreError),
-}
+type Delay = String;
 
 pub(super) struct Restorer<'a> {
-    pub connections: &'a BrokerConnections,
-    pub bucket: &'a Bucket,
+    connections: &'a BrokerConnections,
+    bucket: &'a Bucket,
+    /// The attempts since one has succeeded, of all partitions.
+    failures: AtomicU32,
 }
 
-impl Restorer<'_> {
+impl<'a> Restorer<'a> {
+    pub(super) fn new(connections: &'a BrokerConnections, bucket: &'a Bucket) -> Self {
+        Self { connections, bucket, failures: AtomicU32::new(0) }
+    }
+
     /// With `starts_at_last` the follower copies only what is not in remote storage yet (KIP-1023).
     pub(super) async fn serve(&self, restore: Restore, starts_at_last: bool) {
         let (replica, leader) =
             (Arc::clone(&restore.partition), (restore.leader, restore.leader_epoch));
         let partition = replica.topic_partition();
         let finding = async {
-            match self.find_start(&replica, leader, starts_at_last).await {
-                Ok(start) => return Some(start),
-                Err(Delay::Leader(reason)) => {
-                    tracing::debug!(%partition, reason, "the follower cannot begin behind remote storage yet");
+            let found = self.find_start(&replica, leader, starts_at_last).await;
+            match &found {
+                Ok(_) => self.failures.store(0, Ordering::Relaxed),
+                Err(reason)
+                    if is_worth_a_warning(self.failures.fetch_add(1, Ordering::Relaxed)) =>
+                {
+                    tracing::warn!(%partition, "the follower cannot begin behind remote storage: {reason}");
                 }
-                Err(Delay::Store(error)) => {
-                    tracing::warn!(%partition, "the follower cannot begin behind remote storage: {error}");
-                }
+                Err(reason) => tracing::debug!(%partition, reason, "the restore is delayed"),
             }
-            None
+            found.ok()
         };
         restore.begin_at(finding).await;
     }
@@ -70,7 +74,7 @@ impl Restorer<'_> {
             return Ok(start);
         }
         if described.local_start_offset != bounds.local_start_offset {
-            return Err(Delay::Leader("the leader's local start has moved".to_owned()));
+            return Err("the leader's local start has moved".to_owned());
         }
         let local_start = Offset(described.local_start_offset);
         tracing::warn!(
@@ -91,10 +95,9 @@ impl Restorer<'_> {
     ) -> Result<DescribedRemoteLog, Delay> {
         let request = requested(partition, leader_epoch, from, max_segments);
         let request = RequestedRemoteLog { with_epochs: max_segments > 0, ..request };
-        let mut all =
-            describe(self.connections, leader, vec![request]).await.map_err(Delay::Leader)?;
+        let mut all = describe(self.connections, leader, vec![request]).await?;
         let described = all.pop().unwrap_or_default();
-        check(&described, partition).map_err(Delay::Leader)?;
+        check(&described, partition)?;
         let reason = if !described.is_claimed {
             "the leader does not know its objects yet"
         } else if described.local_start_offset <= described.log_start_offset {
@@ -102,7 +105,7 @@ impl Restorer<'_> {
         } else {
             return Ok(described);
         };
-        Err(Delay::Leader(reason.to_owned()))
+        Err(reason.to_owned())
     }
 
     /// Returns none if all objects that would do are missing or damaged.
@@ -120,7 +123,7 @@ impl Restorer<'_> {
                 }
                 Err(ObjectError::Damaged(reason)) => reason,
                 Err(ObjectError::Store(error @ StoreError::NotFound)) => error.to_string(),
-                Err(ObjectError::Store(error)) => return Err(Delay::Store(error)),
+                Err(ObjectError::Store(error)) => return Err(error.to_string()),
             };
             let key = segment.key(id);
             tracing::warn!(partition = %name, "the follower cannot begin behind the object {key}: {reason}");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use futures::stream::{FuturesUnordered, StreamExt};
 
-use super::leaders::{check, describe, requested};
+use super::leaders::{check, describe, is_worth_a_warning, requested};
 use crate::broker::connections::BrokerConnections;
 use crate::protocol::own::describe_remote_logs::DescribedRemoteLog;
 use crate::remote_store::{Bucket, StoreError};
@@ -27,6 +27,8 @@ struct Known {
     /// The tiered end, and the object that reaches it. Each request to the store costs, so it is not looked for again.
     last: Option<(Offset, RemoteSegmentId)>,
     has_warned: bool,
+    /// The rounds in a row in which the leader has not said what it has.
+    failures: u32,
 }
 
 /// A partition in one round.
@@ -77,7 +79,12 @@ impl<'a> TieredEnds<'a> {
             let described = match describe(self.connections, leader, requests.collect()).await {
                 Ok(described) => described,
                 Err(reason) => {
-                    return tracing::debug!(%leader, reason, "cannot ask what remote storage has");
+                    // One warning stands for all of the leader's partitions.
+                    let most = some.into_iter().chain(open).map(Followed::fail).max();
+                    if most.is_some_and(is_worth_a_warning) {
+                        tracing::warn!(%leader, "followers keep their records, as their leader cannot be asked what remote storage has: {reason}");
+                    }
+                    return;
                 }
             };
             let (mut waiting, mut under_way) =
@@ -106,10 +113,22 @@ impl Followed {
         self.known.last.map_or(local_start, |(end, _)| end.plus(-1))
     }
 
+    /// Counts a round without an answer, and returns their number.
+    fn fail(&mut self) -> u32 {
+        self.known.failures = self.known.failures.saturating_add(1);
+        self.known.failures
+    }
+
     /// Takes the leader's answer. Returns true if it is worth asking again at once.
     async fn update(&mut self, bucket: &Bucket, described: &DescribedRemoteLog) -> bool {
-        let is_unknown = described.is_tiered && !described.is_claimed;
-        if check(described, &self.partition).is_err() || is_unknown {
+        if let Err(reason) = check(described, &self.partition) {
+            if is_worth_a_warning(self.fail()) {
+                tracing::warn!(partition = %self.partition.topic_partition(), "the follower keeps its records: {reason}");
+            }
+            return false;
+        }
+        self.known.failures = 0;
+        if described.is_tiered && !described.is_claimed {
             return false;
         }
         let leaders_end = Offset(described.tiered_end_offset);
