@@ -6,6 +6,7 @@ import kafka.server.KafkaBroker;
 
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AdminClientConfig;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.FeatureUpdate;
 import org.apache.kafka.clients.admin.FeatureUpdate.UpgradeType;
 import org.apache.kafka.clients.admin.NewTopic;
@@ -19,6 +20,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.acl.AccessControlEntry;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclBindingFilter;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.MetadataRequest;
@@ -61,6 +63,7 @@ import java.util.stream.Stream;
 public class OttlaCluster implements ClusterInstance {
     private static final String CLIENTS = "EXTERNAL";
     private static final String CONTROLLERS = "CONTROLLER";
+    static final String STORE = "ottla.remote.storage.url";
     private static final int FIRST_CONTROLLER = 3000;
 
     private final Type type;
@@ -109,6 +112,13 @@ public class OttlaCluster implements ClusterInstance {
         });
     }
 
+    /** The values in effect for a topic. */
+    Map<String, String> configOf(String topic) {
+        ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
+        return ask(admin -> admin.describeConfigs(List.of(resource)).all().get()).get(resource).entries().stream()
+            .filter(entry -> entry.value() != null).collect(Collectors.toMap(ConfigEntry::name, ConfigEntry::value));
+    }
+
     private String voters() {
         return controllerPorts.entrySet().stream().map(c -> c.getKey() + "@localhost:" + c.getValue()).collect(Collectors.joining(","));
     }
@@ -137,6 +147,19 @@ public class OttlaCluster implements ClusterInstance {
             .mapToObj(disk -> folder.resolve("data-" + id + "-" + disk).toString()).collect(Collectors.joining(",")));
         properties.put("ottla.http.listeners", "");
         properties.putAll(config.propertiesOf(id));
+        return withStore(properties);
+    }
+
+    /** Where a test names a plug-in for tiered storage, a folder that all brokers share takes its place. */
+    private Map<String, String> withStore(Map<String, String> properties) {
+        String isEnabled = properties.get("remote.log.storage.system.enable");
+        // RemoteTopicCrudTest gives its brokers keys of topics, which Kafka passes over and Ottla refuses.
+        if (isEnabled != null)
+            properties.keySet().removeAll(List.of("retention.bytes", "remote.log.copy.disable", "remote.log.delete.on.disable"));
+        if (Boolean.parseBoolean(isEnabled)) {
+            folder.resolve("store").toFile().mkdirs();
+            properties.put(STORE, "file://" + folder.resolve("store"));
+        }
         return properties;
     }
 
@@ -151,7 +174,7 @@ public class OttlaCluster implements ClusterInstance {
             all.computeIfPresent(key, (same, listeners) -> listeners.replaceAll(":\\d+", ":" + port));
         all.put("controller.quorum.voters", voters());
         all.put("ottla.http.listeners", "");
-        nodes.put(id, new Node(folder.resolve("node-" + id), all));
+        nodes.put(id, new Node(folder.resolve("node-" + id), withStore(all)));
         views.remove(id);
         return brokerServers(Set.of(id)).get(id);
     }

@@ -11,6 +11,7 @@ import org.apache.kafka.common.requests.ListOffsetsRequest;
 import org.apache.kafka.common.requests.ListOffsetsResponse;
 import org.apache.kafka.common.requests.MetadataResponse.PartitionMetadata;
 import org.apache.kafka.server.IntegrationTestUtils;
+import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogManager;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
 
@@ -80,9 +81,17 @@ class ReplicaView {
         return OutsideView.view(UnifiedLog.class, Map.of(
             "logStartOffset", of -> offset(place, ListOffsetsRequest.EARLIEST_TIMESTAMP),
             "logEndOffset", of -> offset(place, ListOffsetsRequest.LATEST_TIMESTAMP),
+            "config", of -> config(place),
             "dir", of -> folder(place).orElseThrow(),
             "numberOfSegments", of -> folder(place).orElseThrow().list((folder, file) -> file.endsWith(".log")).length,
             "highWatermark", of -> offset(place, ListOffsetsRequest.LATEST_TIMESTAMP)));
+    }
+
+    /** As DescribeConfigs has it. That is enough for the tests of tiered storage; others wait for the log itself to change. */
+    private LogConfig config(TopicPartition place) {
+        if (!node.properties.containsKey(OttlaCluster.STORE))
+            throw new NeedsKafkaProcess("UnifiedLog.config");
+        return new LogConfig(cluster.configOf(place.topic()));
     }
 
     /** As one who looks for faults, whom followers answer too. */

@@ -38,12 +38,14 @@ public class Suite {
     private static final int RUN_AGAIN = 10;
     private static final String[] PACKAGES = {
         "org.apache.kafka.tools", "org.apache.kafka.server", "org.apache.kafka.api", "org.apache.kafka.connect.integration",
-        "kafka", "unit.kafka"};
+        "org.apache.kafka.admin", "kafka", "unit.kafka"};
 
     private final Selection selection;
     private final Path results;
     private final NotPassing notPassing;
     private final List<String> surprises = new ArrayList<>();
+    /** The tests that ran, by their class's simple name, which classes of two packages may share. */
+    private final Map<String, List<String>> ran = new TreeMap<>();
     /** By class, what failed although nobody expects it. */
     private final Map<String, List<Outcome>> failures = new TreeMap<>();
 
@@ -68,6 +70,7 @@ public class Suite {
         runners.forEach(Thread::start);
         for (Thread runner : runners)
             runner.join();
+        suite.ran.forEach(suite::findGoneTests);
         boolean again = suite.failures.values().stream().mapToInt(List::size).sum() <= RUN_AGAIN;
         for (Map.Entry<String, List<Outcome>> failed : suite.failures.entrySet())
             suite.judgeFailures(failed.getValue(), again ? suite.runTwice(failed.getKey(), failed.getValue()) : List.of());
@@ -100,6 +103,11 @@ public class Suite {
         notPassing.entries(entry -> selection.wants(entry.tests()) && !there.contains(Selection.classPart(entry.tests()))).forEach(this::isGone);
     }
 
+    private void findGoneTests(String testClass, List<String> tests) {
+        notPassing.entries(entry -> Selection.classPart(entry.tests()).equals(testClass) && selection.wants(entry.tests())
+            && tests.stream().noneMatch(entry::covers)).forEach(this::isGone);
+    }
+
     private void run(Queue<String> classes) {
         try (WorkerProcess worker = new WorkerProcess(results, selection)) {
             for (String testClass = classes.poll(); testClass != null; testClass = classes.poll()) {
@@ -125,8 +133,7 @@ public class Suite {
             if (!outcome.passed() && entry == null)
                 unexpected.add(outcome);
         }
-        notPassing.entries(entry -> Selection.classPart(entry.tests()).equals(testClass) && selection.wants(entry.tests())
-            && tests.keySet().stream().noneMatch(entry::covers)).forEach(this::isGone);
+        ran.computeIfAbsent(testClass, first -> new ArrayList<>()).addAll(tests.keySet());
         if (!unexpected.isEmpty())
             failures.put(name, unexpected);
         System.out.printf(ROW, testClass, passed, tests.size() - passed - unexpected.size(), surprises.size() - before + unexpected.size(), seconds);
