@@ -109,7 +109,7 @@ pub(super) struct Throttle {
 
 /// The bytes that have passed too soon, at a moment. The rate may change at any time.
 #[derive(Debug, Default)]
-pub(super) struct Pace(Mutex<(f64, Monotonic)>);
+pub struct Pace(Mutex<(f64, Monotonic)>);
 
 impl Throttle {
     pub(super) fn of(&self, side: Side) -> &Pace {
@@ -125,15 +125,15 @@ impl Throttle {
 
 impl Pace {
     /// Counts bytes that have passed, at a rate in bytes a second.
-    pub(super) fn pass(&self, bytes: usize, rate: u64, now: Monotonic) {
+    pub fn pass(&self, bytes: usize, rate: u64, now: Monotonic) {
         let mut debt = self.0.lock();
         *debt = (owed(*debt, rate, now) + bytes as f64, now);
     }
 
-    /// The time until more may pass.
-    pub(super) fn wait(&self, rate: u64, now: Monotonic) -> Option<Duration> {
+    /// The time until more may pass. It is never zero: a caller that sleeps for it and asks again would spin.
+    pub fn wait(&self, rate: u64, now: Monotonic) -> Option<Duration> {
         let seconds = owed(*self.0.lock(), rate, now) / rate.max(1) as f64;
-        (seconds > 0.0).then(|| Duration::from_secs_f64(seconds.min(LONGEST_THROTTLE_S)))
+        Some(Duration::from_secs_f64(seconds.min(LONGEST_THROTTLE_S))).filter(|it| !it.is_zero())
     }
 }
 
@@ -169,6 +169,7 @@ mod tests {
         pace.pass(500, 1_000, at(0));
         pace.pass(500, 1_000, at(0));
         assert_eq!(pace.wait(1_000, at(400)), Some(Duration::from_millis(600)));
+        assert_eq!(pace.wait(u64::MAX, at(0)), None);
         assert_eq!(pace.wait(1_000, at(1_000)), None);
         pace.pass(1_000_000, 0, at(5_000));
         assert_eq!(pace.wait(0, at(9_000)), Some(Duration::from_secs(1)), "a rate of 0 is 1");
