@@ -37,7 +37,7 @@ use crate::invariants::Invariants;
 use crate::workload::{Surroundings, TOPIC};
 use crate::world::machine::Machine;
 use plan::{Retention, TieringPlan};
-use scene::{Answer, Leader, REMOTE_READS, RESTORES, Scene, UPLOADS};
+use scene::{Leader, Observed, REMOTE_READS, RESTORES, Scene, UPLOADS};
 use segments::Segments;
 use store::{Request, Store};
 use tiered::{Moment, Tiered};
@@ -184,7 +184,7 @@ impl Tiers {
     fn check_answers(&self) -> Result<(), String> {
         for (place, epoch, answer) in std::mem::take(&mut self.scene.lock().answers) {
             let Some(tiered) = self.partitions.get(&place) else { continue };
-            if matches!(answer, Answer::Records(..)) {
+            if matches!(answer, Observed::Records(..)) {
                 self.around.recorder.count(REMOTE_READS);
             }
             tiered.check(epoch, &answer).map_err(|what| format!("{} {what}", tiered.name))?;

@@ -36,7 +36,7 @@ impl TieringPlan {
             is_unclean: seed % 4 == 2,
             segment_bytes: pick(random, &[600, 1_200, 2_500]),
             local_retention_ms: pick(random, &[100, 400, 1_000]),
-            local_retention_bytes: pick(random, &[1, 1_500, 4_000]),
+            local_retention_bytes: pick(random, &[0, 1_500, 4_000]),
             task_interval_ms: pick(random, &[20, 50, 150]),
             starts_at_last_tiered: random.below(3) == 0,
             cache_bytes: pick(random, &[6_000, 20_000, 1 << 20]),

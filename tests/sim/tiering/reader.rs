@@ -12,7 +12,7 @@ use ottla::record::RecordError;
 use ottla::types::{Offset, ProducerId, Random, TimestampMs, TopicIdPartition};
 use parking_lot::Mutex;
 
-use super::scene::{Answer, Leader, Scene};
+use super::scene::{Leader, Observed, Scene};
 use crate::checker::history::{FinalRead, Value};
 use crate::client::Client;
 use crate::workload::consumer::{self, Reader};
@@ -112,7 +112,7 @@ impl Historian {
         let Ok(answer) = self.client.ask(&leader.address(), &request).await else { return };
         let found = answer.topics.into_iter().flat_map(|topic| topic.partitions).next();
         if let Some(found) = found.filter(|found| found.error_code == 0 && found.offset >= 0) {
-            let answer = Answer::Found(TimestampMs(timestamp), Offset(found.offset));
+            let answer = Observed::Found(TimestampMs(timestamp), Offset(found.offset));
             self.scene.lock().answers.push((place, leader.epoch, answer));
         }
     }
@@ -171,7 +171,7 @@ impl Historian {
         let (aborted, held): (Vec<_>, _) =
             (aborted.collect(), fetched.records.unwrap_or_default().held);
         if offset < leader.local_start && !held.is_empty() {
-            let answer = Answer::Records(offset, held.clone());
+            let answer = Observed::Records(offset, held.clone());
             self.scene.lock().answers.push((place, leader.epoch, answer));
         }
         match consumer::records(&held, offset, &aborted) {

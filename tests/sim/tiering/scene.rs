@@ -20,7 +20,7 @@ pub struct Scene {
     /// True once the faults are over.
     pub is_ending: bool,
     /// The leaders' answers since the last look.
-    pub answers: Vec<(TopicIdPartition, LeaderEpoch, Answer)>,
+    pub answers: Vec<(TopicIdPartition, LeaderEpoch, Observed)>,
     /// What a consumer got of each partition after the faults, and the offset up to which it read.
     pub final_reads: BTreeMap<TopicIdPartition, (FinalRead, Offset)>,
 }
@@ -43,7 +43,7 @@ impl Leader {
 }
 
 #[derive(Debug)]
-pub enum Answer {
+pub enum Observed {
     /// Batches that the leader had in the bucket only, from that offset on.
     Records(Offset, Bytes),
     /// The first offset with at least that timestamp.

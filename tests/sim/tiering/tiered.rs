@@ -13,7 +13,7 @@ use ottla::types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use super::ledger::{self, Epochs, Ledger};
 use super::plan::TieringPlan;
 use super::replicas::{self, Replica};
-use super::scene::{Answer, Leader, RESTORES};
+use super::scene::{Leader, Observed, RESTORES};
 use crate::workload::Surroundings;
 
 /// What a look at a replica has to know of the run.
@@ -149,9 +149,9 @@ impl Tiered {
     }
 
     /// Checks an answer of the leader of that epoch.
-    pub fn check(&self, epoch: LeaderEpoch, answer: &Answer) -> Result<(), String> {
+    pub fn check(&self, epoch: LeaderEpoch, answer: &Observed) -> Result<(), String> {
         match answer {
-            Answer::Records(from, records) => {
+            Observed::Records(from, records) => {
                 let batches = ledger::headers(records).map_err(|what| format!("gives {what}"))?;
                 let covers = |offsets: Range<Offset>| offsets.contains(from);
                 if !batches.first().is_some_and(|it| covers(it.base_offset..it.next_offset())) {
@@ -159,7 +159,7 @@ impl Tiered {
                 }
                 self.ledger.check(epoch, &batches).map_err(|what| format!("gives {what}"))
             }
-            Answer::Found(timestamp, found) => {
+            Observed::Found(timestamp, found) => {
                 let batches = self.ledger.of_leader(epoch, self.ledger.start..found.plus(1))?;
                 let Some((last, earlier)) = batches.split_last() else { return Ok(()) };
                 let is_late = |batch: &BatchHeader| batch.max_timestamp >= *timestamp;
