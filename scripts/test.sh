@@ -10,7 +10,7 @@
 # the test in the end as unsteady: mend such a test before anything else.
 #
 #   ./scripts/test.sh            everything
-#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java packages cluster clients schemas deny containers compose
+#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java packages cluster clients tiering schemas deny containers compose
 set -uo pipefail
 cd "$(dirname "$0")/.."
 . tests/system_packages.sh
@@ -19,7 +19,7 @@ export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 # The quick parts run first, then two lanes beside each other, which take about equally long on two cores.
 quick=(format lint scripts)
 left_lane=(unit console kafka java packages)
-right_lane=(cluster clients schemas deny containers compose)
+right_lane=(cluster clients tiering schemas deny containers compose)
 known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}")
 parts=("$@")
 [ ${#parts[@]} -gt 0 ] || parts=("${known[@]}")
@@ -68,6 +68,12 @@ cluster() {
 clients() {
   command -v python3 >/dev/null || { skip 'clients: no python3 on this machine'; return; }
   steady ./tests/clients/run.sh
+}
+
+# Tiered topics, with a folder and with an S3 server.
+tiering() {
+  command -v python3 >/dev/null || { skip 'tiering: no python3 on this machine'; return; }
+  steady ./tests/tiering/run.sh
 }
 
 # The schema registry's clients for JavaScript and Go; the others are among the parts beside this one.

@@ -3,7 +3,7 @@
 #
 #   need_package NAME WHAT [PACKAGE]    true if the program NAME is there, or Debian's package (of that name) could be installed;
 #                                       otherwise says that WHAT is skipped, and how to get the program
-#   fetch NAME [PACKAGE]                true if the program is there, or micromamba could fetch conda-forge's package into target/
+#   fetch NAME [PACKAGE [VERSION]]      true if the program is there, or micromamba could fetch conda-forge's package into target/
 need_package() {
   local name=$1 what=$2 package=${3:-$1}
   local how="install it (apt-get install $package)"
@@ -27,7 +27,7 @@ fetch() {
   local prefix=${CARGO_TARGET_DIR:-$PWD/target}/${2:-$1}
   PATH=$PATH:$prefix/bin
   if ! command -v "$1" >/dev/null && command -v micromamba >/dev/null; then
-    timeout 300 micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge "${2:-$1}" >/dev/null 2>&1
+    timeout 300 micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge "${2:-$1}${3:+=$3}" >/dev/null 2>&1
   fi
   command -v "$1" >/dev/null
 }
