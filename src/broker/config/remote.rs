@@ -19,6 +19,8 @@ const PLUG_IN: &str = "remote.log.storage.manager.class.name";
 pub struct RemoteConfig {
     /// `ottla.remote.storage.*`; none if tiered storage is off, or the node is no broker.
     pub store: Option<StoreSettings>,
+    /// True if no URL is set, so that a store is the folder beside the data.
+    pub is_default_store: bool,
     /// `remote.log.manager.task.interval.ms`
     pub task_interval: Duration,
     /// `remote.log.manager.task.retry.backoff.ms`
@@ -71,6 +73,7 @@ pub(super) fn read(review: &mut Review<'_>, roles: Roles, first_log_dir: &Path) 
             credentials_file: path("ottla.remote.storage.s3.credentials.file"),
             ca_file: path("ottla.remote.storage.s3.ca.file"),
         }),
+        is_default_store: values.explicit(URL).is_none(),
         task_interval: review.millis("remote.log.manager.task.interval.ms"),
         retry_backoff: review.millis("remote.log.manager.task.retry.backoff.ms"),
         retry_backoff_max: review.millis("remote.log.manager.task.retry.backoff.max.ms"),

@@ -107,6 +107,8 @@ fn cache_folder(config: &BrokerConfig, directories: &Directories) -> PathBuf {
 /// Decides whether a broker may come into service with its store, or without one.
 pub(in crate::broker) struct StoreCheck {
     pub bucket: Option<Arc<Bucket>>,
+    /// True if nobody has named the store. Release 0.2.0 started with such a file, so this one does too.
+    pub is_default: bool,
 }
 
 impl StoreCheck {
@@ -137,7 +139,13 @@ impl StoreCheck {
             bucket.prepare().await?;
             bucket.check().await
         };
-        judge(bucket, checked.await)
+        match judge(bucket, checked.await) {
+            Err(sentence) if self.is_default => {
+                tracing::error!("{sentence}. Nothing can be tiered");
+                Ok(())
+            }
+            judged => judged,
+        }
     }
 
     /// Logs a wrong store that [`StoreCheck::run`] has not waited for.

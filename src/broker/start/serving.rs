@@ -261,7 +261,10 @@ impl Serving<'_> {
             controller: Arc::clone(self.controller),
             cordons: Arc::clone(&cordons),
             directories: self.directories.data.clone(),
-            store: StoreCheck { bucket: self.bucket.cloned() },
+            store: StoreCheck {
+                bucket: self.bucket.cloned(),
+                is_default: self.config.remote.is_default_store,
+            },
             failure: self.failure.clone(),
             offload: Arc::clone(&self.seams.offload),
             gate: gate.clone(),

@@ -51,6 +51,8 @@ async fn wrong_store_stops_a_start_and_a_busy_one_does_not() {
     let (store, seams) = with_store(StoreCondition::Gone);
     let reason = refusal(&seams, STORE).await;
     assert!(reason.starts_with("s3://bucket/prefix: the store is not there"), "{reason}");
+    let without_url = refusal(&seams, "remote.log.storage.system.enable=true\n").await;
+    assert_eq!(without_url, "it serves", "release 0.2.0 ignored that key");
     store.set_condition(StoreCondition::Busy);
     assert_eq!(refusal(&seams, STORE).await, "it serves");
 }

@@ -104,9 +104,7 @@ pub(super) fn id_of(partition: &Partition) -> TopicIdPartition {
 
 pub(super) fn unreachable_coordinator(partition: &Partition, error: ErrorCode) -> String {
     let name = partition.topic_partition();
-    format!(
-        "The list of the objects of {name} cannot be reached in __remote_log_metadata: {error}."
-    )
+    format!("The list of the objects of {name} cannot be reached in __remote_log_metadata: {error}")
 }
 
 /// True if the coordinator has refused, and would do so again.
