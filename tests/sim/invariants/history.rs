@@ -53,6 +53,8 @@ pub struct History {
     /// The time since which two nodes have answered as the leader, and true if the earlier one is
     /// fenced.
     two_answer_since: Option<(Duration, bool)>,
+    /// The time when the leader of each epoch was first seen to answer behind a successor.
+    deposed_at: BTreeMap<LeaderEpoch, Duration>,
     /// The time since which some replica lacks records below that offset.
     waiting: Option<(Duration, Offset)>,
     /// The time since which a leader's records below that offset are not committed, and its leader epoch.
@@ -139,6 +141,7 @@ impl History {
             leaders_by_epoch: BTreeMap::new(),
             replicas: BTreeMap::new(),
             two_answer_since: None,
+            deposed_at: BTreeMap::new(),
             waiting: None,
             stuck: None,
             writers: Writers::default(),
@@ -300,7 +303,10 @@ impl History {
             }
             _ => self.two_answer_since = None,
         }
-        if !serves || ends.high_watermark >= self.committed || self.two_answer_since.is_some() {
+        if !serves || ends.high_watermark >= self.committed {
+            return Ok(());
+        }
+        if self.is_in_planned_overlap(moment, node, partition) || self.two_answer_since.is_some() {
             return Ok(());
         }
         let latest = ListOffset {
@@ -315,6 +321,23 @@ impl History {
             )),
             Ok(_) | Err(_) => Ok(()),
         }
+    }
+
+    /// After a planned move the old leader answers until its session is over. That holds also for the moment in which its
+    /// successors hand over to each other, and none of them answers.
+    fn is_in_planned_overlap(
+        &mut self,
+        moment: &Moment<'_>,
+        node: i32,
+        partition: &Partition,
+    ) -> bool {
+        let newest = self.leaders_by_epoch.keys().last().copied();
+        let Some(epoch) = partition.leadership_epoch().filter(|own| Some(*own) < newest) else {
+            return false;
+        };
+        let since = *self.deposed_at.entry(epoch).or_insert(moment.now);
+        let registered = moment.newest.and_then(|image| image.broker(NodeId(node)));
+        registered.is_some_and(|broker| !broker.fenced) && moment.now - since <= LONGEST_SESSION
     }
 
     /// Compares the committed records of a replica with those of others. Returns the offset up to
