@@ -87,6 +87,13 @@ fn small_tasks_move_at_once_but_not_instead_of_the_large_ones() {
 }
 
 #[test]
+fn stateless_task_fills_the_room_for_a_stateful_one_that_nobody_can_spare() {
+    let before = "0_0 0_1 0_2 0_3 | 1_0 1_1 1_2 | 0_4 0_5";
+    let mut world = given(&[(6, STATELESS), (3, STATEFUL)], before);
+    assert_eq!(next(&mut world), "0_0 0_1 0_2 | 1_0 1_1 1_2 | 0_3 0_4 0_5");
+}
+
+#[test]
 fn move_inside_a_process_goes_before_one_to_a_caught_up_standby() {
     let mut world = given(&[(2, STATEFUL)], "0_0 0_1 | s0_1 |");
     world.threads[2].process = "a".to_owned();
