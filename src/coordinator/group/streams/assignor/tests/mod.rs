@@ -6,6 +6,8 @@
 //! - `random`: random histories
 //! - `size`: the time for large groups
 
+#![allow(clippy::unwrap_used, clippy::panic)]
+
 mod cases;
 mod random;
 mod rules;
