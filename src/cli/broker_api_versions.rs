@@ -69,9 +69,7 @@ fn listing(ranges: &[Range]) -> String {
     let mut lines: BTreeMap<i16, String> = ApiKey::ALL
         .iter()
         .filter(|api| !api.is_ottlas_own() && !BETWEEN_CONTROLLERS.contains(api))
-        .map(|api| (api.code(), api.name().to_owned()))
-        .chain(NEWEST.map(|(key, name)| (key, name.to_owned())))
-        .map(|(key, name)| (key, format!("{name}({key}): UNSUPPORTED")))
+        .map(|api| (api.code(), format!("{}({}): UNSUPPORTED", api.name(), api.code())))
         .collect();
     for &(key, min, max) in ranges {
         let versions = if min == max { min.to_string() } else { format!("{min} to {max}") };
@@ -99,8 +97,6 @@ const BETWEEN_CONTROLLERS: [ApiKey; 12] = [
     ApiKey::AssignReplicasToDirs,
     ApiKey::UpdateRaftVoter,
 ];
-/// APIs of Kafka 4.4 that Ottla does not implement.
-const NEWEST: [(i16, &str); 1] = [(93, "StreamsGroupTopologyDescriptionUpdate")];
 
 #[cfg(test)]
 mod tests {

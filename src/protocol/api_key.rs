@@ -122,6 +122,7 @@ api_keys! {
     90 DescribeShareGroupOffsets;
     91 AlterShareGroupOffsets;
     92 DeleteShareGroupOffsets;
+    93 StreamsGroupTopologyDescriptionUpdate;
     94 UnregisterController;
     10001 VerifyLogs;
     10002 DescribeTimeline;

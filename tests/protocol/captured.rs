@@ -43,7 +43,7 @@ macro_rules! by_key {
 }
 every_api!(by_key);
 
-fn from_hex(hex: &str) -> Bytes {
+pub fn from_hex(hex: &str) -> Bytes {
     let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
     (0..hex.len()).step_by(2).map(byte).collect()
 }

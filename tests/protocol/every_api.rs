@@ -3,6 +3,18 @@
 /// Passes every API to `$then!`, with its versions at the level of Kafka 4.4.
 macro_rules! every_api {
     ($then:ident) => {
+        every_api! { $then, and
+            streams_group_describe:
+                StreamsGroupDescribeRequest => StreamsGroupDescribeResponse, 0..=1;
+            streams_group_heartbeat:
+                StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse, 0..=1;
+            streams_group_topology_description_update:
+                StreamsGroupTopologyDescriptionUpdateRequest
+                    => StreamsGroupTopologyDescriptionUpdateResponse, 0..=0;
+        }
+    };
+    // The APIs that the oracle knows, and then `$more`.
+    ($then:ident, and $($more:tt)*) => {
         $then! {
             add_offsets_to_txn: AddOffsetsToTxnRequest => AddOffsetsToTxnResponse, 0..=4;
             add_partitions_to_txn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, 0..=5;
@@ -103,6 +115,7 @@ macro_rules! every_api {
             share_group_heartbeat: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse, 1..=1;
             write_share_group_state:
                 WriteShareGroupStateRequest => WriteShareGroupStateResponse, 0..=1;
+            $($more)*
         }
     };
 }

@@ -3,6 +3,7 @@
 //!
 //! - `oracle`: every message and version, both ways, against `kafka-protocol`
 //! - `by_hand`: versions that the oracle does not know; `by_hand_shares`: those of share groups
+//! - `streams`: the APIs of streams groups, which it does not know either, against Kafka's bytes
 //! - `captured`: requests of real clients
 //! - `fuzzed`: the targets of the fuzzer, on its corpus
 //! - `hostile`: truncated, exaggerated and random bytes
@@ -19,6 +20,7 @@ mod fuzzed;
 mod hostile;
 mod no_copies;
 mod oracle;
+mod streams;
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

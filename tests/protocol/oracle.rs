@@ -134,8 +134,14 @@ macro_rules! against_the_oracle {
         /// Every message file has its line in `every_api`.
         #[test]
         fn every_message_file_is_listed_in_every_api() {
-            // `by_hand` has the one that the oracle does not know.
-            let covered = [$(stringify!($api),)* "unregister_controller"];
+            // `by_hand` and `streams` have those that the oracle does not know.
+            let covered = [
+                $(stringify!($api),)*
+                "streams_group_describe",
+                "streams_group_heartbeat",
+                "streams_group_topology_description_update",
+                "unregister_controller",
+            ];
             let listing = std::fs::read_dir("src/protocol/messages").unwrap();
             for entry in listing {
                 let name = entry.unwrap().file_name().into_string().unwrap();
@@ -163,7 +169,7 @@ macro_rules! against_the_oracle {
     };
 }
 
-every_api!(against_the_oracle);
+every_api!(against_the_oracle, and);
 
 /// The header of an API whose body is not read yet still has to have the right form.
 #[test]
