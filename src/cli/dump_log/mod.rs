@@ -17,7 +17,8 @@
 //! - `target`: the meaning of a path; `segment`: batches and records; `decoder`: keys and values as
 //!   text
 //! - `offsets`, `transactions`, `share_state`, `metadata`: the records of `__consumer_offsets`, of
-//!   `__transaction_state`, of `__share_group_state` and of the metadata log
+//!   `__transaction_state`, of `__share_group_state` and of the metadata log; `streams`: those of
+//!   streams groups among the first
 //! - `catalog`: reads the catalog of a broker that is not running; `facts`: prints its data
 
 mod catalog;
@@ -27,6 +28,7 @@ mod metadata;
 pub(in crate::cli) mod offsets;
 mod segment;
 pub(in crate::cli) mod share_state;
+mod streams;
 mod target;
 #[cfg(test)]
 mod tests;

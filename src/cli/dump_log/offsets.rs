@@ -6,6 +6,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
+use super::streams;
 use crate::coordinator::group::decode_record;
 use crate::coordinator::group::record::{GroupRecord, ShareRecord};
 use crate::coordinator::group::stored::{
@@ -147,6 +148,7 @@ fn fields(record: &GroupRecord, version: i16, opens_members: bool) -> (Value, Va
             };
             (key, share_value(record).unwrap_or_default())
         }
+        GroupRecord::Streams { group, record } => streams::fields(group, record),
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) struct Draft<'a> {
     pub machine: &'a GroupMachine,
     pub now: Now,
     groups: BTreeMap<GroupId, Option<Arc<Group>>>,
-    /// The ids whose foreign groups this decision deletes.
+    /// The groups whose foreign record this decision deletes.
     replaced: BTreeSet<GroupId>,
     /// The approximate size of the records, without the values of consumer groups.
     bytes: usize,
@@ -77,14 +77,11 @@ impl<'a> Draft<'a> {
 
     /// Adds a record to the decision.
     pub fn record(&mut self, record: GroupRecord) {
-        let foreign = &self.machine.foreign;
         if let Some(id) = record.part_of()
-            && foreign.has(id)
+            && self.machine.foreign.has(id)
             && self.replaced.insert(id.clone())
         {
-            for tombstone in foreign.tombstones(id) {
-                self.record(tombstone);
-            }
+            self.record(GroupRecord::Foreign { group: id.clone(), exists: false });
         }
         self.bytes += record.size_bytes();
         self.decision.records.push(record);

@@ -9,6 +9,11 @@ use crate::coordinator::group::stored::{
     ShareGroupMemberMetadataValue, ShareGroupMetadataValue, ShareGroupStatePartitionMetadataValue,
     ShareGroupTargetAssignmentMemberValue, ShareGroupTargetAssignmentMetadataValue,
 };
+use crate::coordinator::group::stored_streams::{
+    StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue,
+    StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMemberValue,
+    StreamsGroupTargetAssignmentMetadataValue, StreamsGroupTopologyValue,
+};
 use crate::record::TransactionEnd;
 use crate::types::{ProducerIdAndEpoch, TopicPartition};
 
@@ -73,8 +78,11 @@ pub enum GroupRecord {
     },
     /// A part of a share group.
     Share { group: GroupId, record: ShareRecord },
-    /// A record that only Kafka uses. Its value is not read, and only tombstones are written.
-    Foreign { group: GroupId, key: ForeignKey, exists: bool },
+    /// A part of a streams group.
+    Streams { group: GroupId, record: StreamsRecord },
+    /// The partition metadata of a consumer group, which only Kafka 4.0 uses. Its value is not read,
+    /// and only tombstones are written.
+    Foreign { group: GroupId, exists: bool },
 }
 
 /// A record of a share group. Without a value it is a tombstone.
@@ -121,11 +129,43 @@ impl ShareRecord {
     }
 }
 
-/// The key of a record that only Kafka uses, without the group's id.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ForeignKey {
-    pub kind: i16,
-    pub member: Option<MemberId>,
+/// A record of a streams group. Without a value it is a tombstone.
+#[derive(Debug, Clone, PartialEq)]
+pub enum StreamsRecord {
+    /// The group's epoch, and the hash of its topics' metadata. Its tombstone ends the group.
+    Epoch(Option<StreamsGroupMetadataValue>),
+    /// The topology, and its description.
+    Topology(Option<StreamsGroupTopologyValue>),
+    /// The metadata that a member sent about itself.
+    Member(MemberId, Option<StreamsGroupMemberMetadataValue>),
+    /// The epoch of the target assignment.
+    TargetEpoch(Option<StreamsGroupTargetAssignmentMetadataValue>),
+    /// The target assignment of a member.
+    Target(MemberId, Option<StreamsGroupTargetAssignmentMemberValue>),
+    /// The current assignment of a member.
+    Current(MemberId, Option<StreamsGroupCurrentMemberAssignmentValue>),
+}
+
+impl StreamsRecord {
+    pub(super) fn is_tombstone(&self) -> bool {
+        matches!(
+            self,
+            Self::Epoch(None)
+                | Self::Topology(None)
+                | Self::Member(_, None)
+                | Self::TargetEpoch(None)
+                | Self::Target(_, None)
+                | Self::Current(_, None)
+        )
+    }
+
+    /// The approximate size of what a decision about many groups writes: tombstones and epochs.
+    fn size_bytes(&self) -> usize {
+        match self {
+            Self::Member(id, _) | Self::Target(id, _) | Self::Current(id, _) => id.len(),
+            Self::Epoch(_) | Self::Topology(_) | Self::TargetEpoch(_) => 0,
+        }
+    }
 }
 
 /// The size of a record without its names: its frame in a batch, and small values.
@@ -143,7 +183,8 @@ impl GroupRecord {
             | Self::Target { group, .. }
             | Self::Current { group, .. }
             | Self::Regex { group, .. }
-            | Self::Share { group, .. } => Some(group),
+            | Self::Share { group, .. }
+            | Self::Streams { group, .. } => Some(group),
         }
     }
 
@@ -162,15 +203,15 @@ impl GroupRecord {
                     });
                     group.len() + member_bytes.sum::<usize>()
                 }
-                Self::Consumer { group, .. } | Self::TargetEpoch { group, .. } => group.len(),
+                Self::Consumer { group, .. }
+                | Self::TargetEpoch { group, .. }
+                | Self::Foreign { group, .. } => group.len(),
                 Self::Member { group, member, .. }
                 | Self::Target { group, member, .. }
                 | Self::Current { group, member, .. } => group.len() + member.len(),
                 Self::Regex { group, regex, .. } => group.len() + regex.len(),
                 Self::Share { group, record } => group.len() + record.size_bytes(),
-                Self::Foreign { group, key, .. } => {
-                    group.len() + key.member.as_ref().map_or(0, |member| member.len())
-                }
+                Self::Streams { group, record } => group.len() + record.size_bytes(),
             }
     }
 }

@@ -1,5 +1,5 @@
 //! Encodes and decodes records as Kafka stores them in `__consumer_offsets`. Tools that read this
-//! topic of Kafka 4.3 can read ours.
+//! topic of Kafka 4.4 can read ours.
 //!
 //! A key consists of its kind and its fields, a value of its version and its fields.
 //!
@@ -20,7 +20,12 @@
 //! | 13    | group, member           | `ShareGroupTargetAssignmentMemberValue` 0 | 0       |
 //! | 14    | group, member           | `ShareGroupCurrentMemberAssignmentValue` 0 | 0      |
 //! | 15    | group                   | `ShareGroupStatePartitionMetadataValue` 0 | 0       |
-//! | 17-23 | streams groups          | the keys of groups and members            | tombstones |
+//! | 17    | group                   | `StreamsGroupMetadataValue` 0             | 0       |
+//! | 19    | group, member           | `StreamsGroupMemberMetadataValue` 0       | 0       |
+//! | 20    | group                   | `StreamsGroupTargetAssignmentMetadataValue` 0 | 0   |
+//! | 21    | group, member           | `StreamsGroupTargetAssignmentMemberValue` 0 | 0     |
+//! | 22    | group, member           | `StreamsGroupCurrentMemberAssignmentValue` 0 | 0    |
+//! | 23    | group                   | `StreamsGroupTopologyValue` 0             | 0       |
 //! | other | -                       | skipped                                   | -       |
 //!
 //! As in Kafka, bytes after a message's last field are ignored.
@@ -29,15 +34,14 @@
 
 mod shard;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::foreign;
 use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::record::{ForeignKey, GroupRecord, ShareRecord};
+use crate::coordinator::group::record::{GroupRecord, ShareRecord, StreamsRecord};
 use crate::coordinator::group::stored::{GroupMetadataValue, OffsetCommitValue};
 use crate::message;
 use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
@@ -46,6 +50,7 @@ use crate::types::{PartitionId, TopicName, TopicPartition};
 const OFFSET_COMMIT: i16 = 1;
 const GROUP_METADATA: i16 = 2;
 const CONSUMER_GROUP_METADATA: i16 = 3;
+const CONSUMER_GROUP_PARTITIONS: i16 = 4;
 const CONSUMER_GROUP_MEMBER: i16 = 5;
 const CONSUMER_GROUP_TARGET_EPOCH: i16 = 6;
 const CONSUMER_GROUP_TARGET_MEMBER: i16 = 7;
@@ -57,6 +62,12 @@ const SHARE_GROUP_TARGET_MEMBER: i16 = 13;
 const SHARE_GROUP_CURRENT_MEMBER: i16 = 14;
 const SHARE_GROUP_PARTITIONS: i16 = 15;
 const CONSUMER_GROUP_REGEX: i16 = 16;
+const STREAMS_GROUP_METADATA: i16 = 17;
+const STREAMS_GROUP_MEMBER: i16 = 19;
+const STREAMS_GROUP_TARGET_EPOCH: i16 = 20;
+const STREAMS_GROUP_TARGET_MEMBER: i16 = 21;
+const STREAMS_GROUP_CURRENT_MEMBER: i16 = 22;
+const STREAMS_GROUP_TOPOLOGY: i16 = 23;
 
 message! {
     /// Keys of the kinds 0 and 1, which have the same fields.
@@ -115,10 +126,8 @@ pub fn encode(record: &GroupRecord) -> (Bytes, Option<Bytes>) {
             (named_key(CONSUMER_GROUP_REGEX, group, regex), value.as_ref().map(value_bytes))
         }
         GroupRecord::Share { group, record } => encode_share(group, record),
-        GroupRecord::Foreign { group, key, .. } => match &key.member {
-            Some(member) => (named_key(key.kind, group, member), None),
-            None => (group_key(key.kind, group), None),
-        },
+        GroupRecord::Streams { group, record } => encode_streams(group, record),
+        GroupRecord::Foreign { group, .. } => (group_key(CONSUMER_GROUP_PARTITIONS, group), None),
     }
 }
 
@@ -145,11 +154,35 @@ fn encode_share(group: &str, record: &ShareRecord) -> (Bytes, Option<Bytes>) {
     }
 }
 
+fn encode_streams(group: &str, record: &StreamsRecord) -> (Bytes, Option<Bytes>) {
+    let of_member = |kind, member: &MemberId| named_key(kind, group, member);
+    match record {
+        StreamsRecord::Epoch(value) => {
+            (group_key(STREAMS_GROUP_METADATA, group), value.as_ref().map(value_bytes))
+        }
+        StreamsRecord::Topology(value) => {
+            (group_key(STREAMS_GROUP_TOPOLOGY, group), value.as_ref().map(value_bytes))
+        }
+        StreamsRecord::Member(member, value) => {
+            (of_member(STREAMS_GROUP_MEMBER, member), value.as_ref().map(value_bytes))
+        }
+        StreamsRecord::TargetEpoch(value) => {
+            (group_key(STREAMS_GROUP_TARGET_EPOCH, group), value.as_ref().map(value_bytes))
+        }
+        StreamsRecord::Target(member, value) => {
+            (of_member(STREAMS_GROUP_TARGET_MEMBER, member), value.as_ref().map(value_bytes))
+        }
+        StreamsRecord::Current(member, value) => {
+            (of_member(STREAMS_GROUP_CURRENT_MEMBER, member), value.as_ref().map(value_bytes))
+        }
+    }
+}
+
 /// Decodes a record. Returns `None` if its kind is not used here. Texts and bytes in the result may
 /// be slices of `key` and `value`.
 ///
 /// # Errors
-/// The bytes are damaged, or the value has a version that Kafka 4.3 does not know.
+/// The bytes are damaged, or the value has a version that Kafka 4.4 does not know.
 pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<GroupRecord>, DecodeError> {
     let mut key = Reader::new(key);
     let kind = key.i16()?;
@@ -181,7 +214,17 @@ pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<GroupRecord>, D
         SHARE_GROUP_MEMBER..=SHARE_GROUP_PARTITIONS => {
             return Ok(read_share(kind, &mut key, value).ok());
         }
-        _ => return Ok(read_foreign(kind, &mut key, value.is_some())),
+        // Earlier releases did not read these values, so a log with one that cannot be read has to
+        // load as it did then.
+        STREAMS_GROUP_METADATA | STREAMS_GROUP_MEMBER..=STREAMS_GROUP_TOPOLOGY => {
+            return Ok(read_streams(kind, &mut key, value).ok());
+        }
+        // Nothing that is served depends on it, so one that cannot be read is skipped.
+        CONSUMER_GROUP_PARTITIONS => {
+            let (group, exists) = (read_group(&mut key).ok(), value.is_some());
+            return Ok(group.map(|group| GroupRecord::Foreign { group, exists }));
+        }
+        _ => return Ok(None),
     };
     Ok(Some(record))
 }
@@ -192,8 +235,7 @@ fn read_share(
     value: Option<Bytes>,
 ) -> Result<GroupRecord, DecodeError> {
     let group = read_group(key)?;
-    // The member's id follows the group's, in the same form.
-    let mut member = || read_group(key).map(|id| MemberId::from(&*id));
+    let mut member = || read_member(key);
     let record = match kind {
         SHARE_GROUP_MEMBER => ShareRecord::Member(member()?, read_value(value, 0..=0)?),
         SHARE_GROUP_METADATA => ShareRecord::Epoch(read_value(value, 0..=0)?),
@@ -205,17 +247,22 @@ fn read_share(
     Ok(GroupRecord::Share { group, record })
 }
 
-/// Nothing that is served depends on these records, so one that cannot be read is skipped.
-fn read_foreign(kind: i16, key: &mut Reader, exists: bool) -> Option<GroupRecord> {
-    let (group, member) = if foreign::is_member(kind) {
-        let NamedKey { group, name } = NamedKey::decode(key, 0).ok()?;
-        (GroupId::from(&*group), Some(MemberId::from(&*name)))
-    } else if foreign::is_group(kind) {
-        (read_group(key).ok()?, None)
-    } else {
-        return None;
+fn read_streams(
+    kind: i16,
+    key: &mut Reader,
+    value: Option<Bytes>,
+) -> Result<GroupRecord, DecodeError> {
+    let group = read_group(key)?;
+    let mut member = || read_member(key);
+    let record = match kind {
+        STREAMS_GROUP_METADATA => StreamsRecord::Epoch(read_value(value, 0..=0)?),
+        STREAMS_GROUP_TOPOLOGY => StreamsRecord::Topology(read_value(value, 0..=0)?),
+        STREAMS_GROUP_MEMBER => StreamsRecord::Member(member()?, read_value(value, 0..=0)?),
+        STREAMS_GROUP_TARGET_EPOCH => StreamsRecord::TargetEpoch(read_value(value, 0..=0)?),
+        STREAMS_GROUP_TARGET_MEMBER => StreamsRecord::Target(member()?, read_value(value, 0..=0)?),
+        _ => StreamsRecord::Current(member()?, read_value(value, 0..=0)?),
     };
-    Some(GroupRecord::Foreign { group, key: ForeignKey { kind, member }, exists })
+    Ok(GroupRecord::Streams { group, record })
 }
 
 fn read_named(
@@ -244,6 +291,11 @@ fn read_named(
 
 fn read_group(key: &mut Reader) -> Result<GroupId, DecodeError> {
     Ok(GroupId::from(&*GroupKey::decode(key, 0)?.group))
+}
+
+/// The member's id follows the group's, in the same form.
+fn read_member(key: &mut Reader) -> Result<MemberId, DecodeError> {
+    Ok(MemberId::from(&*GroupKey::decode(key, 0)?.group))
 }
 
 fn read_value<M: Message>(

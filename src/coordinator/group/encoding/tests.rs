@@ -207,7 +207,9 @@ fn taken_back(record: &GroupRecord) -> GroupRecord {
         GroupRecord::Current { value, .. } => *value = None,
         GroupRecord::Regex { value, .. } => *value = None,
         GroupRecord::Foreign { exists, .. } => *exists = false,
-        GroupRecord::TransactionEnded(_) | GroupRecord::Share { .. } => {}
+        GroupRecord::TransactionEnded(_)
+        | GroupRecord::Share { .. }
+        | GroupRecord::Streams { .. } => {}
     }
     record
 }
@@ -221,6 +223,32 @@ fn consumer_offsets_records_match_kafkas_bytes() {
         let tombstone = taken_back(&record);
         assert_eq!(encode(&tombstone), (key.clone(), None));
         assert_eq!(decode(key, None).unwrap(), Some(tombstone));
+    }
+}
+
+/// Keys and values of the group `g` and its member `m1`, each with the value's fields as JSON. The record
+/// classes of Kafka 4.4.0 wrote both forms of the values. `cli::dump_log` compares the fields.
+pub(crate) fn kafkas_streams_records() -> impl Iterator<Item = (Bytes, Bytes, &'static str)> {
+    include_str!("streams_records.txt").lines().map(|line| {
+        let [kind, value, json] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let kind: i16 = kind.parse().unwrap();
+        let member = if matches!(kind, 19 | 21 | 22) { "0002 \"m1\"" } else { "" };
+        (bytes(&format!("{kind:04x} 0001 \"g\" {member}")), bytes(value), json)
+    })
+}
+
+#[test]
+fn records_of_streams_groups_match_kafkas_bytes() {
+    for (key, value, json) in kafkas_streams_records() {
+        for value in [Some(value.clone()), None] {
+            let read = decode(key.clone(), value.clone()).unwrap().unwrap();
+            let GroupRecord::Streams { record, .. } = &read else { panic!("{read:?}") };
+            assert_eq!(record.is_tombstone(), value.is_none(), "{json}");
+            assert_eq!(encode(&read), (key.clone(), value), "{json}");
+        }
+        // Earlier releases loaded such a log.
+        let truncated = value.slice(..value.len() - 1);
+        assert_eq!(decode(key, Some(truncated)), Ok(None), "{json}");
     }
 }
 
@@ -302,9 +330,9 @@ fn a_member_that_kafka_marks_as_not_classic_is_read() {
 
 #[test]
 fn unused_record_types_are_skipped() {
-    // Partition metadata and share groups of Kafka 4.0, streams groups, and kinds that do not exist
-    // yet.
-    for kind in [4_i16, 9, 10, 11, 12, 13, 14, 15, 17, 23, 99, i16::MAX, -1, i16::MIN] {
+    // Partition metadata and share groups of Kafka 4.0, damaged streams groups, and kinds that do not
+    // exist yet.
+    for kind in [4_i16, 9, 10, 11, 12, 13, 14, 15, 17, 18, 23, 99, i16::MAX, -1, i16::MIN] {
         let mut key = kind.to_be_bytes().to_vec();
         key.extend_from_slice(b"whatever");
         let value = Some(Bytes::from_static(b"\xff\xff\xff"));
@@ -372,7 +400,8 @@ fn sample(draw: &mut dyn FnMut(u32) -> u32) -> GroupRecord {
     }
     let name = |draw: &mut dyn FnMut(u32) -> u32| String::from(&NamedKey::sample(draw, 0).name);
     let (group, member) = (GroupId::from(&*name(draw)), MemberId::from(&*name(draw)));
-    match draw(8) {
+    let streams = |record| GroupRecord::Streams { group: group.clone(), record };
+    match draw(14) {
         0 => {
             let partition = TopicPartition::new(name(draw).as_str(), draw(1000) as i32);
             let mut value: Option<OffsetCommitValue> = value(draw, 4);
@@ -387,6 +416,12 @@ fn sample(draw: &mut dyn FnMut(u32) -> u32) -> GroupRecord {
         4 => GroupRecord::TargetEpoch { group, value: value(draw, 0) },
         5 => GroupRecord::Target { group, member, value: value(draw, 0) },
         6 => GroupRecord::Current { group, member, value: value(draw, 0) },
+        7 => streams(StreamsRecord::Epoch(value(draw, 0))),
+        8 => streams(StreamsRecord::Topology(value(draw, 0))),
+        9 => streams(StreamsRecord::Member(member, value(draw, 0))),
+        10 => streams(StreamsRecord::TargetEpoch(value(draw, 0))),
+        11 => streams(StreamsRecord::Target(member, value(draw, 0))),
+        12 => streams(StreamsRecord::Current(member, value(draw, 0))),
         _ => GroupRecord::Regex { group, regex: name(draw), value: value(draw, 0) },
     }
 }
@@ -404,7 +439,7 @@ proptest! {
     }
 
     #[test]
-    fn decoding_random_bytes_never_panics(kind in 0_i16..20, key: Vec<u8>, version in 0_i16..5, value: Vec<u8>) {
+    fn decoding_random_bytes_never_panics(kind in 0_i16..25, key: Vec<u8>, version in 0_i16..5, value: Vec<u8>) {
         let key = [&kind.to_be_bytes(), key.as_slice()].concat();
         let value = [&version.to_be_bytes(), value.as_slice()].concat();
         let _ = decode(Bytes::from(key), Some(Bytes::from(value)));

@@ -1,4 +1,4 @@
-//! Streams groups that Kafka left in the log.
+//! The partition metadata that Kafka 4.0 left in the log.
 
 use bytes::Bytes;
 
@@ -39,17 +39,12 @@ fn deleted_for_a_new_group(machine: &mut GroupMachine) -> Vec<Bytes> {
 }
 
 #[test]
-fn a_foreign_group_is_deleted_once_in_kafkas_order_when_its_id_is_used() {
+fn partition_metadata_of_kafka_is_deleted_once_when_its_group_changes() {
     type Keys = &'static [(u8, &'static str)];
-    let cases: [(Keys, Keys, Keys); 4] = [
-        (
-            &[(19, "gm"), (19, "gn"), (23, "g"), (17, "g"), (22, "gm"), (17, "h")],
-            &[(19, "gn")],
-            &[(22, "gm"), (21, "gm"), (20, "g"), (19, "gm"), (23, "g"), (17, "g")],
-        ),
-        (&[(4, "g")], &[], &[(4, "g")]),
-        (&[(17, "g")], &[(17, "g")], &[]),
-        (&[(4, "h"), (17, "i")], &[], &[]),
+    let cases: [(Keys, Keys, Keys); 3] = [
+        (&[(4, "g"), (4, "h")], &[], &[(4, "g")]),
+        (&[(4, "g")], &[(4, "g")], &[]),
+        (&[(4, "h")], &[], &[]),
     ];
     for (written, deleted, expected) in cases {
         let mut machine = having_read(written, deleted);
