@@ -10,11 +10,12 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::group::command::{
-    Client, Command, Effect, GroupRequest, GroupResponse, ListFilter, RequireStable, ShareCommand,
+    ChangelogEnds, Client, Command, Effect, GroupRequest, GroupResponse, ListFilter, RequireStable,
+    ShareCommand, StreamsCommand, StreamsHeartbeatOutcome,
 };
 use super::group::ids::GroupId;
 use super::group::share::job::{JobOutcome, StateJob};
-use super::group::{GroupConfig, GroupMachine, lag};
+use super::group::{GroupConfig, GroupMachine, GroupsSnapshot, lag};
 use super::shard::{Perform, RequestId, ShardOptions, ShardSeams, Submission};
 use super::shards::{Coordinator, all_responses};
 use crate::metadata::topic_name;
@@ -41,6 +42,11 @@ use crate::protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFet
 use crate::protocol::messages::share_group_describe::ShareGroupDescribedGroup;
 use crate::protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
+};
+use crate::protocol::messages::streams_group_describe::DescribedStreamsGroup;
+use crate::protocol::messages::streams_group_heartbeat::StreamsGroupHeartbeatRequest;
+use crate::protocol::messages::streams_group_topology_description_update::{
+    StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use crate::protocol::{Estimate, Str};
@@ -261,6 +267,12 @@ impl GroupCoordinator {
         /// Answered when the durable state is gone.
         delete_share_offsets: DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse,
             ShareCommand::DeleteOffsets, ShareOffsetsDeleted;
+        /// The caller creates the internal topics that are missing.
+        streams_heartbeat: StreamsGroupHeartbeatRequest => Box<StreamsHeartbeatOutcome>,
+            StreamsCommand::Heartbeat, StreamsHeartbeat;
+        update_topology_description: StreamsGroupTopologyDescriptionUpdateRequest
+            => StreamsGroupTopologyDescriptionUpdateResponse,
+            StreamsCommand::UpdateDescription, DescriptionUpdated;
     }
 
     pub fn fetch_offsets(
@@ -343,18 +355,18 @@ impl GroupCoordinator {
         caller: &GroupCaller,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<DescribedGroup>> + Send + use<> {
-        let submitted = self.by_partition(caller, groups, Command::Describe);
         let version = caller.version;
-        let take = move |response| match response {
-            GroupResponse::Described(snapshot) => Ok(snapshot.describe_classic(version)),
-            other => Err(unexpected_response(&other)),
-        };
         let refused = |group_id, error: ErrorCode| DescribedGroup {
             error_code: error.code(),
             group_id,
             ..Default::default()
         };
-        collect_results(submitted, take, refused)
+        self.describe_with(
+            caller,
+            groups,
+            move |it: &GroupsSnapshot| it.describe_classic(version),
+            refused,
+        )
     }
 
     /// Describes groups of the consumer protocol.
@@ -363,17 +375,12 @@ impl GroupCoordinator {
         caller: &GroupCaller,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<ConsumerGroupDescribedGroup>> + Send + use<> {
-        let submitted = self.by_partition(caller, groups, Command::Describe);
-        let take = |response| match response {
-            GroupResponse::Described(snapshot) => Ok(snapshot.describe_consumers()),
-            other => Err(unexpected_response(&other)),
-        };
         let refused = |group_id, error: ErrorCode| ConsumerGroupDescribedGroup {
             error_code: error.code(),
             group_id,
             ..Default::default()
         };
-        collect_results(submitted, take, refused)
+        self.describe_with(caller, groups, |it: &GroupsSnapshot| it.describe_consumers(), refused)
     }
 
     /// Describes share groups.
@@ -382,15 +389,46 @@ impl GroupCoordinator {
         caller: &GroupCaller,
         groups: Vec<Str>,
     ) -> impl Future<Output = Vec<ShareGroupDescribedGroup>> + Send + use<> {
-        let submitted = self.by_partition(caller, groups, Command::Describe);
-        let take = |response| match response {
-            GroupResponse::Described(snapshot) => Ok(snapshot.describe_shares()),
-            other => Err(unexpected_response(&other)),
-        };
         let refused = |group_id, error: ErrorCode| ShareGroupDescribedGroup {
             error_code: error.code(),
             group_id,
             ..Default::default()
+        };
+        self.describe_with(caller, groups, |it: &GroupsSnapshot| it.describe_shares(), refused)
+    }
+
+    /// Describes streams groups, `with_description` also the graphs of their topologies.
+    pub fn streams_describe(
+        &self,
+        caller: &GroupCaller,
+        groups: Vec<Str>,
+        with_description: bool,
+    ) -> impl Future<Output = Vec<DescribedStreamsGroup>> + Send + use<> {
+        let describe = move |it: &GroupsSnapshot| it.describe_streams(with_description);
+        let refused = |group_id, error: ErrorCode| DescribedStreamsGroup {
+            error_code: error.code(),
+            group_id,
+            ..Default::default()
+        };
+        self.describe_with(caller, groups, describe, refused)
+    }
+
+    /// Takes the groups out of their shards, and has `describe` describe them outside of any lock.
+    fn describe_with<T, D, R>(
+        &self,
+        caller: &GroupCaller,
+        groups: Vec<Str>,
+        describe: D,
+        refused: R,
+    ) -> impl Future<Output = Vec<T>> + use<T, D, R>
+    where
+        D: Fn(&GroupsSnapshot) -> Vec<T>,
+        R: Fn(Str, ErrorCode) -> T,
+    {
+        let submitted = self.by_partition(caller, groups, Command::Describe);
+        let take = move |response| match response {
+            GroupResponse::Described(snapshot) => Ok(describe(&snapshot)),
+            other => Err(unexpected_response(&other)),
         };
         collect_results(submitted, take, refused)
     }
@@ -422,6 +460,19 @@ impl GroupCoordinator {
     pub async fn job_ended(&self, outcome: JobOutcome) -> Result<(), ErrorCode> {
         let group = outcome.job.group.clone();
         let submitted = self.submit(&group, |id| ShareCommand::JobEnded(id, outcome).into());
+        submitted.await.map(|_| ())
+    }
+
+    /// Tells a streams group where its changelogs end.
+    pub async fn changelogs_measured(
+        &self,
+        caller: GroupCaller,
+        ends: ChangelogEnds,
+    ) -> Result<(), ErrorCode> {
+        let group = ends.group_id.clone();
+        let make = self.request_maker(caller, ends);
+        let submitted =
+            self.submit(&group, |id| StreamsCommand::ChangelogsMeasured(make(id)).into());
         submitted.await.map(|_| ())
     }
 

@@ -13,6 +13,7 @@
 //! - `access`: ACLs, passwords, quotas, delegation tokens; `schemas`: the schema registry
 //! - `share_groups`: the members and offsets of share groups; `share_records`: their fetches and
 //!   acknowledgements; `share_state`: their durable state, between brokers
+//! - `streams_groups`: the members and topologies of streams groups, and their internal topics
 //! - `mirrors`: mirrors of other clusters
 //! - `remote_logs`: what leaders keep in remote storage
 //! - `remote_metadata`: the lists of objects in remote storage, between brokers
@@ -23,6 +24,7 @@
 //! - [`guards`]: the trait and the macros of access control
 //! - [`large`]: responses that may be much larger than their requests
 //! - `leadership`: holds back responses that only the present leader or coordinator may give
+//! - `ends`: the ends of partitions, for lags
 //! - `election_wait`: responses that wait for the next leader
 //! - `takeover_wait`: requests that wait while this broker takes over as their coordinator
 //! - [`leaders`], `operations`, `refusals`: fields that several responses have
@@ -32,6 +34,7 @@ pub(crate) mod cluster;
 pub(crate) mod configuration;
 pub(crate) mod dispatch;
 mod election_wait;
+mod ends;
 mod groups;
 pub(crate) mod guards;
 pub(crate) mod large;
@@ -49,6 +52,7 @@ mod schemas;
 mod share_groups;
 mod share_records;
 mod share_state;
+mod streams_groups;
 mod takeover_wait;
 pub(crate) mod topics;
 mod transactions;
@@ -87,6 +91,7 @@ impl Parts {
         rows.extend(share_groups::rows(self, work));
         rows.extend(share_records::rows(self, work));
         rows.extend(share_state::rows(self, work));
+        rows.extend(streams_groups::rows(self, work));
         rows.extend(topics::rows(self, work, auto_create));
         rows.extend(transactions::rows(self, work));
         self.service(rows)

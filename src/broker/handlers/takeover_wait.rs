@@ -36,6 +36,11 @@ use crate::protocol::messages::{
     read_share_group_state_summary::ReadShareGroupStateSummaryRequest,
     write_share_group_state::WriteShareGroupStateRequest,
 };
+use crate::protocol::messages::{
+    streams_group_describe::StreamsGroupDescribeRequest,
+    streams_group_heartbeat::StreamsGroupHeartbeatRequest,
+    streams_group_topology_description_update::StreamsGroupTopologyDescriptionUpdateRequest,
+};
 use crate::protocol::own::remote_log_metadata::RemoteLogMetadataRequest;
 use crate::protocol::{ApiKey, Request, Str};
 use crate::types::share::SharePartitionKey;
@@ -134,6 +139,13 @@ fn keys(api: ApiKey, body: &Bytes, version: i16) -> Option<Vec<Str>> {
         }
         ApiKey::DeleteShareGroupOffsets => {
             body.keys(|it: DeleteShareGroupOffsetsRequest| vec![it.group_id])
+        }
+        ApiKey::StreamsGroupHeartbeat => {
+            body.keys(|it: StreamsGroupHeartbeatRequest| vec![it.group_id])
+        }
+        ApiKey::StreamsGroupDescribe => body.keys(|it: StreamsGroupDescribeRequest| it.group_ids),
+        ApiKey::StreamsGroupTopologyDescriptionUpdate => {
+            body.keys(|it: StreamsGroupTopologyDescriptionUpdateRequest| vec![it.group_id])
         }
         ApiKey::InitProducerId => {
             body.keys(|it: InitProducerIdRequest| Vec::from_iter(it.transactional_id))

@@ -7,11 +7,12 @@ use super::page::{Page, Value};
 use super::rebalances::Rebalances;
 use crate::coordinator::group_coordinator::{CommittedOffset, GroupCoordinator, GroupsOverview};
 
-/// The states of groups of both protocols.
-const STATES: [&str; 7] = [
+/// The states of groups of all protocols.
+const STATES: [&str; 8] = [
     "Empty",
     "PreparingRebalance",
     "CompletingRebalance",
+    "NotReady",
     "Assigning",
     "Reconciling",
     "Stable",

@@ -94,7 +94,7 @@ fn groups(ids: &[&str]) -> DescribeGroupsRequest {
 }
 
 /// Sends a request, and reads only the length of its response.
-async fn leave_unread<R: Request>(node: &Node, version: i16, request: &R) -> BoxStream {
+pub(super) async fn leave_unread<R: Request>(node: &Node, version: i16, request: &R) -> BoxStream {
     let mut stream = node.seams.network.connect(&HostPort::new("1", 9092)).await.unwrap();
     let frame = Part::join(&encode_request(version, 1, None, request).unwrap());
     stream.write_all(&frame).await.unwrap();
@@ -103,7 +103,7 @@ async fn leave_unread<R: Request>(node: &Node, version: i16, request: &R) -> Box
     stream
 }
 
-fn queued_bytes(node: &Node) -> usize {
+pub(super) fn queued_bytes(node: &Node) -> usize {
     let page = node.metrics().render(Names::Own);
     let value = page.lines().find_map(|line| line.strip_prefix("ottla_queued_response_bytes "));
     value.unwrap().parse().unwrap()

@@ -14,11 +14,12 @@
 //! - `remote_metadata`: the lists of objects in remote storage, as another broker uses them
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
 //!   them in every version; `successes`: the requests that succeed only after others; `share_requests`,
-//!   `share_successes`: both for share groups
+//!   `share_successes`: both for share groups; `streams_requests`: both for streams groups
 //! - `searching`: a search finds the same, wherever it is interrupted
 //! - `share_fetches`: share sessions, long polls and dead letters
 //! - `share_sleepers`: delays, back-off and the order of keys; `sleeper_queue`: their node and its members
 //! - `share_state`: the durable state of share partitions, as another broker uses it
+//! - `streams_groups`: their internal topics, rights, failover and large descriptions
 //! - `takeovers`: the first requests to a coordinator that was just named
 //! - `tiering`: records on their way into a store and back, for all who read them
 //! - `transactions`: transactions from their clients' side
@@ -48,6 +49,8 @@ mod share_sleepers;
 mod share_state;
 mod share_successes;
 mod sleeper_queue;
+mod streams_groups;
+mod streams_requests;
 mod successes;
 mod takeovers;
 mod tiering;

@@ -419,4 +419,5 @@ pub fn fill(table: &mut impl Table, topic_id: Uuid) {
         own::remote_log_metadata::RemoteLogMetadataRequest { topic_id, ..Default::default() }
     });
     super::share_requests::fill(table, topic_id);
+    super::streams_requests::fill(table);
 }

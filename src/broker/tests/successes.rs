@@ -42,6 +42,7 @@ pub async fn in_each_version(connection: &Connection) -> BTreeSet<(i16, i16)> {
         if number <= 2 {
             round.share_group(topic_id).await;
             round.share_state(topic_id).await;
+            round.streams_group().await;
         }
         if number == 0 {
             round.remote_metadata(topic_id).await;

@@ -20,7 +20,7 @@ use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
 use crate::storage::Offload;
 use crate::types::{ErrorCode, watch};
 
-const OF_COORDINATORS: [ApiKey; 24] = [
+const OF_COORDINATORS: [ApiKey; 27] = [
     ApiKey::JoinGroup,
     ApiKey::SyncGroup,
     ApiKey::Heartbeat,
@@ -38,6 +38,9 @@ const OF_COORDINATORS: [ApiKey; 24] = [
     ApiKey::DescribeShareGroupOffsets,
     ApiKey::AlterShareGroupOffsets,
     ApiKey::DeleteShareGroupOffsets,
+    ApiKey::StreamsGroupHeartbeat,
+    ApiKey::StreamsGroupDescribe,
+    ApiKey::StreamsGroupTopologyDescriptionUpdate,
     ApiKey::InitProducerId,
     ApiKey::AddPartitionsToTxn,
     ApiKey::AddOffsetsToTxn,

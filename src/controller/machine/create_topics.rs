@@ -14,7 +14,7 @@ use crate::topic_config;
 use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicName};
 
 /// Maximum number of partitions that one request may create (Kafka's limit).
-pub(super) const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
+pub const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
 
 /// Decides each topic separately, on top of those before it.
 pub(super) fn create(

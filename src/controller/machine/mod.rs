@@ -66,6 +66,7 @@ pub use command::{
     FenceCause, IsrMember, LogEnd, NewPartitions, NewReplicas, NewToken, NewTopic, OwnMove,
     PreviousRun, RegisterBroker, RegisteredDirectory, TopicAssignment, TopicRef,
 };
+pub use create_topics::MAX_PARTITIONS_PER_REQUEST;
 pub use decision::{Decision, MAX_PARTITION_CHANGES};
 pub use directories::is_dispensable;
 pub use first_leaders::awaited_brokers;

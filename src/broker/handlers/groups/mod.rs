@@ -5,7 +5,7 @@
 //! - classic groups: `join_group`, `sync_group`, `heartbeat`, `leave_group`, `describe_groups`
 //! - consumer groups (KIP-848): `consumer_group_heartbeat`, `consumer_group_describe`;
 //!   `consumer_protocol`: whether they are served
-//! - all kinds, share groups too: `list_groups`, `delete_groups`
+//! - all kinds, share and streams groups too: `list_groups`, `delete_groups`
 //! - offsets: `offset_commit`, `offset_fetch`, `offset_delete`
 //! - `guards`, `offset_fetch_guard`: the rights that each API needs
 //! - `lookup`: the caller and the topics of a request

@@ -72,7 +72,7 @@ fn all(names: Vec<String>, refusal: &ControllerRefusal) -> Vec<CreatedTopic> {
     results.map(|name| CreatedTopic { name, result: Err(refusal.clone()) }).collect()
 }
 
-fn new_topic(topic: &CreatableTopic) -> NewTopic {
+pub(in crate::broker::handlers) fn new_topic(topic: &CreatableTopic) -> NewTopic {
     NewTopic {
         name: topic.name.to_string(),
         num_partitions: topic.num_partitions,

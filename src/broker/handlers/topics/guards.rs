@@ -94,7 +94,7 @@ fn may_ask(rights: &Rights, topic: &MetadataRequestTopic, may_create: bool) -> b
     !creates || may_create_topic(rights, &name)
 }
 
-fn may_create_topic(rights: &Rights, name: &str) -> bool {
+pub(in crate::broker::handlers) fn may_create_topic(rights: &Rights, name: &str) -> bool {
     rights.sees_cluster(Create) || rights.topic(Create, name)
 }
 

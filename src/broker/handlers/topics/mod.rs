@@ -8,11 +8,11 @@
 
 mod alter_partition_reassignments;
 mod create_partitions;
-mod create_topics;
+pub(super) mod create_topics;
 mod delete_topics;
 pub(crate) mod describe_topic_partitions;
 mod elect_leaders;
-mod guards;
+pub(super) mod guards;
 mod list_partition_reassignments;
 pub(crate) mod metadata;
 mod mutation_quota;
