@@ -5,7 +5,7 @@ use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::snapshot::GroupsSnapshot;
 use crate::coordinator::group::state::{Group, GroupMachine};
-use crate::coordinator::group::{classic, consumer, offsets};
+use crate::coordinator::group::{classic, consumer, offsets, streams};
 use crate::protocol::Str;
 use crate::protocol::consumer_protocol::CONSUMER;
 use crate::protocol::messages::delete_groups::DeletableGroupResult;
@@ -42,6 +42,7 @@ fn state(group: &Group) -> &'static str {
         Group::Classic(group) => group.state().name(),
         Group::Consumer(group) => group.state_name(),
         Group::Share(group) => group.state_name(),
+        Group::Streams(group) => group.state_name(),
     }
 }
 
@@ -50,6 +51,7 @@ fn listed(id: &GroupId, group: &Group) -> ListedGroup {
         Group::Classic(group) => (group.protocol_type().unwrap_or_default(), "classic"),
         Group::Consumer(_) => (CONSUMER, "consumer"),
         Group::Share(_) => ("share", "share"),
+        Group::Streams(_) => ("streams", "streams"),
     };
     ListedGroup {
         group_id: Str::from(&**id),
@@ -103,6 +105,7 @@ fn delete_one(draft: &mut Draft<'_>, name: &str) -> Result<(), ErrorCode> {
     let is_empty = match &*group {
         Group::Classic(group) => group.is_empty(),
         Group::Consumer(group) => group.is_empty(),
+        Group::Streams(group) => group.is_empty(),
         // It has been made since the request was routed. The client asks again.
         Group::Share(_) => return Err(ErrorCode::CoordinatorLoadInProgress),
     };
@@ -114,6 +117,7 @@ fn delete_one(draft: &mut Draft<'_>, name: &str) -> Result<(), ErrorCode> {
     match &*group {
         Group::Classic(_) => classic::remove(draft, &id),
         Group::Consumer(group) => consumer::remove(draft, &id, group),
+        Group::Streams(_) => streams::remove(draft, &id),
         Group::Share(_) => {}
     }
     Ok(())

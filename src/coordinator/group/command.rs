@@ -1,6 +1,7 @@
 //! Commands to the group machine, and its responses. Commands are the protocol's requests, with the
 //! values that the machine must not make up itself, such as random ids.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::coordinator::group::rebalance::Rebalance;
@@ -15,6 +16,7 @@ use crate::protocol::messages::alter_share_group_offsets::{
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
+use crate::protocol::messages::create_topics::CreatableTopic;
 use crate::protocol::messages::delete_groups::DeletableGroupResult;
 use crate::protocol::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
@@ -29,9 +31,15 @@ use crate::protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFet
 use crate::protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
+use crate::protocol::messages::streams_group_heartbeat::{
+    StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
+};
+use crate::protocol::messages::streams_group_topology_description_update::{
+    StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
+};
 use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use crate::record::TransactionEnd;
-use crate::types::{ErrorCode, ProducerIdAndEpoch};
+use crate::types::{ErrorCode, Offset, ProducerIdAndEpoch, TopicPartition};
 
 pub use crate::coordinator::group::request::{Client, GroupRequest};
 
@@ -73,6 +81,7 @@ pub enum Command {
     /// DeleteGroups, for groups of this partition that are no share groups.
     Delete(GroupRequest<Vec<Str>>),
     Share(ShareCommand),
+    Streams(StreamsCommand),
 }
 
 /// A command to a share group.
@@ -96,6 +105,47 @@ impl From<ShareCommand> for Command {
     }
 }
 
+/// A command to a streams group.
+#[derive(Debug, Clone)]
+#[allow(clippy::large_enum_variant)] // nearly all are heartbeats
+pub enum StreamsCommand {
+    /// StreamsGroupHeartbeat.
+    Heartbeat(GroupRequest<StreamsGroupHeartbeatRequest>),
+    /// StreamsGroupTopologyDescriptionUpdate.
+    UpdateDescription(GroupRequest<StreamsGroupTopologyDescriptionUpdateRequest>),
+    /// The shell has measured [`StreamsHeartbeatOutcome::changelogs_to_measure`].
+    ChangelogsMeasured(GroupRequest<ChangelogEnds>),
+}
+
+impl From<StreamsCommand> for Command {
+    fn from(command: StreamsCommand) -> Self {
+        Self::Streams(command)
+    }
+}
+
+/// The end offsets of a streams group's changelog partitions, as far as their leaders responded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChangelogEnds {
+    pub group_id: Str,
+    pub ends: BTreeMap<TopicPartition, Offset>,
+}
+
+/// The response to a heartbeat of a streams group, and the work that it leaves to the shell.
+#[derive(Debug, Clone, PartialEq)]
+pub struct StreamsHeartbeatOutcome {
+    pub response: StreamsGroupHeartbeatResponse,
+    /// The internal topics that are missing.
+    pub topics_to_create: Vec<CreatableTopic>,
+    /// The partitions whose ends the group wants to know.
+    pub changelogs_to_measure: Vec<TopicPartition>,
+}
+
+impl From<StreamsGroupHeartbeatResponse> for StreamsHeartbeatOutcome {
+    fn from(response: StreamsGroupHeartbeatResponse) -> Self {
+        Self { response, topics_to_create: Vec::new(), changelogs_to_measure: Vec::new() }
+    }
+}
+
 /// True to wait for the offsets of open transactions (KIP-447).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RequireStable(pub bool);
@@ -105,7 +155,7 @@ pub struct RequireStable(pub bool);
 pub struct ListFilter {
     /// Case does not matter.
     pub states: Vec<Str>,
-    /// `classic`, `consumer` or `share`; case does not matter.
+    /// `classic`, `consumer`, `share` or `streams`; case does not matter.
     pub types: Vec<Str>,
 }
 
@@ -144,8 +194,12 @@ pub enum GroupResponse {
     ShareOffsetsAltered(AlterShareGroupOffsetsResponse),
     /// To [`ShareCommand::DeleteOffsets`].
     ShareOffsetsDeleted(DeleteShareGroupOffsetsResponse),
-    /// To [`ShareCommand::JobEnded`].
+    /// To [`ShareCommand::JobEnded`] and [`StreamsCommand::ChangelogsMeasured`].
     JobNoted,
+    /// To [`StreamsCommand::Heartbeat`].
+    StreamsHeartbeat(Box<StreamsHeartbeatOutcome>),
+    /// To [`StreamsCommand::UpdateDescription`].
+    DescriptionUpdated(StreamsGroupTopologyDescriptionUpdateResponse),
 }
 
 /// An action for the shell.

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::metadata::share_settings::ShareDefaults;
+use crate::metadata::streams_settings::StreamsDefaults;
 use crate::metadata::{ConfigResource, Image};
 use crate::types::NodeId;
 
@@ -66,6 +67,8 @@ pub struct GroupConfig {
     pub offsets_retention_check_interval: Duration,
     /// `group.share.*`
     pub share: ShareDefaults,
+    /// `group.streams.*`
+    pub streams: StreamsDefaults,
 }
 
 impl Default for GroupConfig {
@@ -91,6 +94,7 @@ impl Default for GroupConfig {
             offsets_retention: Duration::from_secs(10_080 * 60),
             offsets_retention_check_interval: Duration::from_secs(600),
             share: ShareDefaults::default(),
+            streams: StreamsDefaults::default(),
         }
     }
 }

@@ -20,7 +20,7 @@ impl GroupMachine {
         size.add(self.groups.keys().map(|id| GROUP_BYTES + id.len()));
     }
 
-    /// Adds a group of DescribeGroups, ConsumerGroupDescribe or ShareGroupDescribe.
+    /// Adds a group of DescribeGroups, or of its kin for the other types.
     pub fn estimate_description(&self, id: &str, size: &mut Estimate) {
         size.add([GROUP_BYTES + id.len()]);
         match self.groups.get(id).map(|group| &**group) {
@@ -30,6 +30,7 @@ impl GroupMachine {
             })),
             Some(Group::Consumer(group)) => group.estimate_members(MEMBER_BYTES, TOPIC_BYTES, size),
             Some(Group::Share(group)) => group.estimate_members(MEMBER_BYTES, TOPIC_BYTES, size),
+            Some(Group::Streams(group)) => group.estimate_description(size),
             None => {}
         }
     }

@@ -5,7 +5,7 @@ use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::record::GroupRecord;
 use crate::coordinator::group::state::{Group, GroupMachine, Note};
-use crate::coordinator::group::{admin, classic, consumer, offsets, share};
+use crate::coordinator::group::{admin, classic, consumer, offsets, share, streams};
 use crate::coordinator::shard::RequestId;
 use crate::types::machine::{Decision, Machine, Now};
 
@@ -24,6 +24,7 @@ impl GroupMachine {
                 Some(Group::Classic(group)) => classic::expire(draft, id, group),
                 Some(Group::Consumer(group)) => consumer::expire(draft, id, group),
                 Some(Group::Share(group)) => share::expire(draft, id, group),
+                Some(Group::Streams(group)) => streams::expire(draft, id, group),
                 None => {}
             }
         }
@@ -38,6 +39,7 @@ impl GroupMachine {
                 Group::Classic(group) => classic::loaded(draft, id, group),
                 Group::Consumer(group) => consumer::loaded(draft, id, group),
                 Group::Share(group) => share::loaded(draft, id, group),
+                Group::Streams(group) => streams::loaded(draft, id, group),
             }
         }
         offsets::loaded(draft);
@@ -77,7 +79,10 @@ impl Machine for GroupMachine {
             Command::Join(request) if is_consumer(&request.body.group_id) => {
                 consumer::classic_join(&mut draft, request);
             }
-            Command::Join(request) => classic::join(&mut draft, request),
+            Command::Join(request) => {
+                streams::yield_to_classic(&mut draft, &request);
+                classic::join(&mut draft, request);
+            }
             Command::Sync(request) if is_consumer(&request.body.group_id) => {
                 consumer::classic_sync(&mut draft, request);
             }
@@ -109,6 +114,7 @@ impl Machine for GroupMachine {
                 .reply(request.request_id, GroupResponse::Described(self.snapshot(request.body))),
             Command::Delete(request) => admin::delete(&mut draft, request),
             Command::Share(command) => share::decide(&mut draft, command),
+            Command::Streams(command) => streams::decide(&mut draft, command),
         }
         draft.finish()
     }
@@ -135,7 +141,7 @@ impl Machine for GroupMachine {
                     }
                 }
             }
-            GroupRecord::Foreign { group, key, exists } => self.foreign.apply(group, key, *exists),
+            GroupRecord::Foreign { group, exists } => self.foreign.apply(group, *exists),
             GroupRecord::Classic { group, value } => {
                 classic::apply(&mut self.groups, group, value.as_ref());
                 self.keep_for_offsets(group);
@@ -143,6 +149,11 @@ impl Machine for GroupMachine {
             }
             GroupRecord::Share { group, record } => {
                 share::apply(&mut self.groups, group, record);
+                self.keep_for_offsets(group);
+                self.index(group);
+            }
+            GroupRecord::Streams { group, record } => {
+                streams::apply(&mut self.groups, group, record);
                 self.keep_for_offsets(group);
                 self.index(group);
             }

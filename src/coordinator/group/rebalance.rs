@@ -31,6 +31,10 @@ pub enum RebalanceCause {
     ProtocolChanged,
     /// An administrator removed members.
     MemberRemoved,
+    /// Warm-up tasks of a member have caught up. The reason names them.
+    WarmedUp,
+    /// A setting for the assignment of tasks was changed.
+    ConfigChanged,
 }
 
 /// A partition that changed its owner.
@@ -96,6 +100,8 @@ impl Rebalance {
                 format!("{who} brought the group to the other protocol")
             }
             RebalanceCause::MemberRemoved => format!("an administrator removed {who}"),
+            RebalanceCause::WarmedUp => format!("{who} has warmed up tasks"),
+            RebalanceCause::ConfigChanged => "the group's settings changed".to_owned(),
         };
         match self.reason.as_str() {
             "" => what,

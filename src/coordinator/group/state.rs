@@ -12,6 +12,7 @@ use crate::coordinator::group::offsets::pending::PendingOffsets;
 use crate::coordinator::group::offsets::store::Offsets;
 use crate::coordinator::group::offsets::sweep::Sweep;
 use crate::coordinator::group::share::state::ShareGroup;
+use crate::coordinator::group::streams::state::StreamsGroup;
 use crate::metadata::Image;
 use crate::types::clock::Monotonic;
 
@@ -25,6 +26,8 @@ pub(super) enum Group {
     Consumer(ConsumerGroup),
     /// The broker computes an assignment in which members may share partitions.
     Share(ShareGroup),
+    /// The broker assigns the tasks of a Kafka Streams application.
+    Streams(StreamsGroup),
 }
 
 impl Group {
@@ -34,13 +37,14 @@ impl Group {
             Group::Classic(group) => group.next_deadline(),
             Group::Consumer(group) => group.next_deadline(),
             Group::Share(group) => group.next_deadline(),
+            Group::Streams(group) => group.next_deadline(),
         }
     }
 
     pub fn as_share(&self) -> Option<&ShareGroup> {
         match self {
             Group::Share(group) => Some(group),
-            Group::Classic(_) | Group::Consumer(_) => None,
+            Group::Classic(_) | Group::Consumer(_) | Group::Streams(_) => None,
         }
     }
 }

@@ -14,6 +14,10 @@ const NO_SEQUENCE: i32 = -1;
 /// classic group repeats the subscription for each member, and is written at each rebalance.
 const LARGE_RECORD_BYTES: usize = 64 << 10;
 
+/// So is a batch of this size. The target assignment of a large group is one batch of small records,
+/// which has to stay below the topic's limit.
+const LARGE_BATCH_BYTES: usize = 512 << 10;
+
 /// Makes one batch of all `records`, with the timestamp `now`.
 pub(super) fn encode<M: ShardMachine>(
     records: &[M::Record],
@@ -39,7 +43,7 @@ pub(super) fn encode<M: ShardMachine>(
     }
     // What decompresses to more than the limit could not be loaded again.
     if compression == Compression::None
-        && has_large_record
+        && (has_large_record || batch.size_bytes() >= LARGE_BATCH_BYTES)
         && batch.size_bytes() <= MAX_DECOMPRESSED_BYTES
     {
         batch = batch.compression(Compression::Zstd).compression_level(Some(1));

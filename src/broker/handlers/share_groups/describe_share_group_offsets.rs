@@ -12,9 +12,9 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
+use crate::broker::handlers::ends::ends;
 use crate::broker::handlers::groups::lookup::caller;
 use crate::broker::handlers::large::{Describe, keep_first};
-use crate::broker::handlers::share_groups::ends::ends;
 use crate::broker::shares::state_client::{ShareStateClient, ShareStateSummary};
 use crate::coordinator::group_coordinator::{GroupCaller, GroupCoordinator};
 use crate::metadata::topic_name::SHARE_GROUP_STATE;

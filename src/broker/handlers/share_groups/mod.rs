@@ -4,13 +4,12 @@
 //!
 //! - members: `share_group_heartbeat`, `share_group_describe`
 //! - offsets: `describe_share_group_offsets`, `alter_share_group_offsets`,
-//!   `delete_share_group_offsets`; `ends`: the ends of partitions, for the lag
+//!   `delete_share_group_offsets`
 //! - `guards`: the rights that each API needs
 
 mod alter_share_group_offsets;
 mod delete_share_group_offsets;
 mod describe_share_group_offsets;
-mod ends;
 mod guards;
 mod share_group_describe;
 mod share_group_heartbeat;

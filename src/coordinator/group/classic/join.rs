@@ -32,7 +32,10 @@ const MEMBER_ID_REQUIRED: i16 = 4;
 const SKIP_ASSIGNMENT: i16 = 9;
 
 /// Checks the fields that do not depend on the group.
-pub(super) fn check_request(config: &GroupConfig, request: &Join) -> Result<(), ErrorCode> {
+pub(in crate::coordinator::group) fn check_request(
+    config: &GroupConfig,
+    request: &Join,
+) -> Result<(), ErrorCode> {
     if request.body.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }

@@ -43,6 +43,7 @@ use crate::types::ErrorCode;
 use crate::types::machine::Now;
 
 pub(super) use group::{ClassicGroup, Phase};
+pub(super) use join::check_request as check_join;
 pub(super) use member::Member;
 pub(super) use rebalance::prepare;
 pub(super) use state::State;
@@ -58,7 +59,7 @@ pub(super) fn join(draft: &mut Draft<'_>, request: GroupRequest<JoinGroupRequest
     let id = GroupId::from(request.body.group_id.as_str());
     let mut group = match draft.group(&id).map(|group| &**group) {
         Some(Group::Classic(group)) => group.clone(),
-        Some(Group::Consumer(_) | Group::Share(_)) => {
+        Some(Group::Consumer(_) | Group::Share(_) | Group::Streams(_)) => {
             return refuse_join(
                 draft,
                 request.request_id,
@@ -193,7 +194,7 @@ fn find(draft: &Draft<'_>, id: &str) -> Result<(GroupId, ClassicGroup), ErrorCod
     }
     match draft.group(id).map(|group| &**group) {
         Some(Group::Classic(group)) => Ok((GroupId::from(id), group.clone())),
-        Some(Group::Consumer(_) | Group::Share(_)) | None => Err(ErrorCode::UnknownMemberId),
+        Some(_) | None => Err(ErrorCode::UnknownMemberId),
     }
 }
 

@@ -17,7 +17,7 @@ pub(in crate::coordinator::group) fn apply(
     let mut group = match groups.get(id).map(|group| &**group) {
         Some(Group::Consumer(group)) => group.clone(),
         _ if is_tombstone => return,
-        Some(Group::Classic(_) | Group::Share(_)) | None => ConsumerGroup::default(),
+        Some(_) | None => ConsumerGroup::default(),
     };
     if group.fold(record) {
         groups.insert(id.clone(), Arc::new(Group::Consumer(group)));
@@ -31,6 +31,7 @@ fn subject(record: &GroupRecord) -> Option<(&GroupId, bool)> {
         GroupRecord::Offset { .. }
         | GroupRecord::TransactionEnded(_)
         | GroupRecord::Share { .. }
+        | GroupRecord::Streams { .. }
         | GroupRecord::Foreign { .. }
         | GroupRecord::Classic { .. } => None,
         GroupRecord::Consumer { group, value } => Some((group, value.is_none())),

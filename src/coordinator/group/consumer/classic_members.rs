@@ -19,11 +19,11 @@ use crate::coordinator::group::consumer::members::{
 };
 use crate::coordinator::group::consumer::migrate;
 use crate::coordinator::group::consumer::reconcile::waits_for_others;
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::target;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, InstanceId, MemberId};
 use crate::coordinator::group::rebalance::RebalanceCause;
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::coordinator::group::state::Group;
 use crate::coordinator::group::stored::{ClassicMemberMetadata, ClassicProtocol};
 use crate::coordinator::group::{GroupConfig, MigrationPolicy, classic};
@@ -67,11 +67,11 @@ fn join(
     draft: &mut Draft<'_>,
     mut edit: Edit<'_>,
     request: &GroupRequest<JoinGroupRequest>,
-) -> Result<JoinGroupResponse, ConsumerGroupRefusal> {
+) -> Result<JoinGroupResponse, GroupRefusal> {
     let body = &request.body;
     check_session_timeout(body.session_timeout_ms, edit.config)?;
     if edit.group.is_empty() {
-        return Err(ConsumerGroupRefusal::unknown_member(&body.member_id, &edit.id));
+        return Err(GroupRefusal::unknown_member(&body.member_id, &edit.id));
     }
     if edit.config.migration_policy == MigrationPolicy::Disabled {
         let message = format!(
@@ -79,7 +79,7 @@ fn join(
              disabled.",
             edit.id
         );
-        return Err(ConsumerGroupRefusal::new(ErrorCode::InconsistentGroupProtocol, message));
+        return Err(GroupRefusal::new(ErrorCode::InconsistentGroupProtocol, message));
     }
     refuse_if_full(&edit, &body.member_id)?;
     check_protocols(&edit, body)?;
@@ -96,10 +96,7 @@ fn join(
         });
     }
     let malformed = |_: DecodeError| {
-        ConsumerGroupRefusal::new(
-            ErrorCode::InconsistentGroupProtocol,
-            "The subscription is malformed.",
-        )
+        GroupRefusal::new(ErrorCode::InconsistentGroupProtocol, "The subscription is malformed.")
     };
     let metadata = body.protocols.first().map(|first| first.metadata.clone()).unwrap_or_default();
     let subscription = subscription_of(metadata).map_err(malformed)?;
@@ -144,19 +141,16 @@ fn duration_of(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or_default())
 }
 
-fn check_session_timeout(
-    timeout_ms: i32,
-    config: &GroupConfig,
-) -> Result<(), ConsumerGroupRefusal> {
+fn check_session_timeout(timeout_ms: i32, config: &GroupConfig) -> Result<(), GroupRefusal> {
     let allowed = config.min_session_timeout..=config.max_session_timeout;
     if timeout_ms < 0 || !allowed.contains(&duration_of(timeout_ms)) {
-        return Err(ConsumerGroupRefusal::new(ErrorCode::InvalidSessionTimeout, ""));
+        return Err(GroupRefusal::new(ErrorCode::InvalidSessionTimeout, ""));
     }
     Ok(())
 }
 
 /// Checks that the member is a consumer and supports an assignor that all classic members support.
-fn check_protocols(edit: &Edit<'_>, body: &JoinGroupRequest) -> Result<(), ConsumerGroupRefusal> {
+fn check_protocols(edit: &Edit<'_>, body: &JoinGroupRequest) -> Result<(), GroupRefusal> {
     let supports = |classic: &ClassicMemberMetadata, name: &Str| {
         classic.supported_protocols.iter().any(|protocol| protocol.name == *name)
     };
@@ -169,7 +163,7 @@ fn check_protocols(edit: &Edit<'_>, body: &JoinGroupRequest) -> Result<(), Consu
         return Ok(());
     }
     let message = format!("Member {}'s protocols are not supported.", body.member_id.as_str());
-    Err(ConsumerGroupRefusal::new(ErrorCode::InconsistentGroupProtocol, message))
+    Err(GroupRefusal::new(ErrorCode::InconsistentGroupProtocol, message))
 }
 
 /// Makes `client_id-uuid`, or `instance_id-uuid` for a static member, as in classic groups.
@@ -183,7 +177,7 @@ fn joining_member(
     id: &MemberId,
     instance: Option<&str>,
     is_unknown: bool,
-) -> Result<Member, ConsumerGroupRefusal> {
+) -> Result<Member, GroupRefusal> {
     let dynamic = |edit: &Edit<'_>| edit.member(id).map_or_else(newcomer, |one| (**one).clone());
     let Some(instance) = instance else { return Ok(dynamic(edit)) };
     if !is_unknown {

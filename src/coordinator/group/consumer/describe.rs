@@ -1,8 +1,8 @@
 //! Describes a group to tools, and checks the member epochs of OffsetCommit and OffsetFetch.
 
 use crate::coordinator::group::assignor::Partitions;
+use crate::coordinator::group::commit_check::{COMMIT_WITH_EPOCH_VERSION, CommitCheck};
 use crate::coordinator::group::consumer::edit::member_tombstones;
-use crate::coordinator::group::consumer::epochs::AssignmentEpochs;
 use crate::coordinator::group::consumer::member::Member;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::consumer::target::assignor_name;
@@ -16,37 +16,7 @@ use crate::protocol::messages::consumer_group_describe::{
     ConsumerGroupDescribedTopicPartitions,
 };
 use crate::protocol::{Estimate, Str};
-use crate::types::{ErrorCode, TopicId};
-
-/// From this version on, OffsetCommit knows member epochs.
-const COMMIT_WITH_EPOCH_VERSION: i16 = 9;
-
-/// The partitions for which a member may commit offsets.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::coordinator::group) enum CommitCheck {
-    /// All partitions.
-    All,
-    /// Partitions that the member has had since `epoch` or longer.
-    Since {
-        /// The epoch in the request, which the member has left since.
-        epoch: i32,
-        /// The epochs of the member's partitions.
-        epochs: AssignmentEpochs,
-    },
-}
-
-impl CommitCheck {
-    /// Checks a commit for one partition.
-    pub fn of(&self, topic: TopicId, partition: i32) -> Result<(), ErrorCode> {
-        match self {
-            Self::All => Ok(()),
-            Self::Since { epoch, epochs } => match epochs.since(topic, partition) {
-                Some(since) if since <= *epoch => Ok(()),
-                Some(_) | None => Err(ErrorCode::StaleMemberEpoch),
-            },
-        }
-    }
-}
+use crate::types::ErrorCode;
 
 impl ConsumerGroup {
     /// The state as Kafka names it.
@@ -151,7 +121,7 @@ impl GroupsSnapshot {
                 let assignor_name = Str::from(&*assignor_name(group, &self.config));
                 ConsumerGroupDescribedGroup { assignor_name, ..described(id, group, &self.image) }
             }
-            Some(Group::Classic(_) | Group::Share(_)) => not_found(id, "is not a consumer group."),
+            Some(_) => not_found(id, "is not a consumer group."),
             None => not_found(id, "not found."),
         });
         groups.collect()

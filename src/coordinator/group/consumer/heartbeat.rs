@@ -11,12 +11,12 @@ use crate::coordinator::group::consumer::member::{
 use crate::coordinator::group::consumer::members::{
     dynamic_member, open, refuse_if_full, static_member,
 };
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::validate::validate;
 use crate::coordinator::group::consumer::{leave, reconcile, regex, target};
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{InstanceId, MemberId};
 use crate::coordinator::group::rebalance::RebalanceCause;
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatResponseAssignment,
     HeartbeatResponseTopicPartitions,
@@ -35,14 +35,18 @@ pub(in crate::coordinator::group) fn heartbeat(
             _ => beat(draft, &request),
         }
     });
-    let response = decided.unwrap_or_else(|refusal| refusal.to_response());
+    let response = decided.unwrap_or_else(|refusal| ConsumerGroupHeartbeatResponse {
+        error_code: refusal.code.code(),
+        error_message: Some(refusal.message.into()),
+        ..ConsumerGroupHeartbeatResponse::default()
+    });
     draft.reply(request.request_id, GroupResponse::ConsumerHeartbeat(response));
 }
 
 fn beat(
     draft: &mut Draft<'_>,
     request: &GroupRequest<ConsumerGroupHeartbeatRequest>,
-) -> Result<ConsumerGroupHeartbeatResponse, ConsumerGroupRefusal> {
+) -> Result<ConsumerGroupHeartbeatResponse, GroupRefusal> {
     let body = &request.body;
     let joins = body.member_epoch == JOIN_EPOCH;
     let mut edit = open(draft, &body.group_id, joins)?;
@@ -86,7 +90,7 @@ pub(super) fn advance(
     before: &Member,
     metadata: &Metadata,
     owned: Option<&Partitions>,
-) -> Result<Current, ConsumerGroupRefusal> {
+) -> Result<Current, GroupRefusal> {
     let is_new = edit.member(id).is_none();
     let assignor = target::assignor_name(&edit.group, edit.config);
     if is_new || *before.metadata != *metadata {

@@ -8,7 +8,6 @@ use crate::coordinator::group::consumer::member::{
     Current, MemberState, STATIC_LEAVE_EPOCH, Timers,
 };
 use crate::coordinator::group::consumer::members::{known_static, open};
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::consumer::target::{self, metadata_hash};
 use crate::coordinator::group::consumer::{migrate, regex};
@@ -16,6 +15,7 @@ use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, MemberId};
 use crate::coordinator::group::rebalance::RebalanceCause;
 use crate::coordinator::group::record::GroupRecord;
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
@@ -25,14 +25,14 @@ use crate::types::clock::Monotonic;
 pub(super) fn leave(
     draft: &mut Draft<'_>,
     request: &GroupRequest<ConsumerGroupHeartbeatRequest>,
-) -> Result<ConsumerGroupHeartbeatResponse, ConsumerGroupRefusal> {
+) -> Result<ConsumerGroupHeartbeatResponse, GroupRefusal> {
     let body = &request.body;
     let mut edit = open(draft, &body.group_id, false)?;
     let (id, member) = match &body.instance_id {
         Some(instance) => known_static(&edit, &body.member_id, instance)?,
         None => match edit.group.members.get_key_value(&*body.member_id) {
             Some((id, member)) => (id.clone(), member.clone()),
-            None => return Err(ConsumerGroupRefusal::unknown_member(&body.member_id, &edit.id)),
+            None => return Err(GroupRefusal::unknown_member(&body.member_id, &edit.id)),
         },
     };
     if body.member_epoch == STATIC_LEAVE_EPOCH {

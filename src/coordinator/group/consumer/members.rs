@@ -8,10 +8,10 @@ use crate::coordinator::group::consumer::member::{
     Current, JOIN_EPOCH, Member, Metadata, STATIC_LEAVE_EPOCH,
 };
 use crate::coordinator::group::consumer::migrate;
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, MemberId};
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::coordinator::group::state::Group;
 use crate::types::ErrorCode;
 
@@ -20,28 +20,28 @@ pub(super) fn open<'a>(
     draft: &mut Draft<'a>,
     group_id: &str,
     joins: bool,
-) -> Result<Edit<'a>, ConsumerGroupRefusal> {
+) -> Result<Edit<'a>, GroupRefusal> {
     let id = GroupId::from(group_id);
     let known = draft.group(group_id).cloned();
     match known.as_deref() {
         Some(Group::Consumer(group)) => Ok(Edit::new(draft, id, group.clone())),
         Some(Group::Classic(group)) if joins => migrate::upgrade(draft, id, group),
-        Some(Group::Classic(_) | Group::Share(_)) => Err(ConsumerGroupRefusal::new(
+        Some(Group::Classic(_) | Group::Share(_) | Group::Streams(_)) => Err(GroupRefusal::new(
             ErrorCode::GroupIdNotFound,
             format!("Group {group_id} is not a consumer group."),
         )),
         None if joins => Ok(Edit::new(draft, id, ConsumerGroup::default())),
-        None => Err(ConsumerGroupRefusal::new(
+        None => Err(GroupRefusal::new(
             ErrorCode::GroupIdNotFound,
             format!("Consumer group {group_id} not found."),
         )),
     }
 }
 
-pub(super) fn refuse_if_full(edit: &Edit<'_>, member: &str) -> Result<(), ConsumerGroupRefusal> {
+pub(super) fn refuse_if_full(edit: &Edit<'_>, member: &str) -> Result<(), GroupRefusal> {
     let max = edit.config.consumer_max_size;
     if edit.group.members.len() >= max && edit.member(member).is_none() {
-        return Err(ConsumerGroupRefusal::new(
+        return Err(GroupRefusal::new(
             ErrorCode::GroupMaxSizeReached,
             format!("The consumer group has reached its maximum capacity of {max} members."),
         ));
@@ -54,14 +54,14 @@ pub(super) fn dynamic_member(
     id: &MemberId,
     epoch: i32,
     owned: Option<&Partitions>,
-) -> Result<Member, ConsumerGroupRefusal> {
+) -> Result<Member, GroupRefusal> {
     match edit.member(id) {
         Some(member) => {
             check_epoch(member, epoch, owned)?;
             Ok((**member).clone())
         }
         None if epoch == JOIN_EPOCH => Ok(newcomer()),
-        None => Err(ConsumerGroupRefusal::unknown_member(id, &edit.id)),
+        None => Err(GroupRefusal::unknown_member(id, &edit.id)),
     }
 }
 
@@ -77,7 +77,7 @@ pub(super) fn static_member(
     instance: &str,
     epoch: i32,
     owned: Option<&Partitions>,
-) -> Result<Member, ConsumerGroupRefusal> {
+) -> Result<Member, GroupRefusal> {
     let known = edit.group.static_member(instance).map(|(id, member)| (id.clone(), member.clone()));
     if epoch != JOIN_EPOCH {
         let (_, member) = known_static(edit, id, instance)?;
@@ -93,13 +93,7 @@ pub(super) fn static_member(
             // still its own.
             return Ok((*member).clone());
         }
-        return Err(ConsumerGroupRefusal::new(
-            ErrorCode::UnreleasedInstanceId,
-            format!(
-                "Static member {id} with instance id {instance} cannot join the group because the \
-                 instance id is owned by {owner} member."
-            ),
-        ));
+        return Err(GroupRefusal::unreleased_instance(id, instance, &owner));
     }
     Ok(take_over(edit, &owner, id, &member))
 }
@@ -109,16 +103,12 @@ pub(super) fn known_static(
     edit: &Edit<'_>,
     id: &str,
     instance: &str,
-) -> Result<(MemberId, Arc<Member>), ConsumerGroupRefusal> {
+) -> Result<(MemberId, Arc<Member>), GroupRefusal> {
     let Some((owner, member)) = edit.group.static_member(instance) else {
-        let message = format!("Instance id {instance} is unknown.");
-        return Err(ConsumerGroupRefusal::new(ErrorCode::UnknownMemberId, message));
+        return Err(GroupRefusal::unknown_instance(instance));
     };
     if **owner != *id {
-        return Err(ConsumerGroupRefusal::new(
-            ErrorCode::FencedInstanceId,
-            format!("Static member {id} with instance id {instance} was fenced by member {owner}."),
-        ));
+        return Err(GroupRefusal::fenced_instance(id, instance, owner));
     }
     Ok((owner.clone(), member.clone()))
 }
@@ -147,24 +137,14 @@ fn check_epoch(
     member: &Member,
     epoch: i32,
     owned: Option<&Partitions>,
-) -> Result<(), ConsumerGroupRefusal> {
+) -> Result<(), GroupRefusal> {
     let known = member.current.epoch;
-    let refused = |how: &str| {
-        let message = format!(
-            "The consumer group member has a {how} member epoch ({epoch}) than the one known by \
-             the group coordinator ({known}). The member must abandon all its partitions and rejoin."
-        );
-        Err(ConsumerGroupRefusal::new(ErrorCode::FencedMemberEpoch, message))
-    };
     if epoch == JOIN_EPOCH || epoch == known {
         return Ok(());
     }
-    if epoch > known {
-        return refused("greater");
-    }
     let owns_its_own = owned.is_some_and(|owned| owned.is_subset(&member.current.assigned));
-    if epoch == member.current.previous_epoch && owns_its_own {
+    if epoch < known && epoch == member.current.previous_epoch && owns_its_own {
         return Ok(());
     }
-    refused("smaller")
+    Err(GroupRefusal::fenced_epoch("consumer", epoch, known))
 }

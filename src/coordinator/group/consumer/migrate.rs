@@ -15,13 +15,13 @@ use crate::coordinator::group::classic::{self, ClassicGroup, Trigger};
 use crate::coordinator::group::consumer::edit::Edit;
 use crate::coordinator::group::consumer::embedded::{self, subscription_of};
 use crate::coordinator::group::consumer::member::{Current, Member, Metadata, topic_names};
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::consumer::target;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::{GroupId, MemberId};
 use crate::coordinator::group::rebalance::RebalanceCause;
 use crate::coordinator::group::record::GroupRecord;
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::coordinator::group::state::Group;
 use crate::coordinator::group::stored::{
     ClassicMemberMetadata, ClassicProtocol, GroupMetadataValue, StoredMember,
@@ -38,7 +38,7 @@ pub(super) fn upgrade<'a>(
     draft: &Draft<'a>,
     id: GroupId,
     classic: &ClassicGroup,
-) -> Result<Edit<'a>, ConsumerGroupRefusal> {
+) -> Result<Edit<'a>, GroupRefusal> {
     let mut edit = Edit::new(draft, id.clone(), ConsumerGroup::default());
     if classic.is_empty() {
         edit.record(GroupRecord::Classic { group: id, value: None });
@@ -68,7 +68,7 @@ fn check_upgrade(
     id: &GroupId,
     classic: &ClassicGroup,
     config: &GroupConfig,
-) -> Result<(), ConsumerGroupRefusal> {
+) -> Result<(), GroupRefusal> {
     let fault = match config.migration_policy {
         MigrationPolicy::Disabled | MigrationPolicy::Downgrade => "online upgrade is disabled.",
         MigrationPolicy::Upgrade | MigrationPolicy::Bidirectional => {
@@ -84,9 +84,9 @@ fn check_upgrade(
     Err(cannot_upgrade(id, fault))
 }
 
-fn cannot_upgrade(id: &GroupId, fault: &str) -> ConsumerGroupRefusal {
+fn cannot_upgrade(id: &GroupId, fault: &str) -> GroupRefusal {
     let message = format!("Cannot upgrade classic group {id} to consumer group because {fault}");
-    ConsumerGroupRefusal::new(ErrorCode::GroupIdNotFound, message)
+    GroupRefusal::new(ErrorCode::GroupIdNotFound, message)
 }
 
 /// Converts the members for the new group.
@@ -94,7 +94,7 @@ fn carried_over(
     id: &GroupId,
     classic: &ClassicGroup,
     image: &Image,
-) -> Result<Vec<(MemberId, Member)>, ConsumerGroupRefusal> {
+) -> Result<Vec<(MemberId, Member)>, GroupRefusal> {
     let mut claimed = BTreeSet::new();
     let members = classic.members().map(|member| {
         let carried = carry_over(classic, member, image, &mut claimed);

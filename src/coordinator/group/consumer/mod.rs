@@ -4,7 +4,7 @@
 //! - `state`, `apply`: a group, and how it applies records; `member`: a member;
 //!   `subscription`: the topics of a group and its members
 //! - `edit`: a change to one group; `epochs`: the epoch since which a member has had a partition
-//! - `heartbeat`, `validate`, `refusal`: ConsumerGroupHeartbeat; `members`: the member that a request
+//! - `heartbeat`, `validate`: ConsumerGroupHeartbeat; `members`: the member that a request
 //!   is from; `leave`: leaving members
 //! - `target`: the group's epoch and the target assignment; `reconcile`: a member's way to it
 //! - `regex`: subscriptions by regular expression
@@ -17,7 +17,7 @@ mod classic_members;
 mod describe;
 mod edit;
 mod embedded;
-mod epochs;
+pub(super) mod epochs;
 mod heartbeat;
 mod history;
 mod leave;
@@ -25,7 +25,6 @@ mod member;
 mod members;
 mod migrate;
 mod reconcile;
-mod refusal;
 mod regex;
 pub(super) mod state;
 mod subscription;
@@ -38,7 +37,6 @@ use std::sync::Arc;
 
 pub(super) use apply::apply;
 pub(super) use classic_members::{classic_heartbeat, classic_join, classic_leave, classic_sync};
-pub(super) use describe::CommitCheck;
 pub(super) use heartbeat::heartbeat;
 pub(super) use leave::{expire, loaded, remove};
 

@@ -15,9 +15,9 @@ use std::sync::Arc;
 use crate::coordinator::group::assignor::Partitions;
 use crate::coordinator::group::consumer::edit::Edit;
 use crate::coordinator::group::consumer::member::{Current, Member, MemberState};
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::consumer::state::ConsumerGroup;
 use crate::coordinator::group::ids::MemberId;
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::metadata::Image;
 use crate::types::{ErrorCode, TopicId};
 
@@ -29,9 +29,9 @@ pub(super) fn next(
     id: &MemberId,
     owned: Option<&Partitions>,
     resubscribed: bool,
-) -> Result<Current, ConsumerGroupRefusal> {
+) -> Result<Current, GroupRefusal> {
     let Some(member) = edit.member(id) else {
-        return Err(ConsumerGroupRefusal::unknown_member(id, &edit.id));
+        return Err(GroupRefusal::unknown_member(id, &edit.id));
     };
     let step = Step { group: &edit.group, image: edit.image, id, member, owned };
     let current = &member.current;
@@ -53,7 +53,7 @@ pub(super) fn next(
         MemberState::Unknown if owned.is_some_and(Partitions::is_empty) => {
             Ok(step.towards_target())
         }
-        MemberState::Unknown => Err(ConsumerGroupRefusal::new(
+        MemberState::Unknown => Err(GroupRefusal::new(
             ErrorCode::FencedMemberEpoch,
             "The consumer group member is in a unknown state. The member must abandon all its \
              partitions and rejoin.",

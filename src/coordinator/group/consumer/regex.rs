@@ -10,8 +10,8 @@ use std::time::Duration;
 use regex::{Regex, RegexBuilder};
 
 use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
 use crate::coordinator::group::record::GroupRecord;
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::coordinator::group::stored::ConsumerGroupRegularExpressionValue;
 use crate::metadata::Image;
 use crate::protocol::Str;
@@ -33,7 +33,7 @@ pub(super) fn update(
     edit: &mut Edit<'_>,
     old: Option<&str>,
     new: Option<&str>,
-) -> Result<bool, ConsumerGroupRefusal> {
+) -> Result<bool, GroupRefusal> {
     if let Some(new) = new.filter(|new| !edit.group.regexes.contains_key(*new)) {
         let compiled = compile(new)?;
         resolve(edit, new, &compiled);
@@ -107,11 +107,11 @@ fn matching<'a>(compiled: &Regex, image: &'a Image) -> BTreeSet<&'a str> {
 }
 
 /// Compiles an expression that has to match whole names.
-fn compile(regex: &str) -> Result<Regex, ConsumerGroupRefusal> {
+fn compile(regex: &str) -> Result<Regex, GroupRefusal> {
     let invalid = |error: regex::Error| {
         let message =
             format!("SubscribedTopicRegex `{regex}` is not a valid regular expression: {error}.");
-        ConsumerGroupRefusal::new(ErrorCode::InvalidRegularExpression, message)
+        GroupRefusal::new(ErrorCode::InvalidRegularExpression, message)
     };
     // Compile it alone first: an unbalanced `)` must not close the group that is put around it.
     let limited = |regex: &str| RegexBuilder::new(regex).size_limit(MAX_COMPILED_BYTES).build();

@@ -120,6 +120,7 @@ impl ConsumerGroup {
             GroupRecord::Offset { .. }
             | GroupRecord::TransactionEnded(_)
             | GroupRecord::Share { .. }
+            | GroupRecord::Streams { .. }
             | GroupRecord::Foreign { .. }
             | GroupRecord::Classic { .. } => {}
         }

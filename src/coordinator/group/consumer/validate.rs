@@ -2,7 +2,7 @@
 
 use crate::coordinator::group::GroupConfig;
 use crate::coordinator::group::consumer::member::{JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
-use crate::coordinator::group::consumer::refusal::ConsumerGroupRefusal;
+use crate::coordinator::group::refusal::GroupRefusal;
 use crate::protocol::Str;
 use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use crate::types::ErrorCode;
@@ -15,7 +15,7 @@ pub(super) fn validate(
     request: &ConsumerGroupHeartbeatRequest,
     version: i16,
     config: &GroupConfig,
-) -> Result<(), ConsumerGroupRefusal> {
+) -> Result<(), GroupRefusal> {
     let epoch = request.member_epoch;
     if version >= OWN_MEMBER_ID_VERSION || epoch > JOIN_EPOCH || epoch == LEAVE_EPOCH {
         not_blank(Some(&request.member_id), "MemberId can't be empty.")?;
@@ -37,7 +37,7 @@ pub(super) fn validate(
     validate_assignor(request.server_assignor.as_ref(), config)
 }
 
-fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), ConsumerGroupRefusal> {
+fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), GroupRefusal> {
     if request.rebalance_timeout_ms == -1 {
         return Err(invalid("RebalanceTimeoutMs must be provided in first request."));
     }
@@ -53,15 +53,12 @@ fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Consumer
     Ok(())
 }
 
-fn validate_assignor(
-    assignor: Option<&Str>,
-    config: &GroupConfig,
-) -> Result<(), ConsumerGroupRefusal> {
+fn validate_assignor(assignor: Option<&Str>, config: &GroupConfig) -> Result<(), GroupRefusal> {
     let supported = &config.consumer_assignors;
     match assignor {
         Some(name) if !supported.iter().any(|known| *known == **name) => {
             let supported = supported.join(", ");
-            Err(ConsumerGroupRefusal::new(
+            Err(GroupRefusal::new(
                 ErrorCode::UnsupportedAssignor,
                 format!(
                     "ServerAssignor {} is not supported. Supported assignors: {supported}.",
@@ -73,20 +70,20 @@ fn validate_assignor(
     }
 }
 
-fn not_blank(text: Option<&Str>, fault: &str) -> Result<(), ConsumerGroupRefusal> {
+fn not_blank(text: Option<&Str>, fault: &str) -> Result<(), GroupRefusal> {
     match text {
         Some(text) if text.trim().is_empty() => Err(invalid(fault)),
         _ => Ok(()),
     }
 }
 
-fn fits_a_key(text: Option<&Str>, fault: &str) -> Result<(), ConsumerGroupRefusal> {
+fn fits_a_key(text: Option<&Str>, fault: &str) -> Result<(), GroupRefusal> {
     match text {
         Some(text) if text.len() > i16::MAX as usize => Err(invalid(fault)),
         _ => Ok(()),
     }
 }
 
-fn invalid(fault: &str) -> ConsumerGroupRefusal {
-    ConsumerGroupRefusal::new(ErrorCode::InvalidRequest, fault)
+fn invalid(fault: &str) -> GroupRefusal {
+    GroupRefusal::new(ErrorCode::InvalidRequest, fault)
 }

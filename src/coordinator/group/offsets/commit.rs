@@ -4,7 +4,7 @@ use uuid::Uuid;
 
 use crate::coordinator::group::classic;
 use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::consumer::CommitCheck;
+use crate::coordinator::group::commit_check::CommitCheck;
 use crate::coordinator::group::draft::Draft;
 use crate::coordinator::group::ids::GroupId;
 use crate::coordinator::group::offsets::mirrored;
@@ -32,7 +32,7 @@ const GROUP_ID_NOT_FOUND_VERSION: i16 = 9;
 /// | a share group    | any                 | GROUP_ID_NOT_FOUND                                    |
 /// | exists           | any                 | depends on the group's protocol                       |
 ///
-/// In a group of the consumer protocol, an epoch that the member has left is still valid for
+/// In a consumer group or a streams group, an epoch that the member has left is still valid for
 /// partitions that it has had since then (KIP-1251); others are answered with STALE_MEMBER_EPOCH.
 ///
 /// Metadata longer than `offset.metadata.max.bytes` (which Kafka counts in UTF-16 units) is
@@ -73,6 +73,9 @@ fn check(
         }
         Some(Group::Consumer(group)) => {
             group.check_commit(&body.member_id, instance, generation, request.version)
+        }
+        Some(Group::Streams(group)) => {
+            group.check_commit(&body.member_id, generation, request.version)
         }
         Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
     }
@@ -116,7 +119,9 @@ fn accept(
     let max_metadata = draft.config().offset_metadata_max_bytes;
     let mut name: Option<TopicName> = None;
     response_with(body, |topic, partition| {
-        if let Err(error) = check.of(TopicId(topic.topic_id), partition.partition_index) {
+        if let Err(error) =
+            check.of(TopicId(topic.topic_id), &topic.name, partition.partition_index)
+        {
             return error;
         }
         let metadata = partition.committed_metadata.clone().unwrap_or_default();

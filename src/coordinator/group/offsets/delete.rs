@@ -23,7 +23,7 @@ pub(in crate::coordinator::group) fn delete(
         _ if id.is_empty() => Err(ErrorCode::InvalidGroupId),
         None | Some(Group::Share(_)) => Err(ErrorCode::GroupIdNotFound),
         Some(Group::Classic(group)) => group.check_delete_offsets(),
-        Some(Group::Consumer(_)) => Ok(()),
+        Some(Group::Consumer(_) | Group::Streams(_)) => Ok(()),
     };
     let response = match checked {
         Ok(()) => OffsetDeleteResponse {

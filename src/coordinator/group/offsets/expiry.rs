@@ -14,7 +14,7 @@ use crate::coordinator::group::offsets::sweep::{Budget, RetentionFrom, Sweep};
 use crate::coordinator::group::offsets::tombstone;
 use crate::coordinator::group::offsets::topics;
 use crate::coordinator::group::state::Group;
-use crate::coordinator::group::{classic, consumer};
+use crate::coordinator::group::{classic, consumer, streams};
 use crate::types::TimestampMs;
 
 /// The most groups that one decision checks.
@@ -108,17 +108,22 @@ fn remove(draft: &mut Draft<'_>, id: &GroupId, group: &Arc<Group>) {
     match &**group {
         Group::Classic(_) => classic::remove(draft, id),
         Group::Consumer(group) => consumer::remove(draft, id, group),
+        Group::Streams(_) => streams::remove(draft, id),
         // As in Kafka, it stays until it is deleted: it has no commits whose age could be told.
         Group::Share(_) => {}
     }
 }
 
 impl Group {
-    /// The start of the retention of its offsets. Groups of the consumer protocol do not store the
-    /// time when they became Empty: as in Kafka, the commit counts in every state.
+    /// The start of the retention of its offsets. Consumer groups do not store the time when they
+    /// became Empty: as in Kafka, the commit counts in every state. Streams groups do, since they have
+    /// to be empty for a new topology, and that must not cost the offsets of a quiet topic.
     fn retention_from(&self) -> RetentionFrom {
         match self {
             Group::Classic(group) => group.retention_from(),
+            Group::Streams(group) => {
+                group.empty_since().map_or(RetentionFrom::Commit, RetentionFrom::Time)
+            }
             Group::Consumer(_) | Group::Share(_) => RetentionFrom::Commit,
         }
     }
@@ -128,6 +133,7 @@ impl Group {
             Group::Classic(group) => group.is_empty(),
             Group::Consumer(group) => group.is_empty(),
             Group::Share(group) => group.is_empty(),
+            Group::Streams(group) => group.is_empty(),
         }
     }
 
@@ -135,6 +141,7 @@ impl Group {
         match self {
             Group::Classic(group) => group.is_subscribed_to(topic),
             Group::Consumer(group) => group.is_subscribed_to(topic),
+            Group::Streams(group) => group.is_subscribed_to(topic),
             Group::Share(_) => false,
         }
     }

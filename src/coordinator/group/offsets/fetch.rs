@@ -28,6 +28,9 @@ pub(in crate::coordinator::group) fn fetch(
     let body = request.body;
     let checked = match draft.group(&body.group_id).map(|group| &**group) {
         None | Some(Group::Classic(_) | Group::Share(_)) => Ok(()),
+        Some(Group::Streams(group)) => {
+            group.check_fetch(body.member_id.as_deref(), body.member_epoch)
+        }
         Some(Group::Consumer(group)) => {
             group.check_fetch(body.member_id.as_deref(), body.member_epoch)
         }

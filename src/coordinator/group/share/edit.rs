@@ -46,9 +46,7 @@ impl<'a> Edit<'a> {
     pub fn open(draft: &Draft<'a>, id: &str) -> Result<Option<Self>, ShareGroupRefusal> {
         match draft.group(id).map(|group| &**group) {
             Some(Group::Share(group)) => Ok(Some(Self::new(draft, id, group.clone()))),
-            Some(Group::Classic(_) | Group::Consumer(_)) => {
-                Err(ShareGroupRefusal::of_another_type(id))
-            }
+            Some(_) => Err(ShareGroupRefusal::of_another_type(id)),
             None => Ok(None),
         }
     }

@@ -58,7 +58,7 @@ pub(super) fn apply(
     let mut group = match groups.get(id).map(|group| &**group) {
         Some(Group::Share(group)) => group.clone(),
         _ if record.is_tombstone() => return,
-        Some(Group::Classic(_) | Group::Consumer(_)) | None => ShareGroup::default(),
+        Some(_) | None => ShareGroup::default(),
     };
     if group.fold(record) {
         groups.insert(id.clone(), Arc::new(Group::Share(group)));

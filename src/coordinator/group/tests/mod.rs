@@ -4,6 +4,7 @@
 
 mod admin;
 mod foreign;
+pub(super) mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use super::world::*;
 use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::consumer::CommitCheck;
+use crate::coordinator::group::commit_check::CommitCheck;
 use crate::protocol::Str;
 use crate::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, HeartbeatRequestTopicPartitions,
@@ -104,7 +104,7 @@ fn offset_commit_and_offset_fetch_check_the_member_epoch() {
         ("", -1, 9, Err(UnknownMemberId)),
     ] {
         let checked = group.check_commit(member, None, epoch, version);
-        let checked = checked.and_then(|check| check.of(world.id("t"), 0));
+        let checked = checked.and_then(|check| check.of(world.id("t"), "t", 0));
         assert_eq!(checked, expected, "{member} {epoch}");
     }
     for (member, epoch, expected) in [
@@ -131,7 +131,7 @@ fn older_member_epoch_may_commit_partitions_owned_ever_since() {
     let got = assignment(&world.beat(plain("b", 3))).unwrap();
     let may = |world: &World, member: &str, epoch: i32, partition: i32| {
         let checked = world.group().check_commit(member, None, epoch, 9);
-        checked.and_then(|check| check.of(world.id("t"), partition))
+        checked.and_then(|check| check.of(world.id("t"), "t", partition))
     };
     let rows = |world: &World, when: &str| {
         for partition in 0..4 {

@@ -227,7 +227,7 @@ pub struct DurableGroup {
 fn durable(machine: &GroupMachine) -> Vec<(GroupId, DurableGroup)> {
     let groups = machine.groups.iter().filter_map(|(id, group)| match &**group {
         Group::Consumer(group) => Some((id.clone(), group)),
-        Group::Classic(_) | Group::Share(_) => None,
+        Group::Classic(_) | Group::Share(_) | Group::Streams(_) => None,
     });
     let member = |(id, member): (&MemberId, &Arc<Member>)| {
         let target = member.target.as_deref().cloned();

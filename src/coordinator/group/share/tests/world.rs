@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use uuid::Uuid;
-
 use crate::coordinator::group::GroupConfig;
 use crate::coordinator::group::command::{
     Command, Effect, GroupRequest, GroupResponse, ShareCommand,
@@ -14,8 +12,9 @@ use crate::coordinator::group::share::job::{JobOutcome, StateJob};
 use crate::coordinator::group::share::state::{ShareGroup, Soft};
 use crate::coordinator::group::state::GroupMachine;
 use crate::coordinator::group::tests::Bench;
+use crate::coordinator::group::tests::topics::topic_records;
 use crate::coordinator::shard::RequestId;
-use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
+use crate::metadata::{Image, MetadataRecord};
 use crate::protocol::Str;
 use crate::protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
@@ -28,10 +27,7 @@ use crate::protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 use crate::types::share::StateEpoch;
-use crate::types::{
-    DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, PartitionId, TopicId,
-    TopicIdPartition, TopicName,
-};
+use crate::types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
 
 pub const GROUP: &str = "g";
 pub const SECOND: Duration = Duration::from_secs(1);
@@ -59,20 +55,7 @@ impl World {
 
     /// Makes a topic with `count` partitions, or extends an existing one.
     pub fn topic(&mut self, name: &str, count: i32) {
-        let known = self.image.topic(name).map(|topic| (topic.id, topic.partitions.len() as i32));
-        let mut records = Vec::new();
-        let (topic_id, from) = known.unwrap_or_else(|| {
-            let topic_id = TopicId(Uuid::from_u128(100 + u128::from(self.image.version())));
-            records.push(MetadataRecord::Topic { name: TopicName::new(name), topic_id });
-            (topic_id, 0)
-        });
-        records.extend((from..count).map(|partition| MetadataRecord::Partition {
-            topic_id,
-            partition: PartitionId(partition),
-            state: Arc::new(on_one_broker()),
-            cause: Cause::Created,
-        }));
-        self.change(&records);
+        self.change(&topic_records(&self.image, name, count));
     }
 
     pub fn delete_topic(&mut self, name: &str) {
@@ -282,20 +265,4 @@ pub fn subscribe(member: &str, epoch: i32, topics: &[&str]) -> ShareGroupHeartbe
 
 pub fn join(member: &str, topics: &[&str]) -> ShareGroupHeartbeatRequest {
     subscribe(member, 0, topics)
-}
-
-fn on_one_broker() -> Partition {
-    Partition {
-        replicas: vec![NodeId(1)],
-        directories: vec![DirectoryId::ZERO],
-        isr: vec![NodeId(1)],
-        elr: Vec::new(),
-        last_known_elr: Vec::new(),
-        leader: Some(NodeId(1)),
-        leader_epoch: LeaderEpoch(0),
-        partition_epoch: PartitionEpoch(0),
-        recovery: LeaderRecoveryState::Recovered,
-        adding: Vec::new(),
-        removing: Vec::new(),
-    }
 }

@@ -48,8 +48,10 @@ pub(super) async fn ends(
 async fn remote_ends(
     connections: &BrokerConnections,
     leader: NodeId,
-    partitions: Vec<TopicPartition>,
+    mut partitions: Vec<TopicPartition>,
 ) -> Vec<(TopicPartition, Offset)> {
+    // The request has one entry for each run of a topic's partitions.
+    partitions.sort_unstable();
     let request = request(&partitions);
     let answered = tokio::time::timeout(PATIENCE, connections.call(leader, &request)).await;
     let Ok(Ok(response)) = answered else { return Vec::new() };

@@ -1,0 +1,182 @@
+//! How far the members' copies of state are, and when one is ready to take its task over.
+//!
+//! A member reports the sum of its offsets in a task's changelogs, and the sum of their ends. But it
+//! knows no end as long as one of the changelogs has not given it a record. So the brokers measure
+//! the ends too. That also shows which tasks have too little state to be worth a warm-up.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::coordinator::group::command::{ChangelogEnds, GroupRequest, GroupResponse};
+use crate::coordinator::group::draft::Draft;
+use crate::coordinator::group::ids::MemberId;
+use crate::coordinator::group::streams::edit::Edit;
+use crate::coordinator::group::streams::member::{Member, WarmupProgress};
+use crate::coordinator::group::streams::state::StreamsGroup;
+use crate::coordinator::group::streams::task::{TaskCounts, TaskId, Tasks};
+use crate::protocol::messages::streams_group_heartbeat::{
+    StreamsGroupHeartbeatRequest, StreamsTaskOffset,
+};
+use crate::types::clock::Monotonic;
+use crate::types::{TopicName, TopicPartition};
+
+/// The time between measurements of the changelogs of warm-up tasks.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
+/// The same for the changelogs of all tasks, while there are warm-up tasks.
+const MEASURE_ALL_INTERVAL: Duration = Duration::from_secs(10);
+/// The age up to which a measurement counts.
+const MEASUREMENT_AGE: Duration = Duration::from_secs(15);
+/// A copy never reads the markers of transactions at the end of its changelogs.
+const UNREAD_MARKERS: i64 = 8;
+/// A warm-up task without a known end has read all that there is if it stands still for so long.
+const STILL_TIME: Duration = Duration::from_secs(10);
+/// The longest warm-up without a known end.
+const LONGEST_BLIND_WARMUP: Duration = Duration::from_secs(600);
+/// The most offsets that are kept of a member whose group does not know its tasks yet.
+const MOST_UNCHECKED_OFFSETS: usize = 10_000;
+
+/// Keeps the offsets in a heartbeat, and follows the member's warm-up tasks.
+pub(super) fn note(
+    edit: &mut Edit<'_>,
+    id: &MemberId,
+    request: &StreamsGroupHeartbeatRequest,
+    tasks: &TaskCounts,
+) {
+    let member = edit.member(id);
+    let mut reported = member.reported.clone();
+    if let Some(offsets) = &request.task_offsets {
+        reported.offsets = of_known_tasks(&edit.group, tasks, offsets);
+    }
+    if let Some(offsets) = &request.task_end_offsets {
+        reported.end_offsets = of_known_tasks(&edit.group, tasks, offsets);
+    }
+    let (assigned, now) = (&member.current.assigned, edit.now.monotonic);
+    // After a failover it may not say again what it has.
+    let has = |task: &&TaskId| reported.owned.as_ref().is_none_or(|owned| owned.has_copy(task));
+    // A thread pauses its copies while it restores an active task.
+    let restores = || reported.end_offsets.keys().any(|task| assigned.active.contains(task));
+    let warmups = assigned.warmup.iter().filter(has).map(|task| {
+        let offset = reported.offsets.get(task).copied().unwrap_or(0);
+        let progress = match reported.warmups.get(task) {
+            Some(before) if before.offset == offset && !restores() => *before,
+            Some(before) => WarmupProgress { offset, still_since: now, ..*before },
+            None => WarmupProgress { began: now, offset, still_since: now },
+        };
+        (task.clone(), progress)
+    });
+    reported.warmups = Arc::new(warmups.collect());
+    if let Some(member) = edit.group.members.get_mut(id) {
+        member.reported = reported;
+    }
+}
+
+fn of_known_tasks(
+    group: &StreamsGroup,
+    tasks: &TaskCounts,
+    offsets: &[StreamsTaskOffset],
+) -> Arc<BTreeMap<TaskId, i64>> {
+    let known = offsets.iter().filter_map(|it| {
+        let subtopology = group.topology.as_ref()?.has_subtopology(&it.subtopology_id)?;
+        let count = tasks.get(subtopology).map_or(i32::MAX, |tasks| tasks.count);
+        let task = TaskId { subtopology: Arc::clone(subtopology), partition: it.partition };
+        (0..count).contains(&it.partition).then_some((task, it.offset))
+    });
+    let most = if tasks.is_empty() { MOST_UNCHECKED_OFFSETS } else { usize::MAX };
+    Arc::new(known.take(most).collect())
+}
+
+/// The end that a member has reported. It says 0 before it has looked at a source topic.
+fn reported_end(member: &Member, task: &TaskId) -> Option<i64> {
+    member.reported.end_offsets.get(task).copied().filter(|end| (1..i64::MAX).contains(end))
+}
+
+impl StreamsGroup {
+    /// The end of a task's changelogs for one member, as far as it is known; for tools.
+    pub(super) fn end_offset(&self, member: &Member, task: &TaskId) -> Option<i64> {
+        let measured = self.soft.changelogs.ends.get(task).map(|(end, _)| *end);
+        reported_end(member, task).or(measured)
+    }
+
+    fn measured_end(&self, task: &TaskId, now: Monotonic) -> Option<i64> {
+        let (end, at) = self.soft.changelogs.ends.get(task)?;
+        (now.since(*at) <= MEASUREMENT_AGE).then_some(*end)
+    }
+}
+
+/// True if the member has a copy of the task with which it could take it over at once.
+pub(super) fn is_caught_up(edit: &Edit<'_>, member: &Member, task: &TaskId) -> bool {
+    let (reported, now) = (&member.reported, edit.now.monotonic);
+    let has_copy = member.current.assigned.has_copy(task)
+        && reported.owned.as_ref().is_none_or(|owned| owned.has_copy(task));
+    if !has_copy {
+        return false;
+    }
+    let offset = reported.offsets.get(task).copied().filter(|it| (0..i64::MAX).contains(it));
+    let ends = reported_end(member, task).into_iter().chain(edit.group.measured_end(task, now));
+    let acceptable = edit.settings.acceptable_recovery_lag.max(UNREAD_MARKERS);
+    if ends.min().is_some_and(|end| end.saturating_sub(offset.unwrap_or(0)) <= acceptable) {
+        return true;
+    }
+    // A measured end says too much if retention has emptied one of the changelogs.
+    reported_end(member, task).is_none()
+        && reported.warmups.get(task).is_some_and(|progress| {
+            now.since(progress.still_since) >= STILL_TIME
+                || now.since(progress.began) >= LONGEST_BLIND_WARMUP
+        })
+}
+
+/// The tasks whose whole state is within the acceptable lag.
+pub(super) fn small_tasks(edit: &Edit<'_>) -> Tasks {
+    let is_small = |task: &&TaskId| {
+        let end = edit.group.measured_end(task, edit.now.monotonic);
+        end.is_some_and(|end| end <= edit.settings.acceptable_recovery_lag)
+    };
+    edit.group.soft.changelogs.ends.keys().filter(is_small).cloned().collect()
+}
+
+/// The changelog partitions whose ends are due to be measured. There are none without warm-up tasks.
+pub(super) fn changelogs_to_measure(
+    edit: &mut Edit<'_>,
+    tasks: &TaskCounts,
+) -> Vec<TopicPartition> {
+    let (group, now) = (&mut edit.group, edit.now.monotonic);
+    let is_due = |at: Option<Monotonic>, interval| at.is_none_or(|at| now.since(at) >= interval);
+    if group.warmups().len() == 0 || !is_due(group.soft.changelogs.requested_at, MEASURE_INTERVAL) {
+        return Vec::new();
+    }
+    group.soft.changelogs.requested_at = Some(now);
+    let mut measured: Tasks = group.warmups().cloned().collect();
+    if is_due(group.soft.changelogs.all_requested_at, MEASURE_ALL_INTERVAL) {
+        group.soft.changelogs.all_requested_at = Some(now);
+        measured.extend(stateful(tasks));
+    }
+    measured.iter().flat_map(|task| changelogs(group, task)).collect()
+}
+
+fn stateful(tasks: &TaskCounts) -> impl Iterator<Item = TaskId> {
+    tasks.iter().filter(|(_, tasks)| tasks.is_stateful).flat_map(|(id, tasks)| {
+        (0..tasks.count).map(|partition| TaskId { subtopology: Arc::clone(id), partition })
+    })
+}
+
+fn changelogs(group: &StreamsGroup, task: &TaskId) -> Vec<TopicPartition> {
+    let topics = group.topology.iter().flat_map(|it| it.changelog_topics(&task.subtopology));
+    topics.map(|topic| TopicPartition::new(TopicName::new(topic), task.partition)).collect()
+}
+
+/// Keeps the ends of the tasks of which all changelogs were measured.
+pub(super) fn measured(draft: &mut Draft<'_>, request: &GroupRequest<ChangelogEnds>) {
+    draft.reply(request.request_id, GroupResponse::JobNoted);
+    let Ok(mut edit) = Edit::open(draft, &request.body.group_id) else { return };
+    let Some(configured) = edit.group.soft.configured.clone() else { return };
+    for task in stateful(&configured.topology.tasks) {
+        let sum = changelogs(&edit.group, &task).iter().try_fold(0_i64, |sum, partition| {
+            Some(sum.saturating_add(request.body.ends.get(partition)?.0))
+        });
+        if let Some(sum) = sum {
+            edit.group.soft.changelogs.ends.insert(task, (sum, edit.now.monotonic));
+        }
+    }
+    edit.finish(draft);
+}

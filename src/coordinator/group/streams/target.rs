@@ -1,0 +1,212 @@
+//! The group's epoch and its target assignment.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::coordinator::group::command::Effect;
+use crate::coordinator::group::ids::MemberId;
+use crate::coordinator::group::rebalance::{Moved, Rebalance, RebalanceCause};
+use crate::coordinator::group::record::StreamsRecord;
+use crate::coordinator::group::stored_streams::StreamsGroupTargetAssignmentMetadataValue;
+use crate::coordinator::group::streams::assignor::{self, MemberSpec, Spec};
+use crate::coordinator::group::streams::edit::Edit;
+use crate::coordinator::group::streams::member::Member;
+use crate::coordinator::group::streams::progress;
+use crate::coordinator::group::streams::state::{
+    Changelogs, ConfiguredAt, Inputs, NOT_VALIDATED, Soft, StreamsGroup,
+};
+use crate::coordinator::group::streams::task::{Assignment, TaskCounts, TaskId};
+use crate::coordinator::group::streams::topology::Topology;
+use crate::types::{TopicName, TopicPartition};
+
+/// Why the target assignment is older than the group's epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Delay {
+    /// The first members wait for more: `streams.initial.rebalance.delay.ms`.
+    Initial,
+    /// Changes are gathered: `streams.assignment.interval.ms`.
+    Interval,
+}
+
+/// The tasks and topics of the group. Its topics are compared once per version of the cluster's
+/// metadata.
+pub(super) fn configure(edit: &mut Edit<'_>, topology: &Topology) -> ConfiguredAt {
+    let image_version = edit.image.version();
+    let soft = &mut edit.group.soft;
+    if let Some(known) = soft.configured.as_ref().filter(|it| it.image_version == image_version) {
+        return known.clone();
+    }
+    let metadata_hash = topology.metadata_hash(edit.image);
+    let (topology, since) = match soft.configured.take() {
+        Some(known) if known.metadata_hash == metadata_hash => (known.topology, known.since),
+        _ => {
+            soft.changelogs = Changelogs::default();
+            (Arc::new(topology.configure(edit.image)), edit.now.monotonic)
+        }
+    };
+    soft.configured.insert(ConfiguredAt { image_version, metadata_hash, topology, since }).clone()
+}
+
+/// Raises the group's epoch if `has_changed`, or if its topics or its settings have changed.
+pub(super) fn review(edit: &mut Edit<'_>, topology: &Topology, has_changed: bool) {
+    let configured = configure(edit, topology);
+    let settings = &edit.settings;
+    let mut configs = BTreeMap::from([(
+        "num.standby.replicas".to_owned(),
+        settings.standby_replicas.to_string(),
+    )]);
+    if !settings.rack_tags.is_empty() {
+        configs.insert("rack.aware.assignment.tags".to_owned(), settings.rack_tags.join(","));
+    }
+    let is_ready = configured.topology.problem.is_none();
+    let inputs = Inputs {
+        metadata_hash: configured.metadata_hash,
+        validated_topology_epoch: if is_ready { topology.epoch() } else { NOT_VALIDATED },
+        configs: Arc::new(configs),
+    };
+    let has_too_many_warmups = edit.group.epoch == edit.group.target_epoch
+        && edit.group.warmups().len() > settings.warmup_replicas;
+    if inputs.configs != edit.group.inputs.configs || has_too_many_warmups {
+        edit.because(RebalanceCause::ConfigChanged, None, "");
+    } else if inputs != edit.group.inputs {
+        edit.because(RebalanceCause::PartitionsChanged, None, "");
+    } else if !has_changed {
+        return;
+    }
+    edit.raise_epoch(&inputs);
+}
+
+/// True if a warm-up task of the member is ready, and no new assignment is on its way yet.
+pub(super) fn has_warmed_up(edit: &mut Edit<'_>, id: &MemberId) -> bool {
+    let member = edit.member(id);
+    let warmups = member.target.iter().flat_map(|target| &target.warmup);
+    let ready: Vec<String> = warmups
+        .filter(|task| progress::is_caught_up(edit, &member, task))
+        .map(TaskId::to_string)
+        .collect();
+    if ready.is_empty() || edit.group.epoch > edit.group.target_epoch {
+        return false;
+    }
+    edit.because(RebalanceCause::WarmedUp, Some(id), &ready.join(", "));
+    true
+}
+
+/// Computes a new target assignment if the group's epoch has risen above it, and it need not wait.
+pub(super) fn update(edit: &mut Edit<'_>, tasks: &TaskCounts) -> Option<Delay> {
+    let (group, now) = (&mut edit.group, edit.now.monotonic);
+    if group.soft.delayed_until.is_some_and(|until| now < until) {
+        return Some(Delay::Initial);
+    }
+    group.soft.delayed_until = None;
+    if group.epoch <= group.target_epoch {
+        return None;
+    }
+    // Tasks without an owner never wait.
+    let has_orphans = group.soft.pending.as_ref().is_some_and(|it| !it.departed.is_empty())
+        || group.members.values().all(|it| it.target.as_ref().is_none_or(|it| it.is_empty()));
+    let is_recent = |at| now.since(at) < edit.settings.assignment_interval;
+    if group.soft.assigned_at.is_some_and(is_recent) && !has_orphans {
+        return Some(Delay::Interval);
+    }
+    let before = edit.group.clone();
+    for ((id, member), target) in before.members.iter().zip(assign(edit, tasks)) {
+        if member.target.as_deref() != Some(&target) {
+            edit.record(StreamsRecord::Target(id.clone(), Some(target.to_stored())));
+        }
+    }
+    edit.group.soft.assigned_at = Some(now);
+    complete(edit, &before);
+    None
+}
+
+fn assign(edit: &Edit<'_>, tasks: &TaskCounts) -> Vec<Assignment> {
+    let nothing = Assignment::default();
+    let members = edit.group.members.values().map(|member| {
+        let Member { metadata, current, reported, .. } = member;
+        let copies = current.assigned.standby.iter().chain(&current.assigned.warmup);
+        let caught_up = copies.filter(|task| progress::is_caught_up(edit, member, task));
+        MemberSpec {
+            process_id: &metadata.process_id,
+            rack_id: metadata.rack_id.as_deref(),
+            tags: &metadata.tags,
+            target: member.target.as_deref().unwrap_or(&nothing),
+            running: &current.assigned.active,
+            offsets: &reported.offsets,
+            caught_up: caught_up.cloned().collect(),
+            can_warm_up: metadata.reports_offsets,
+        }
+    });
+    assignor::assign(&Spec {
+        tasks,
+        members: members.collect(),
+        standby_replicas: edit.settings.standby_replicas,
+        warmup_replicas: edit.settings.warmup_replicas,
+        rack_tags: &edit.settings.rack_tags,
+        small: &progress::small_tasks(edit),
+    })
+}
+
+/// Removes members from the group. The others get their tasks with the next heartbeats.
+pub(super) fn fence(edit: &mut Edit<'_>, ids: &[MemberId], cause: RebalanceCause) {
+    edit.because(cause, ids.first(), "");
+    for id in ids {
+        if let (Some(target), Some(pending)) =
+            (edit.member(id).target, &mut edit.group.soft.pending)
+        {
+            Arc::make_mut(pending).departed.push((id.clone(), target));
+        }
+        edit.remove_member(id);
+    }
+    edit.raise_epoch(&edit.group.inputs.clone());
+    if edit.group.is_empty() {
+        // No member is left to ask for a new target, so the rebalance ends here.
+        complete(edit, &StreamsGroup::default());
+        edit.group.soft = Soft::default();
+    }
+}
+
+/// Records that the target is that of the group's epoch, and reports the rebalance that led to it.
+fn complete(edit: &mut Edit<'_>, before: &StreamsGroup) {
+    edit.record(StreamsRecord::TargetEpoch(Some(StreamsGroupTargetAssignmentMetadataValue {
+        assignment_epoch: edit.group.epoch,
+        assignment_timestamp: edit.now.wall.0,
+    })));
+    edit.because(RebalanceCause::CoordinatorMoved, None, "");
+    let Some(pending) = edit.group.soft.pending.take() else { return };
+    let departed = pending.departed.iter().map(|(id, target)| (id, &**target));
+    edit.effects.push(Effect::Rebalanced(Rebalance {
+        took_ms: edit.now.wall.0.saturating_sub(pending.rebalance.at.0).max(0),
+        generation: edit.group.epoch,
+        members: edit.group.members.len(),
+        moved: moved(targets(before).chain(departed), &edit.group),
+        ..pending.rebalance.clone()
+    }));
+}
+
+fn targets(group: &StreamsGroup) -> impl Iterator<Item = (&MemberId, &Assignment)> {
+    group.members.iter().filter_map(|(id, member)| Some((id, member.target.as_deref()?)))
+}
+
+/// The source partitions of the active tasks that have another owner than before.
+fn moved<'a>(
+    before: impl Iterator<Item = (&'a MemberId, &'a Assignment)>,
+    group: &'a StreamsGroup,
+) -> Vec<Moved> {
+    let mut owners = BTreeMap::<&TaskId, [Option<&MemberId>; 2]>::new();
+    let before = before.map(|one| (0, one));
+    for (side, (id, target)) in before.chain(targets(group).map(|one| (1, one))) {
+        for task in &target.active {
+            owners.entry(task).or_default()[side] = Some(id);
+        }
+    }
+    let changed = owners.into_iter().filter(|(_, [from, to])| from != to);
+    let moved = changed.flat_map(|(task, [from, to])| {
+        let topics = group.topology.iter().flat_map(|it| it.source_topics(&task.subtopology));
+        topics.map(move |topic| Moved {
+            partition: TopicPartition::new(TopicName::new(topic), task.partition),
+            from: from.cloned(),
+            to: to.cloned(),
+        })
+    });
+    moved.collect()
+}
