@@ -1,9 +1,14 @@
 //! The settings of one group (KIP-848, KIP-932, KIP-1071): Kafka's keys and Ottla's, their types
 //! and ranges, and the broker keys that set their defaults and bounds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
 
+use crate::metadata::{ConfigResource, Image};
 use crate::topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Pauses, Text};
+use crate::types::NodeId;
 
 /// One key of a group's configuration.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -15,6 +20,12 @@ pub struct GroupConfigKey {
     pub default: &'static str,
     pub doc: &'static str,
 }
+
+/// The name of the one assignor of streams groups.
+pub const STICKY: &str = "sticky";
+
+const ASSIGNOR: &str = "streams.assignor.name";
+const RACK_TAGS: &str = "streams.rack.aware.assignment.tags";
 
 const MAX_INT: i64 = i32::MAX as i64;
 
@@ -65,27 +76,27 @@ keys! {
     "share.session.timeout.ms" Int(1, MAX_INT), "45000",
         "How long a silent member of a share group is taken to be alive.";
     "streams.acceptable.recovery.lag" Long(0, i64::MAX), "10000",
-        "How far behind a member may be that takes over a task. Kept; there are no streams groups yet.";
+        "How many records a copy of a task's state may be behind and still take the task over.";
     "streams.assignment.interval.ms" Int(0, MAX_INT), "1000",
-        "How long assignments of a streams group lie apart at least. Kept; there are no streams groups yet.";
-    "streams.assignor.name" Text(&["", "sticky"]), "",
-        "Who assigns tasks. Kept; there are no streams groups yet.";
+        "For so long after an assignment a streams group gathers changes for the next one.";
+    "streams.assignor.name" Text(&["", STICKY]), "",
+        "The assignor of a streams group. There is only one.";
     "streams.assignor.offload.enable" Boolean, "true",
-        "Whether assignments are made by a thread of their own. Kept; there are no streams groups yet.";
+        "Whether assignments are made by a thread of their own. Without effect here.";
     "streams.heartbeat.interval.ms" Int(1, MAX_INT), "5000",
-        "How often members of a streams group are to send heartbeats. Kept; there are no streams groups yet.";
+        "How often members of a streams group are to send heartbeats.";
     "streams.initial.rebalance.delay.ms" Int(0, MAX_INT), "3000",
-        "How long a new streams group waits for members. Kept; there are no streams groups yet.";
+        "How long an empty streams group waits for more members before it assigns tasks.";
     "streams.num.standby.replicas" Int(0, MAX_INT), "0",
-        "How many standby copies each task has. Kept; there are no streams groups yet.";
+        "How many standby copies each task with state has.";
     "streams.num.warmup.replicas" Int(0, MAX_INT), "2",
-        "How many copies of tasks are prepared at a time. Kept; there are no streams groups yet.";
+        "How many tasks of a streams group warm up at a time before they move; 0: tasks move at once.";
     "streams.rack.aware.assignment.tags" List(&[]), "",
-        "The tags of clients over which standby copies are spread. Kept; there are no streams groups yet.";
+        "The client tags over whose values the copies of a task are spread; empty: over the members' racks.";
     "streams.session.timeout.ms" Int(1, MAX_INT), "45000",
-        "How long a silent member of a streams group is taken to be alive. Kept; there are no streams groups yet.";
+        "How long a silent member of a streams group is taken to be alive.";
     "streams.task.offset.interval.ms" Int(1, MAX_INT), "60000",
-        "How often members tell how far copies of tasks are. Kept; there are no streams groups yet.";
+        "How often members report how far their copies of tasks are, while no task warms up.";
 }
 
 /// The protocols that have both a session and heartbeats.
@@ -121,7 +132,7 @@ pub fn key(name: &str) -> Option<&'static GroupConfigKey> {
 
 /// The broker key that sets the default of a group's key.
 pub fn broker_key(name: &str) -> String {
-    format!("group.{name}")
+    if name == ASSIGNOR { "group.streams.assignors".to_owned() } else { format!("group.{name}") }
 }
 
 /// Validates the whole configuration of a group, within the bounds that `broker` sets (by
@@ -135,6 +146,7 @@ pub fn validate(
 ) -> Result<(), String> {
     for (name, value) in configs {
         let key = key(name).ok_or_else(|| format!("Unknown group config name: {name}"))?;
+        check_streams_names(name, value.trim())?;
         key.kind.judge(key.name, value)?;
     }
     if configs.get("errors.deadletterqueue.topic.name").is_some_and(|it| it.starts_with("__")) {
@@ -182,6 +194,24 @@ pub fn validate(
     Ok(())
 }
 
+/// Checks the values that name an assignor or tags.
+fn check_streams_names(key: &str, value: &str) -> Result<(), String> {
+    let items = || value.split(',').map(str::trim);
+    match key {
+        _ if value.is_empty() => Ok(()),
+        ASSIGNOR if value != STICKY => Err(format!(
+            "{key} '{value}' is not a registered task assignor. Registered assignors are: [{STICKY}]."
+        )),
+        RACK_TAGS if items().collect::<BTreeSet<_>>().len() < items().count() => {
+            Err(format!("{key} must not contain duplicate tag keys."))
+        }
+        RACK_TAGS if items().any(str::is_empty) => {
+            Err(format!("Configuration '{key}' values must not be empty."))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The bound that the broker sets, or its default.
 fn bound(broker: &BTreeMap<String, String>, protocol: &str, key: &str, default: i64) -> i64 {
     let set = broker.get(&format!("group.{protocol}.{key}"));
@@ -193,6 +223,32 @@ fn value(configs: &BTreeMap<String, String>, broker: &BTreeMap<String, String>, 
     let default = || key(name).map(|key| key.default);
     let set = configs.get(name).or_else(|| broker.get(&broker_key(name))).map(String::as_str);
     set.or_else(default).and_then(|value| value.trim().parse().ok()).unwrap_or_default()
+}
+
+/// The value of a broker key that was set while brokers run: for that broker, or else for all.
+pub(super) fn live<'a>(image: &'a Image, broker: NodeId, key: &str) -> Option<&'a str> {
+    let resources = [ConfigResource::Broker(broker), ConfigResource::DefaultBroker];
+    resources.iter().find_map(|resource| Some(image.config(resource)?.get(key)?.trim()))
+}
+
+/// The items of a list in their order, without empty and repeated ones.
+pub fn distinct_names(list: &str) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    let names = list.split(',').map(str::trim);
+    names.filter(|name| !name.is_empty() && seen.insert(*name)).map(str::to_owned).collect()
+}
+
+pub(super) fn number<T: FromStr>(value: Option<&str>) -> Option<T> {
+    value?.parse().ok()
+}
+
+pub(super) fn time(value: Option<&str>, bounds: &RangeInclusive<Duration>) -> Option<Duration> {
+    number(value).map(|milliseconds| within(Duration::from_millis(milliseconds), bounds))
+}
+
+/// Unlike `clamp`, this takes bounds that contradict each other.
+pub(super) fn within<T: Ord + Copy>(value: T, bounds: &RangeInclusive<T>) -> T {
+    value.max(*bounds.start()).min(*bounds.end())
 }
 
 #[cfg(test)]
@@ -285,6 +341,27 @@ mod tests {
                 ],
                 &[("group.consumer.min.session.timeout.ms", "1")],
                 "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms",
+            ),
+            (
+                &[(ASSIGNOR, "mine")],
+                &[],
+                "streams.assignor.name 'mine' is not a registered task assignor. Registered assignors \
+                 are: [sticky].",
+            ),
+            (
+                &[(RACK_TAGS, "zone, host ,zone")],
+                &[],
+                "streams.rack.aware.assignment.tags must not contain duplicate tag keys.",
+            ),
+            (
+                &[(RACK_TAGS, "zone,")],
+                &[],
+                "Configuration 'streams.rack.aware.assignment.tags' values must not be empty.",
+            ),
+            (
+                &[("streams.num.standby.replicas", "2")],
+                &[("group.streams.max.standby.replicas", "1")],
+                "streams.num.standby.replicas must be less than or equal to 1",
             ),
             (
                 &[("share.isolation.level", "any")],

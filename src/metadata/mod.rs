@@ -18,7 +18,8 @@
 //! - [`layout`]: where all replicas lie; [`plan`]: moves them for an operator, and says what that costs
 //! - [`topic_name`]: the rules for a topic's name; [`remote_topic`]: which `__remote_log_metadata` is the brokers'
 //! - [`group_config`], [`client_metrics_config`]: the settings of groups, and of subscriptions to
-//!   client metrics; [`share_settings`]: those in effect for a share group
+//!   client metrics; [`share_settings`], [`streams_settings`]: those in effect for a share group and
+//!   for a streams group
 //!
 //! Decisions are made in `controller::machine`, not here.
 
@@ -53,6 +54,7 @@ mod stored_access;
 mod stored_balancing;
 mod stored_messages;
 mod stored_mirror;
+pub mod streams_settings;
 pub mod timeline;
 mod topic;
 pub mod topic_name;

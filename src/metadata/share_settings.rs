@@ -2,10 +2,10 @@
 //! broker's.
 
 use std::ops::RangeInclusive;
-use std::str::FromStr;
 use std::time::Duration;
 
 use crate::metadata::features::DEAD_LETTERS_ARE_ON;
+use crate::metadata::group_config::{live, number, time, within};
 use crate::metadata::{ConfigResource, Image};
 use crate::topic_config::time_back;
 use crate::types::sleepers::Backoff;
@@ -131,7 +131,7 @@ impl ShareDefaults {
     pub fn for_group(&self, image: &Image, group: &str) -> ShareSettings {
         let configs = image.config(&ConfigResource::Group(group.to_owned()));
         let own = |key: &str| Some(configs?.get(key)?.trim());
-        let live_interval = self.live(image, "group.share.assignment.interval.ms");
+        let live_interval = live(image, self.node_id, "group.share.assignment.interval.ms");
         let topic = own(DEAD_LETTER_TOPIC)
             .filter(|name| !name.is_empty() && image.share_version() >= DEAD_LETTERS_ARE_ON);
         ShareSettings {
@@ -169,36 +169,18 @@ impl ShareDefaults {
 
     /// The text with which the name of a dead-letter topic must begin; empty if any name will do.
     pub fn dead_letter_topic_prefix(&self, image: &Image) -> String {
-        self.live(image, DEAD_LETTER_PREFIX).unwrap_or(&self.initial_prefix).to_owned()
+        live(image, self.node_id, DEAD_LETTER_PREFIX).unwrap_or(&self.initial_prefix).to_owned()
     }
 
     /// True if a dead-letter topic that does not exist is created with the first letter.
     pub fn creates_dead_letter_topics(&self, image: &Image) -> bool {
-        self.live(image, CREATES_DEAD_LETTER_TOPICS).map_or(self.initially_creates_topics, is_true)
-    }
-
-    /// The value that was set while brokers run: for this one, or else for all.
-    fn live<'a>(&self, image: &'a Image, key: &str) -> Option<&'a str> {
-        let resources = [ConfigResource::Broker(self.node_id), ConfigResource::DefaultBroker];
-        resources.iter().find_map(|resource| Some(image.config(resource)?.get(key)?.trim()))
+        live(image, self.node_id, CREATES_DEAD_LETTER_TOPICS)
+            .map_or(self.initially_creates_topics, is_true)
     }
 }
 
 fn is_true(value: &str) -> bool {
     value.eq_ignore_ascii_case("true")
-}
-
-fn number<T: FromStr>(value: Option<&str>) -> Option<T> {
-    value?.parse().ok()
-}
-
-fn time(value: Option<&str>, bounds: &RangeInclusive<Duration>) -> Option<Duration> {
-    number(value).map(|milliseconds| within(Duration::from_millis(milliseconds), bounds))
-}
-
-/// Unlike `clamp`, this takes bounds that contradict each other.
-fn within<T: Ord + Copy>(value: T, bounds: &RangeInclusive<T>) -> T {
-    value.max(*bounds.start()).min(*bounds.end())
 }
 
 #[cfg(test)]

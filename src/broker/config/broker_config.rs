@@ -24,7 +24,7 @@ use super::security::{self, SecurityConfig};
 use super::shares::{self, SharesConfig};
 use super::transactions::{self, TransactionsConfig};
 use super::values::Values;
-use super::{connections, log_dirs, roles, topic_defaults};
+use super::{connections, log_dirs, roles, streams, topic_defaults};
 use crate::net::HostPort;
 use crate::net::server::ServerLimits;
 use crate::types::NodeId;
@@ -189,6 +189,7 @@ impl BrokerConfig {
         let fetch_timeout = review.millis("controller.quorum.fetch.timeout.ms");
         let security = security::read(&mut review, &listeners);
         let shares = shares::read(&mut review, node_id);
+        let streams = streams::read(&mut review, node_id);
         let remote = remote::read(&mut review, roles, &log_dirs[0]);
         let config = BrokerConfig {
             node_id,
@@ -239,7 +240,7 @@ impl BrokerConfig {
             leader_replication_rate: review.number("leader.replication.throttled.rate"),
             follower_replication_rate: review.number("follower.replication.throttled.rate"),
             moving_rate: review.number("replica.alter.log.dirs.io.max.bytes.per.second"),
-            groups: groups::read(&mut review, shares.defaults.clone()),
+            groups: groups::read(&mut review, shares.defaults.clone(), streams),
             shares,
             transactions: transactions::read(&mut review),
             topic_defaults: Arc::new(topic_defaults::read(&values)),

@@ -1,5 +1,6 @@
 //! The keys of groups and committed offsets, together.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::broker::config::key_table::{RANGE_ASSIGNOR, UNIFORM_ASSIGNOR};
@@ -7,6 +8,7 @@ use crate::broker::config::review::Review;
 use crate::coordinator::group::{GroupConfig, MigrationPolicy};
 use crate::coordinator::shard::ShardOptions;
 use crate::metadata::share_settings::ShareDefaults;
+use crate::metadata::streams_settings::StreamsDefaults;
 use crate::record::Compression;
 use crate::types::NodeId;
 
@@ -27,7 +29,11 @@ pub struct GroupsConfig {
     pub topic_segment_bytes: i32,
 }
 
-pub(super) fn read(review: &mut Review<'_>, share: ShareDefaults) -> GroupsConfig {
+pub(super) fn read(
+    review: &mut Review<'_>,
+    share: ShareDefaults,
+    streams: StreamsDefaults,
+) -> GroupsConfig {
     check_order(
         review,
         &[
@@ -58,11 +64,8 @@ pub(super) fn read(review: &mut Review<'_>, share: ShareDefaults) -> GroupsConfi
     );
     check_order(review, &["group.min.session.timeout.ms", "group.max.session.timeout.ms"]);
     GroupsConfig {
-        has_consumer_protocol: review
-            .values
-            .list("group.coordinator.rebalance.protocols")
-            .contains(&"consumer"),
-        group: group(review, share),
+        has_consumer_protocol: is_protocol_on(review, "consumer"),
+        group: group(review, share, streams),
         shard: ShardOptions {
             commit_timeout: review.millis("offsets.commit.timeout.ms"),
             load_buffer_bytes: review.number("offsets.load.buffer.size"),
@@ -74,7 +77,7 @@ pub(super) fn read(review: &mut Review<'_>, share: ShareDefaults) -> GroupsConfi
     }
 }
 
-fn group(review: &mut Review<'_>, share: ShareDefaults) -> GroupConfig {
+fn group(review: &mut Review<'_>, share: ShareDefaults, streams: StreamsDefaults) -> GroupConfig {
     let minutes: u64 = review.number("offsets.retention.minutes");
     let assignors = review.values.list("group.consumer.assignors");
     if assignors.is_empty() {
@@ -105,6 +108,7 @@ fn group(review: &mut Review<'_>, share: ShareDefaults) -> GroupConfig {
         offsets_retention: Duration::from_secs(minutes * 60),
         offsets_retention_check_interval: review.millis("offsets.retention.check.interval.ms"),
         share,
+        streams,
     }
 }
 
@@ -124,6 +128,57 @@ fn check_order(review: &mut Review<'_>, names: &[&str]) {
             review.wrong(pair, format!("{} must not exceed {}", pair[0], pair[1]));
         }
     }
+}
+
+pub(super) fn is_protocol_on(review: &Review<'_>, protocol: &str) -> bool {
+    review.values.list("group.coordinator.rebalance.protocols").contains(&protocol)
+}
+
+/// Reads `prefix` + `name`, and its bounds `min.` and `max.`.
+pub(super) fn bounded<T>(
+    review: &mut Review<'_>,
+    prefix: &str,
+    name: &str,
+    typed: impl Fn(u64) -> T,
+) -> (T, RangeInclusive<T>) {
+    let keys = ["", "min.", "max."].map(|bound| format!("{prefix}{bound}{name}"));
+    let [key, min_key, max_key] = keys.each_ref().map(String::as_str);
+    let [value, min, max] = [key, min_key, max_key].map(|key| review.number::<u64>(key));
+    note_if_beyond(review, value < min, "greater", [key, min_key]);
+    note_if_beyond(review, value > max, "less", [key, max_key]);
+    (typed(value), typed(min)..=typed(max))
+}
+
+/// Records that `key` is on the wrong side of `bound`, if so. It should be `relation` than that.
+pub(super) fn note_if_beyond(
+    review: &mut Review<'_>,
+    is_beyond: bool,
+    relation: &str,
+    [key, bound]: [&str; 2],
+) {
+    if is_beyond {
+        let message = format!(
+            "{key} must be {relation} than or equal to {bound}; in a file, that bound holds only for \
+             the values of groups"
+        );
+        review.out_of_bounds(&[key, bound], message);
+    }
+}
+
+/// Returns an interval at which heartbeats keep a session alive. `prefix` begins the keys of both.
+pub(super) fn in_time(
+    review: &mut Review<'_>,
+    prefix: &str,
+    heartbeat: Duration,
+    session: Duration,
+) -> Duration {
+    if heartbeat < session {
+        return heartbeat;
+    }
+    let keys = ["heartbeat.interval.ms", "session.timeout.ms"].map(|it| format!("{prefix}{it}"));
+    let message = format!("{} must be less than {}; a third of that is used", keys[0], keys[1]);
+    review.out_of_bounds(&keys.each_ref().map(String::as_str), message);
+    (session / 3).max(Duration::from_millis(1))
 }
 
 /// Reads one of the names that the key's kind allows.
@@ -157,7 +212,9 @@ mod tests {
 
     fn with(set: &[(&str, &str)]) -> Result<GroupsConfig, ConfigError> {
         let lines: String = set.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
-        Review::of(&lines, |review| read(review, ShareDefaults::default()))
+        Review::of(&lines, |review| {
+            read(review, ShareDefaults::default(), StreamsDefaults::default())
+        })
     }
 
     #[test]

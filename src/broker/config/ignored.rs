@@ -56,21 +56,12 @@ pub(super) const IGNORED: &[(&str, &[&str])] = &[
     ("coordinators have no threads or buffers of their own, and gather writes without waiting", &[
         "group.consumer.assignor.offload.enable", "group.coordinator.append.linger.ms",
         "group.coordinator.background.threads", "group.coordinator.cached.buffer.max.bytes",
-        "group.coordinator.threads", "group.share.assignor.offload.enable", "share.coordinator.append.linger.ms",
-        "share.coordinator.cached.buffer.max.bytes", "share.coordinator.threads",
+        "group.coordinator.threads", "group.share.assignor.offload.enable", "group.streams.assignor.offload.enable",
+        "share.coordinator.append.linger.ms", "share.coordinator.cached.buffer.max.bytes", "share.coordinator.threads",
     ]),
     ("the feature share.version says whether there are share groups", &["group.share.enable"]),
-    ("there are no streams groups", &[
-        "group.streams.acceptable.recovery.lag", "group.streams.assignment.interval.ms",
-        "group.streams.assignor.offload.enable", "group.streams.assignors", "group.streams.heartbeat.interval.ms",
-        "group.streams.initial.rebalance.delay.ms", "group.streams.max.assignment.interval.ms",
-        "group.streams.max.heartbeat.interval.ms", "group.streams.max.session.timeout.ms", "group.streams.max.size",
-        "group.streams.max.standby.replicas", "group.streams.max.warmup.replicas",
-        "group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms",
-        "group.streams.min.session.timeout.ms", "group.streams.min.task.offset.interval.ms",
-        "group.streams.num.standby.replicas", "group.streams.num.warmup.replicas",
-        "group.streams.rack.aware.assignment.tags", "group.streams.session.timeout.ms",
-        "group.streams.task.offset.interval.ms", "group.streams.topology.description.plugin.class",
+    ("Ottla keeps the descriptions of topologies itself: see ottla.streams.topology.description.enable", &[
+        "group.streams.topology.description.plugin.class",
     ]),
     ("transactions need no such setting: they are always verified, and never prepared from outside", &[
         "add.partitions.to.txn.retry.backoff.max.ms", "add.partitions.to.txn.retry.backoff.ms",
@@ -192,7 +183,6 @@ const DYNAMIC: &[(&str, Kind)] = &[
     ("group.consumer.assignor.offload.enable", Kind::Boolean),
     ("group.coordinator.cached.buffer.max.bytes", Kind::Int(524_288, MAX_INT)),
     ("group.share.assignor.offload.enable", Kind::Boolean),
-    ("group.streams.assignment.interval.ms", Kind::Int(0, 15_000)),
     ("group.streams.assignor.offload.enable", Kind::Boolean),
     ("metric.reporters", ANY),
     ("num.io.threads", COUNT),
@@ -272,11 +262,17 @@ pub fn why_ignored(name: &str) -> Option<&'static str> {
     listed.or(family.filter(|_| KEYS.iter().all(|key| key.name != name)).map(|(_, why)| *why))
 }
 
-/// True for the keys that release 0.2.0 ignored, whatever their values: those of share groups and of
-/// tiered storage.
+/// True for the keys that release 0.2.0 ignored, whatever their values: those of share groups, streams
+/// groups and tiered storage.
 pub(super) fn was_ignored(name: &str) -> bool {
-    let starts =
-        ["group.share.", "share.", "errors.deadletterqueue.", "remote.", "follower.fetch."];
+    let starts = [
+        "group.share.",
+        "group.streams.",
+        "share.",
+        "errors.deadletterqueue.",
+        "remote.",
+        "follower.fetch.",
+    ];
     starts.iter().any(|start| name.starts_with(start))
 }
 

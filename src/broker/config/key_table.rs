@@ -12,6 +12,8 @@ pub(super) const UNIFORM_ASSIGNOR: &str =
     "org.apache.kafka.coordinator.group.assignor.UniformAssignor";
 pub(super) const RANGE_ASSIGNOR: &str = "org.apache.kafka.coordinator.group.assignor.RangeAssignor";
 const SIMPLE_ASSIGNOR: &str = "org.apache.kafka.coordinator.group.assignor.SimpleAssignor";
+const STICKY_ASSIGNOR: &str =
+    "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor";
 
 /// Every key that is used, sorted by name.
 pub static KEYS: &[Key] = key_table! {
@@ -93,8 +95,8 @@ pub static KEYS: &[Key] = key_table! {
     "group.consumer.session.timeout.ms" Int(1, MAX_INT), Some("45000"), ReadOnly,
         "How long a silent member of a consumer group is taken to be alive.";
     "group.coordinator.rebalance.protocols" List(&["classic", "consumer", "share", "streams"]),
-        Some("classic,consumer"), ReadOnly,
-        "The protocols by which members may join groups; without `consumer` consumers have only the classic one. The feature share.version says whether there are share groups.";
+        Some("classic,consumer,streams"), ReadOnly,
+        "The protocols by which members may join groups; without `consumer` consumers have only the classic one, and without `streams` so has Kafka Streams. The feature share.version says whether there are share groups.";
     "group.initial.rebalance.delay.ms" Int(0, MAX_INT), Some("3000"), ReadOnly,
         "How long the first rebalance of a classic group waits for more members.";
     "group.max.session.timeout.ms" Int(0, MAX_INT), Some("1800000"), ReadOnly,
@@ -145,6 +147,46 @@ pub static KEYS: &[Key] = key_table! {
         "How long a member of a share group holds a record before it is delivered again.";
     "group.share.session.timeout.ms" Int(1, MAX_INT), Some("45000"), ReadOnly,
         "How long a silent member of a share group is taken to be alive.";
+    "group.streams.acceptable.recovery.lag" Long(0, MAX_LONG), Some("10000"), ReadOnly,
+        "How many records a copy of a task's state may be behind and still take the task over.";
+    "group.streams.assignment.interval.ms" Int(0, MAX_INT), Some("1000"), ClusterWide,
+        "For so long after an assignment a streams group gathers changes for the next one.";
+    "group.streams.assignors" List(&["sticky", STICKY_ASSIGNOR]), Some("sticky"), ReadOnly,
+        "The assignors of streams groups. There is only one.";
+    "group.streams.heartbeat.interval.ms" Int(1, MAX_INT), Some("5000"), ReadOnly,
+        "How often members of streams groups are to send heartbeats.";
+    "group.streams.initial.rebalance.delay.ms" Int(0, MAX_INT), Some("3000"), ReadOnly,
+        "How long an empty streams group waits for more members before it assigns tasks.";
+    "group.streams.max.assignment.interval.ms" Int(0, MAX_INT), Some("15000"), ReadOnly,
+        "The highest streams.assignment.interval.ms that a group may have.";
+    "group.streams.max.heartbeat.interval.ms" Int(1, MAX_INT), Some("15000"), ReadOnly,
+        "The highest streams.heartbeat.interval.ms that a group may have.";
+    "group.streams.max.session.timeout.ms" Int(1, MAX_INT), Some("60000"), ReadOnly,
+        "The highest streams.session.timeout.ms that a group may have.";
+    "group.streams.max.size" Int(1, MAX_INT), Some("2147483647"), ReadOnly,
+        "How many members a streams group may have; each stream thread is one.";
+    "group.streams.max.standby.replicas" Int(0, MAX_INT), Some("2"), ReadOnly,
+        "The highest streams.num.standby.replicas that a group may have.";
+    "group.streams.max.warmup.replicas" Int(0, MAX_INT), Some("20"), ReadOnly,
+        "The highest streams.num.warmup.replicas that a group may have.";
+    "group.streams.min.assignment.interval.ms" Int(0, MAX_INT), Some("0"), ReadOnly,
+        "The lowest streams.assignment.interval.ms that a group may have.";
+    "group.streams.min.heartbeat.interval.ms" Int(1, MAX_INT), Some("5000"), ReadOnly,
+        "The lowest streams.heartbeat.interval.ms that a group may have.";
+    "group.streams.min.session.timeout.ms" Int(1, MAX_INT), Some("45000"), ReadOnly,
+        "The lowest streams.session.timeout.ms that a group may have.";
+    "group.streams.min.task.offset.interval.ms" Int(1, MAX_INT), Some("15000"), ReadOnly,
+        "The lowest streams.task.offset.interval.ms that a group may have.";
+    "group.streams.num.standby.replicas" Int(0, MAX_INT), Some("0"), ReadOnly,
+        "How many standby copies each task with state has.";
+    "group.streams.num.warmup.replicas" Int(0, MAX_INT), Some("2"), ReadOnly,
+        "How many tasks of a streams group warm up at a time before they move; 0: tasks move at once.";
+    "group.streams.rack.aware.assignment.tags" ANY, Some(""), ReadOnly,
+        "The client tags over whose values the copies of a task are spread; empty: over the members' racks.";
+    "group.streams.session.timeout.ms" Int(1, MAX_INT), Some("45000"), ReadOnly,
+        "How long a silent member of a streams group is taken to be alive.";
+    "group.streams.task.offset.interval.ms" Int(1, MAX_INT), Some("60000"), ReadOnly,
+        "How often members report how far their copies of tasks are, while no task warms up.";
     "inter.broker.listener.name" ANY, None, ReadOnly,
         "The listener by which brokers reach each other; the default is the first of listeners that is not a controller's.";
     "leader.imbalance.check.interval.seconds" Long(1, MAX_LONG), Some("30"), ReadOnly,
@@ -269,6 +311,8 @@ pub static KEYS: &[Key] = key_table! {
         "Whether all segments are verified in the background, and mended from other replicas where they are damaged.";
     "ottla.scrub.interval.ms" Long(1, MAX_LONG), Some("604800000"), ClusterWide,
         "How long after the beginning of one pass over all segments the next one begins.";
+    "ottla.streams.topology.description.enable" Boolean, Some("true"), ReadOnly,
+        "Whether streams groups keep the description of their topology, for tools and the console.";
     "process.roles" List(&["broker", "controller"]), None, ReadOnly,
         "What this node is: broker, controller, or both.";
     "producer.id.expiration.ms" Int(1, MAX_INT), Some("86400000"), ClusterWide,

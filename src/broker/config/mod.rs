@@ -8,8 +8,8 @@
 //! 2. The values. [`values`]: those that were set, each checked by itself; [`origin`]: where one was
 //!    set; `review`: checks them together; [`fault`]: what is wrong.
 //! 3. The typed parts, a file for each family of keys. `roles`, [`listeners`], `quorum`,
-//!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`shares`], [`transactions`],
-//!    `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`],
+//!    [`log_dirs`], `connections`, `replica`, [`cleaner`], [`groups`], [`shares`], `streams`,
+//!    [`transactions`], `topic_defaults`, [`security`] (with a table of its own), [`http`], [`scrub`], [`balance`],
 //!    [`bootstrap`], `remote`.
 //! 4. The whole. `broker_config`: [`BrokerConfig`]; `misread_directories`: finds data that earlier
 //!    builds kept under a misread name; [`internal_replicas`]: the replicas of new internal topics;
@@ -53,6 +53,7 @@ mod roles;
 pub mod scrub;
 pub mod security;
 pub mod shares;
+mod streams;
 mod topic_defaults;
 pub mod transactions;
 pub mod values;

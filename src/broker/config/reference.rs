@@ -26,7 +26,6 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("broker.session.timeout.ms", DETECTION),
     ("controller.quorum.election.timeout.ms", ELECTION),
     ("controller.quorum.fetch.timeout.ms", ELECTION),
-    ("group.coordinator.rebalance.protocols", "There are no streams groups."),
     (
         "leader.imbalance.check.interval.seconds",
         "Kafka checks at this interval. Here it is how long a preferred leader must have been back.",

@@ -3,10 +3,9 @@
 //! Release 0.2.0 took them with any value and ignored them. A file that it took must still start,
 //! so a wrong value there is a remark, not a fault.
 
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::broker::config::groups::compression;
+use crate::broker::config::groups::{bounded, compression, in_time};
 use crate::broker::config::review::Review;
 use crate::coordinator::shard::ShardOptions;
 use crate::coordinator::share::ShareStateConfig;
@@ -14,6 +13,8 @@ use crate::metadata::share_settings::{
     CREATES_DEAD_LETTER_TOPICS, DEAD_LETTER_PREFIX, ShareDefaults,
 };
 use crate::types::NodeId;
+
+const SHARE: &str = "group.share.";
 
 /// The settings of share groups and of the share coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,15 +59,17 @@ pub(super) fn read(review: &mut Review<'_>, node_id: NodeId) -> SharesConfig {
 
 fn defaults(review: &mut Review<'_>, node_id: NodeId) -> ShareDefaults {
     let millis = Duration::from_millis;
-    let (session_timeout, session_timeouts) = bounded(review, "session.timeout.ms", millis);
-    let (heartbeat, heartbeat_intervals) = bounded(review, "heartbeat.interval.ms", millis);
+    let (session_timeout, session_timeouts) = bounded(review, SHARE, "session.timeout.ms", millis);
+    let (heartbeat, heartbeat_intervals) = bounded(review, SHARE, "heartbeat.interval.ms", millis);
     let (assignment_interval, assignment_intervals) =
-        bounded(review, "assignment.interval.ms", millis);
-    let (lock_duration, lock_durations) = bounded(review, "record.lock.duration.ms", millis);
+        bounded(review, SHARE, "assignment.interval.ms", millis);
+    let (lock_duration, lock_durations) = bounded(review, SHARE, "record.lock.duration.ms", millis);
     let (delivery_count_limit, delivery_count_limits) =
-        bounded(review, "delivery.count.limit", |it| i16::try_from(it).unwrap_or(i16::MAX));
+        bounded(review, SHARE, "delivery.count.limit", |it| i16::try_from(it).unwrap_or(i16::MAX));
     let (max_record_locks, max_record_lock_counts) =
-        bounded(review, "partition.max.record.locks", |it| i64::try_from(it).unwrap_or(i64::MAX));
+        bounded(review, SHARE, "partition.max.record.locks", |it| {
+            i64::try_from(it).unwrap_or(i64::MAX)
+        });
     let sizes = ["group.share.max.share.sessions", "group.share.max.size"];
     let [max_sessions, max_size] = sizes.map(|key| review.number::<usize>(key));
     if max_sessions < max_size {
@@ -83,7 +86,7 @@ fn defaults(review: &mut Review<'_>, node_id: NodeId) -> ShareDefaults {
         max_sessions,
         session_timeout,
         session_timeouts,
-        heartbeat_interval: in_time(review, heartbeat, session_timeout),
+        heartbeat_interval: in_time(review, SHARE, heartbeat, session_timeout),
         heartbeat_intervals,
         assignment_interval,
         assignment_intervals,
@@ -98,53 +101,11 @@ fn defaults(review: &mut Review<'_>, node_id: NodeId) -> ShareDefaults {
     }
 }
 
-/// Reads `group.share.` + `name`, and its bounds `min.` and `max.`.
-fn bounded<T>(
-    review: &mut Review<'_>,
-    name: &str,
-    typed: impl Fn(u64) -> T,
-) -> (T, RangeInclusive<T>) {
-    let keys = ["", "min.", "max."].map(|bound| format!("group.share.{bound}{name}"));
-    let [key, min_key, max_key] = keys.each_ref().map(String::as_str);
-    let [value, min, max] = [key, min_key, max_key].map(|key| review.number::<u64>(key));
-    for (is_beyond, relation, bound) in
-        [(value < min, "greater", min_key), (value > max, "less", max_key)]
-    {
-        if is_beyond {
-            let message = format!(
-                "{key} must be {relation} than or equal to {bound}; in a file, that bound holds only for \
-                 the values of groups"
-            );
-            review.out_of_bounds(&[key, bound], message);
-        }
-    }
-    (typed(value), typed(min)..=typed(max))
-}
-
-/// Returns an interval at which heartbeats keep a session alive.
-fn in_time(review: &mut Review<'_>, heartbeat: Duration, session: Duration) -> Duration {
-    if heartbeat < session {
-        return heartbeat;
-    }
-    let keys = ["group.share.heartbeat.interval.ms", "group.share.session.timeout.ms"];
-    let message = format!("{} must be less than {}; a third of that is used", keys[0], keys[1]);
-    review.out_of_bounds(&keys, message);
-    (session / 3).max(Duration::from_millis(1))
-}
-
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
-    use crate::broker::config::BrokerConfig;
+    use crate::broker::config::tests::combined_node_with as load;
     use crate::record::Compression;
-
-    fn load(more: &str) -> BrokerConfig {
-        let node = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@a:9093\n\
-            listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\ncontroller.listener.names=CONTROLLER\n";
-        BrokerConfig::load(&format!("{node}{more}\n"), &[], |_| None).unwrap()
-    }
 
     #[test]
     fn share_key_defaults_equal_those_of_the_parts() {

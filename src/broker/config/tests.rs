@@ -27,6 +27,13 @@ fn with(line: &str) -> String {
     kept.chain([line]).collect::<Vec<_>>().join("\n")
 }
 
+/// Loads the file of a node with both roles, with `more` lines.
+pub(super) fn combined_node_with(more: &str) -> BrokerConfig {
+    let node = "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@a:9093\n\
+            listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\ncontroller.listener.names=CONTROLLER\n";
+    BrokerConfig::load(&format!("{node}{more}\n"), &[], |_| None).unwrap()
+}
+
 #[test]
 fn valid_properties_give_their_values_and_kafkas_defaults() {
     let config = load(GOOD).unwrap();
@@ -288,7 +295,7 @@ fn ignored_keys_have_a_reason() {
         ("zookeeper.connect", "no ZooKeeper"),
         ("ssl.provider", "needs no such setting"),
         ("listener.name.internal.max.connections", "all listeners"),
-        ("group.streams.max.size", "streams groups"),
+        ("group.streams.topology.description.plugin.class", "keeps the descriptions"),
     ] {
         assert!(ignored::why_ignored(name).unwrap().contains(part), "{name}");
     }
