@@ -13,8 +13,9 @@ use crate::cli::kafka_name;
 use crate::client::features::{Direction, Features};
 use crate::kraft;
 use crate::metadata::features::{
-    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, NEWEST_METADATA_LEVEL, SHARE_VERSION,
-    level_name, metadata_level, metadata_level_names,
+    self, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED,
+    NEWEST_METADATA_LEVEL, SHARE_VERSION, STREAMS_VERSION, level_name, metadata_level,
+    metadata_level_names,
 };
 use crate::types::NodeId;
 
@@ -77,7 +78,7 @@ enum Action {
 /// Which features go to which level.
 #[derive(Debug, Clone, Args)]
 struct Levels {
-    /// All features but share.version to the levels of that release of Kafka, such as 4.4
+    /// All features but share.version and streams.version to the levels of that release of Kafka, such as 4.4
     #[arg(long, value_name = "RELEASE", conflicts_with_all = ["metadata", "feature"])]
     release_version: Option<String>,
     /// The level of metadata.version by Kafka's name, such as 4.4-IV0 or 4.4
@@ -229,8 +230,8 @@ fn unknown(release: &str) -> anyhow::Error {
     anyhow!("Unknown metadata.version '{release}'. Supported metadata.version are: {known}")
 }
 
-/// The levels that belong to a release of Kafka. Share groups need no step, and a stored level would
-/// keep out release 0.2.0: so theirs is not among them.
+/// The levels that belong to a release of Kafka. Share groups and streams groups need no step, and a
+/// stored level would keep out release 0.2.0: so theirs are not among them.
 fn of_release(release: &str) -> anyhow::Result<BTreeMap<String, i16>> {
     let metadata = metadata_level(release).ok_or_else(|| unknown(release))?;
     let others = features::of_kafka().into_iter().map(|feature| (feature.name, feature.max));
@@ -244,6 +245,8 @@ pub(super) fn mapping(release: Option<&str>) -> anyhow::Result<String> {
     let mut levels = of_release(release.unwrap_or(&newest))?;
     let metadata = levels.remove(METADATA_VERSION).unwrap_or_default();
     levels.insert(SHARE_VERSION.to_owned(), kraft::share_level(metadata));
+    levels.insert(STREAMS_VERSION.to_owned(), kraft::streams_level(metadata));
+    levels.insert(KRAFT_VERSION.to_owned(), KRAFT_LEVEL);
     let mut text =
         format!("{METADATA_VERSION}={metadata} ({})\n", level_name(METADATA_VERSION, metadata));
     text.extend(levels.iter().map(|(name, level)| format!("{name}={level}\n")));
@@ -252,7 +255,7 @@ pub(super) fn mapping(release: Option<&str>) -> anyhow::Result<String> {
 
 /// None of Kafka's features depends on another here.
 pub(super) fn dependencies(features: &[String]) -> anyhow::Result<String> {
-    let known = features::supported();
+    let known = features::shown();
     let mut text = String::new();
     for feature in features {
         let (name, level) = read(feature)?;
@@ -313,7 +316,7 @@ mod tests {
     #[test]
     fn release_versions_and_feature_levels_are_parsed_or_refused() {
         let newest = "metadata.version=33 (4.4-IV2)\neligible.leader.replicas.version=1\n\
-            group.version=1\nshare.version=2\ntransaction.version=2\n";
+            group.version=1\nkraft.version=1\nshare.version=2\nstreams.version=1\ntransaction.version=2\n";
         assert_eq!(mapping(None).unwrap(), newest);
         assert_eq!(
             mapping(Some("4.3")).unwrap().lines().next(),

@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::kraft::error::KraftError;
 use crate::kraft::left_behind::LeftBehind;
-use crate::kraft::levels::{self, KRAFT_VERSION, level_name};
+use crate::kraft::levels::{self, level_name};
 use crate::kraft::messages::{
     AccessControlEntryRecord, ClientQuotaRecord, ConfigRecord, DelegationTokenRecord, EndpointData,
     EntityData, FeatureData, FeatureLevelRecord, PartitionRecord, ProducerIdsRecord,
@@ -15,7 +15,8 @@ use crate::kraft::messages::{
 use crate::kraft::record::KafkaRecord;
 use crate::kraft::state::UNASSIGNED;
 use crate::metadata::features::{
-    ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, TRANSACTION_VERSION,
+    ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, SHARE_VERSION,
+    STREAMS_VERSION, TRANSACTION_VERSION,
 };
 use crate::metadata::timeline::Timeline;
 use crate::metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
@@ -106,6 +107,7 @@ impl Export {
             self.features.insert(name.to_owned(), if is_on { level } else { 0 });
         }
         self.add_share_version(image);
+        self.add_streams_version(image);
         self.features
             .retain(|name, level| *level > 0 && name != METADATA_VERSION && name != KRAFT_VERSION);
         // Kafka reads everything else by this level, so it comes first.
@@ -129,6 +131,19 @@ impl Export {
                 "Below {} Kafka gets no {what}: choose a later --release-version, or raise \
                  {SHARE_VERSION} there",
                 level_name(needed)
+            ));
+        }
+    }
+
+    /// Until the level is stored there has been no streams group, so nobody misses it.
+    fn add_streams_version(&mut self, image: &Image) {
+        let level = image.streams_version().min(levels::streams_level(self.level));
+        self.features.insert(STREAMS_VERSION.to_owned(), level);
+        if image.features.get(STREAMS_VERSION).is_some_and(|stored| level < *stored) {
+            self.left_behind.say(format!(
+                "Below {} Kafka gets no streams groups: choose a later --release-version, or raise \
+                 {STREAMS_VERSION} there",
+                level_name(levels::STREAMS_GROUPS)
             ));
         }
     }

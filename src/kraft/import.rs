@@ -6,10 +6,12 @@ use std::sync::Arc;
 
 use crate::kraft::error::KraftError;
 use crate::kraft::left_behind::{LeftBehind, Names};
-use crate::kraft::levels::{self, KRAFT_VERSION};
+use crate::kraft::levels;
 use crate::kraft::quorum::Position;
 use crate::kraft::state::{KafkaTopic, QuotaEntity, State};
-use crate::metadata::features::{self, METADATA_VERSION, NEWEST_METADATA_LEVEL};
+use crate::metadata::features::{
+    self, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, NEWEST_METADATA_LEVEL,
+};
 use crate::metadata::timeline::Timeline;
 use crate::metadata::{
     Access, Cause, ConfigResource, FeatureRange, Image, Limit, MetadataRecord,
@@ -38,14 +40,14 @@ const KEEPING_RECORDS: [&str; 7] = [
 const LEAST_SEGMENT_BYTES: i64 = 1 << 20;
 
 fn features_of_both() -> Vec<FeatureRange> {
-    [vec![features::of_share_groups()], features::of_kafka()].concat()
+    [features::on_until_stored(), features::of_kafka()].concat()
 }
 
 /// Refuses a level that no Kafka up to 4.4 has. Features that Ottla lacks altogether are only named.
 pub(super) fn check_level(feature: &str, level: i16) -> Result<(), KraftError> {
     let known = match feature {
         METADATA_VERSION => levels::NEWEST,
-        KRAFT_VERSION => 1,
+        KRAFT_VERSION => KRAFT_LEVEL,
         other => features::range(&features_of_both(), other).1,
     };
     if known > 0 && level > known {

@@ -11,6 +11,7 @@ pub(super) const ELIGIBLE_LEADERS: i16 = 23;
 pub(super) const TRANSACTION_VERSIONS: i16 = 24;
 pub(super) const TWO_PHASE_COMMIT: i16 = 27;
 pub(super) const SHARE_GROUPS: i16 = 28;
+pub(super) const STREAMS_GROUPS: i16 = 29;
 pub(super) const CORDONS: i16 = 30;
 pub(super) const DEAD_LETTERS: i16 = 31;
 pub(super) const ADDRESS_RANGES: i16 = 32;
@@ -19,9 +20,6 @@ pub(super) const NEWEST: i16 = 33;
 
 /// The newest level that every Kafka 4 reads: 4.0-IV3.
 pub const DEFAULT_LEVEL: i16 = 25;
-
-/// The feature of dynamic quorums (KIP-853). Its level stands in a control record.
-pub(super) const KRAFT_VERSION: &str = "kraft.version";
 
 /// The names, from [`OLDEST`] on.
 const NAMES: [&str; 27] = [
@@ -34,6 +32,11 @@ const NAMES: [&str; 27] = [
 /// The level of `share.version` with which Kafka begins a cluster at this level.
 pub fn share_level(level: i16) -> i16 {
     i16::from(level >= SHARE_GROUPS) + i16::from(level >= DEAD_LETTERS)
+}
+
+/// The level of `streams.version` with which Kafka begins a cluster at this level.
+pub fn streams_level(level: i16) -> i16 {
+    i16::from(level >= STREAMS_GROUPS)
 }
 
 /// Kafka's name for a level, as `3.9-IV0`; its number if it has none.

@@ -29,7 +29,7 @@ mod tests;
 
 pub use error::KraftError;
 pub use files::{METADATA_FOLDER, snapshot_position};
-pub use levels::{DEFAULT_LEVEL, level_name, level_of, share_level};
+pub use levels::{DEFAULT_LEVEL, level_name, level_of, share_level, streams_level};
 pub use quorum::{Position, Voter, VoterEndpoint, control_text};
 pub use record::record_text;
 pub use replay::{KafkaMetadata, read, read_position};

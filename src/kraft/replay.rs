@@ -12,11 +12,11 @@ use crate::kraft::error::KraftError;
 use crate::kraft::files::{self, BatchReader, File, MAX_BATCH_BYTES, ReadAt};
 use crate::kraft::import;
 use crate::kraft::left_behind::LeftBehind;
-use crate::kraft::levels::KRAFT_VERSION;
 use crate::kraft::quorum::{Control, Position, Voter, voters_in_state_file};
 use crate::kraft::record::KafkaRecord;
 use crate::kraft::state::{State, Transactional};
 use crate::metadata::Image;
+use crate::metadata::features::KRAFT_VERSION;
 use crate::record::{Batch, Record};
 use crate::types::{NodeId, Offset};
 

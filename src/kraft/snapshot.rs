@@ -32,7 +32,7 @@ pub struct SnapshotOptions {
     pub metadata_level: i16,
     /// The voters of a dynamic quorum; none for a fixed one.
     pub voters: Option<Vec<Voter>>,
-    /// Levels of features that only Kafka has, such as `streams.version`. Others are ignored.
+    /// Levels of features that only Kafka has. Others are ignored.
     pub features: BTreeMap<String, i16>,
 }
 

@@ -145,7 +145,8 @@ fn kafkas_folders_are_read_to_their_ends() {
         assert!(found.image.topic("deleted").is_none());
         assert_eq!((found.image.access.acls.len(), found.image.access.quotas.len()), (4, 5));
         assert!(found.image.next_broker_epoch().0 > position.end.0);
-        assert_eq!(found.left_behind.is_empty(), release != "4.4", "{:?}", found.left_behind);
+        assert_eq!(found.left_behind, [""; 0]);
+        assert_eq!(found.image.features.get("streams.version"), Some(&i16::from(release == "4.4")));
     }
     let found = read_folder(&fixture("4.4")).unwrap();
     assert_eq!(found.voters.unwrap()[2].directory.to_string(), "AC8pJ-7SQgi9wrbPAl2Jng");
@@ -153,8 +154,8 @@ fn kafkas_folders_are_read_to_their_ends() {
     assert_eq!(found.image.feature_level("transaction.version"), 2);
     assert_eq!(found.image.features.get("share.version"), Some(&2));
     assert!(found.image.access.tokens.contains_key("rwQmImJ7SOOWhKlkuw5UJw"));
-    let lacking = "Ottla lacks features that were on in Kafka (streams.version).";
-    assert_eq!(found.left_behind, [lacking]);
+    let lacking = "Ottla lacks features that were on in Kafka (later.version).";
+    assert_eq!(replayed(&[feature("later.version", 1)]).unwrap().left_behind, [lacking]);
 }
 
 /// Kafka has made each snapshot from the log before it, so this holds our replay against Kafka's.
@@ -316,6 +317,7 @@ fn what_cannot_be_taken_over_is_refused_with_its_mend() {
         (feature("metadata.version", 34), "metadata.version is at level 34"),
         (feature("transaction.version", 3), "Use a newer Ottla"),
         (feature("share.version", 3), "Use a newer Ottla"),
+        (feature("streams.version", 2), "Use a newer Ottla"),
         (tiered("true"), "tiered storage, which is on for t."),
         (migration(1), "migration from ZooKeeper is under way"),
         (migration(2), "migration from ZooKeeper is under way"),
@@ -423,6 +425,8 @@ fn every_level_gets_a_snapshot_and_names_what_it_lacks() {
             31.. => (2, false, false),
         };
         assert_eq!(shares, expected, "level {level}");
+        let streams = (again.streams_version(), says("no streams groups"));
+        assert_eq!(streams, if level < 29 { (0, true) } else { (1, false) }, "level {level}");
     }
 }
 

@@ -54,6 +54,22 @@ pub const DEAD_LETTERS_ARE_ON: i16 = 2;
 /// The newest level of [`SHARE_VERSION`].
 pub const NEWEST_SHARE_LEVEL: i16 = 2;
 
+/// Streams groups (KIP-1071), at level 1. It is on until it is stored, as [`SHARE_VERSION`] is, and the
+/// first streams group stores it.
+pub const STREAMS_VERSION: &str = "streams.version";
+
+/// The features that need no step by anybody, with their newest levels. Until one is stored, it is at the
+/// highest level that all brokers support.
+const ON_UNTIL_STORED: [(&str, i16); 2] =
+    [(SHARE_VERSION, NEWEST_SHARE_LEVEL), (STREAMS_VERSION, 1)];
+
+/// Kafka's level for a quorum whose voters can change (KIP-853). Every quorum of Ottla's can, so this is
+/// always at [`KRAFT_LEVEL`]. As in Kafka, no record stores it: it keeps no node out.
+pub const KRAFT_VERSION: &str = "kraft.version";
+
+/// The level of [`KRAFT_VERSION`].
+pub const KRAFT_LEVEL: i16 = 1;
+
 /// Mirrors of other clusters. It is Ottla's own, and off until the first mirror is started: so a cluster
 /// without mirrors takes nodes of release 0.2.0.
 pub const MIRROR_VERSION: &str = "ottla.mirror.version";
@@ -79,7 +95,12 @@ const METADATA_LEVELS: [(i16, &str); 4] =
 /// Every feature, with the levels that this build supports.
 pub fn supported() -> Vec<FeatureRange> {
     let own = OWN.map(|name| feature(name, 0, 1));
-    [of_kafka(), vec![of_share_groups()], own.to_vec()].concat()
+    [of_kafka(), on_until_stored(), own.to_vec()].concat()
+}
+
+/// The features that clients are shown, and may name: [`supported`] and [`KRAFT_VERSION`].
+pub fn shown() -> Vec<FeatureRange> {
+    [supported(), vec![feature(KRAFT_VERSION, 0, KRAFT_LEVEL)]].concat()
 }
 
 /// What a broker with a store for tiered topics adds to the features of its registration.
@@ -92,12 +113,17 @@ pub fn has_remote_store(known: &[FeatureRange]) -> bool {
     range(known, REMOTE_STORE).1 > 0
 }
 
-/// The levels of [`SHARE_VERSION`].
-pub fn of_share_groups() -> FeatureRange {
-    feature(SHARE_VERSION, 0, NEWEST_SHARE_LEVEL)
+/// The levels of [`SHARE_VERSION`] and [`STREAMS_VERSION`].
+pub fn on_until_stored() -> Vec<FeatureRange> {
+    ON_UNTIL_STORED.map(|(name, newest)| feature(name, 0, newest)).to_vec()
 }
 
-/// The supported features that Kafka has too, but for [`SHARE_VERSION`]. A cluster begins with them in
+/// The newest level of a feature that is on until it is stored; `None` for any other feature.
+pub fn level_until_stored(name: &str) -> Option<i16> {
+    ON_UNTIL_STORED.iter().find(|(known, _)| *known == name).map(|(_, newest)| *newest)
+}
+
+/// The supported features that Kafka has too, but for [`on_until_stored`]. A cluster begins with them in
 /// this order: once `metadata.version` is set, any other change is an event.
 pub fn of_kafka() -> Vec<FeatureRange> {
     vec![

@@ -11,7 +11,8 @@ use uuid::Uuid;
 use crate::metadata::done_commands::DoneCommands;
 use crate::metadata::features::{
     self, ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, ELIGIBLE_LEADER_REPLICAS,
-    METADATA_VERSION, MIRROR_VERSION, NEWEST_SHARE_LEVEL, SHARE_VERSION, unset_level,
+    KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, SHARE_VERSION, STREAMS_VERSION,
+    unset_level,
 };
 use crate::metadata::timeline::{Observed, Occasion, Timeline};
 use crate::metadata::{
@@ -146,12 +147,15 @@ impl Image {
     }
 
     pub fn feature_level(&self, name: &str) -> i16 {
-        match self.features.get(name) {
-            Some(level) => *level,
-            None if name == SHARE_VERSION => {
+        if let Some(level) = self.features.get(name) {
+            return *level;
+        }
+        match features::level_until_stored(name) {
+            Some(newest) => {
                 let known = self.brokers.values().map(|it| features::range(&it.features, name).1);
-                known.fold(NEWEST_SHARE_LEVEL, i16::min)
+                known.fold(newest, i16::min)
             }
+            None if name == KRAFT_VERSION => KRAFT_LEVEL,
             None => unset_level(name),
         }
     }
@@ -161,9 +165,14 @@ impl Image {
         self.feature_level(SHARE_VERSION)
     }
 
+    /// The level of [`STREAMS_VERSION`]: 0 without streams groups, 1 with them.
+    pub fn streams_version(&self) -> i16 {
+        self.feature_level(STREAMS_VERSION)
+    }
+
     /// The levels of all features that are on.
     pub fn feature_levels(&self) -> impl Iterator<Item = (String, i16)> + '_ {
-        let known = features::supported().into_iter().map(|feature| feature.name);
+        let known = features::shown().into_iter().map(|feature| feature.name);
         let others = self.features.keys().cloned();
         let names: BTreeSet<String> = known.chain(others).collect();
         names
@@ -399,9 +408,11 @@ impl Image {
     }
 
     fn put_feature(&mut self, name: &str, level: i16) {
+        // Share groups and streams groups are on unless the 0 is kept.
+        let is_off_if_unset =
+            unset_level(name) == 0 && features::level_until_stored(name).is_none();
         match level {
-            // Share groups are on unless the 0 is kept.
-            0 if unset_level(name) == 0 && name != SHARE_VERSION => self.features.remove(name),
+            0 if is_off_if_unset => self.features.remove(name),
             level => self.features.insert(name.to_owned(), level),
         };
         if name == MIRROR_VERSION && level == 0 {

@@ -50,6 +50,7 @@ def upgrading(here: Machines) -> None:
     here.run_until(PAGE.line("ottla features describe"), "FinalizedVersionLevel: 4.3")
     here.run(PAGE.line("ottla features upgrade --feature"))
     here.run(PAGE.line("ottla features disable --feature share.version"), "share.version was disabled")
+    here.run(PAGE.line("ottla features disable --feature streams.version"), "streams.version was disabled")
     here.run(upgrade)
 
 

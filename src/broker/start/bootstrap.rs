@@ -18,7 +18,7 @@ use crate::controller::machine::{
     AlterAccess, Command, ControllerRefusal, FeatureUpdate, FeatureUpdateKind, NewTopic, Reply,
 };
 use crate::controller::{BrokerState, Controller, Submitter};
-use crate::metadata::features::SHARE_VERSION;
+use crate::metadata::features::{SHARE_VERSION, STREAMS_VERSION};
 use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{AccessRecord, Image};
 use crate::replication::Replicas;
@@ -91,7 +91,8 @@ impl Bootstrapping {
         }
         if let Some(file) = &self.file
             && self.add_users(file.records()).await
-            && self.set_share_version(file.share_version).await
+            && self.set_level(SHARE_VERSION, file.share_version).await
+            && self.set_level(STREAMS_VERSION, file.streams_version).await
         {
             self.remove_file().await;
         }
@@ -152,24 +153,25 @@ impl Bootstrapping {
 
     /// Returns false if the level has to be kept for another start. A node that comes later changes no
     /// level that somebody has chosen, or that share groups rely on.
-    async fn set_share_version(&self, level: Option<i16>) -> bool {
+    async fn set_level(&self, name: &str, level: Option<i16>) -> bool {
         let (Some(level), image) = (level, self.controller.metadata().image()) else { return true };
-        if image.features.contains_key(SHARE_VERSION) || image.topic(SHARE_GROUP_STATE).is_some() {
-            let actual = image.share_version();
+        let is_in_use = name == SHARE_VERSION && image.topic(SHARE_GROUP_STATE).is_some();
+        if image.features.contains_key(name) || is_in_use {
+            let actual = image.feature_level(name);
             if actual != level {
                 tracing::warn!(
-                    "this node was formatted with {SHARE_VERSION}={level}, but the cluster stays at \
+                    "this node was formatted with {name}={level}, but the cluster stays at \
                      {actual}; `ottla features` changes that"
                 );
             }
             return true;
         }
-        let (name, kind) = (SHARE_VERSION.to_owned(), FeatureUpdateKind::SafeDowngrade);
-        let updates = vec![FeatureUpdate { name, level, kind }];
+        let kind = FeatureUpdateKind::SafeDowngrade;
+        let updates = vec![FeatureUpdate { name: name.to_owned(), level, kind }];
         match self.submit(Command::UpdateFeatures { updates, validate_only: false }).await {
             Ok(Reply::Refused(refusal)) | Err(refusal) => {
                 let why = refusal.message;
-                tracing::warn!("{SHARE_VERSION}={level} is kept for the next start: {why}");
+                tracing::warn!("{name}={level} is kept for the next start: {why}");
                 false
             }
             Ok(_) => {

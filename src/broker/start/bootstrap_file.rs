@@ -1,4 +1,4 @@
-//! The file in the metadata directory that keeps a new cluster's id, users and `share.version` until
+//! The file in the metadata directory that keeps a new cluster's id, users and feature levels until
 //! the cluster has them.
 //!
 //! The id is only a wish, so it is not in `meta.properties`: that would bind the directory, and
@@ -33,6 +33,9 @@ pub struct BootstrapFile {
     /// `--feature share.version=N` of `storage format`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub share_version: Option<i16>,
+    /// `--feature streams.version=N` of `storage format`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub streams_version: Option<i16>,
 }
 
 /// A user with the stored form of the password. Bytes are in base64.

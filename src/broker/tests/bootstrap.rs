@@ -81,8 +81,14 @@ async fn restart_keeps_the_id_and_brings_back_no_user_but_creates_topics() {
         ScramUser::read_all("SCRAM-SHA-256=[name=eve,password=e]", Backslash::Literal).unwrap();
     let formatted_users = vec![SaltedUser::of(&eve[0], &*seams.random)];
     let cluster_id = Some("formatted".to_owned());
-    let share_version = Some(0);
-    let file = BootstrapFile { cluster_id, formatted_users, share_version, ..Default::default() };
+    let (share_version, streams_version) = (Some(0), Some(0));
+    let file = BootstrapFile {
+        cluster_id,
+        formatted_users,
+        share_version,
+        streams_version,
+        ..Default::default()
+    };
     seams.disk.create_dir_all(path).unwrap();
     file.write(&*seams.disk, path).unwrap();
     let config = format!("{CONFIG}cluster.id=other\n{USERS}");
@@ -97,7 +103,7 @@ async fn restart_keeps_the_id_and_brings_back_no_user_but_creates_topics() {
     let server = ready(&seams, &format!("{config}ottla.bootstrap.topics=late:1:1\n")).await;
     assert_eq!(image(&server).cluster_id.as_deref(), Some("formatted"));
     assert_eq!(users(&server), [""; 0]);
-    assert_eq!(image(&server).share_version(), 0);
+    assert_eq!((image(&server).share_version(), image(&server).streams_version()), (0, 0));
     assert!(image(&server).topic("late").is_some());
     server.stop().await;
 }

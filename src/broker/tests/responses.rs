@@ -370,7 +370,7 @@ async fn api_versions_up_to_3_has_no_feature_whose_lowest_level_is_0() {
         metadata,
         old: Box::new(|| None),
     });
-    for (version, expected) in [(0, 1), (3, 1), (4, 5), (5, 5)] {
+    for (version, expected) in [(0, 1), (3, 1), (4, 7), (5, 7)] {
         let request = ApiVersionsRequest {
             client_software_name: "apache-kafka-java".into(),
             client_software_version: "3.7.2".into(),

@@ -17,8 +17,8 @@ use crate::cli::features;
 use crate::cli::storage::node::{NodeArgs, directories};
 use crate::log::MetaProperties;
 use crate::metadata::features::{
-    METADATA_VERSION, NEWEST_METADATA_LEVEL, NEWEST_SHARE_LEVEL, SHARE_VERSION, level_name,
-    metadata_level,
+    METADATA_VERSION, NEWEST_METADATA_LEVEL, SHARE_VERSION, STREAMS_VERSION, level_name,
+    level_until_stored, metadata_level,
 };
 use crate::security::sasl::scram_user::{Backslash, ScramUser};
 use crate::storage::Disk;
@@ -42,7 +42,7 @@ pub(super) struct FormatArgs {
     /// Without effect: a cluster begins with the newest levels that all its controllers know
     #[arg(long, short = 'r', value_name = "RELEASE")]
     release_version: Option<String>,
-    /// The level of share.version that a new cluster begins with; other features are without effect
+    /// The level of share.version or streams.version that a new cluster begins with; other features are without effect
     #[arg(long, short = 'f', value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
     /// Without effect: the configuration names the first voters
@@ -88,8 +88,9 @@ fn formatted_for(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<For
     Ok(is_formatted.then_some(FormattedFor { cluster_id }))
 }
 
-fn is_share_version(feature: &str) -> bool {
-    feature.split('=').next().is_some_and(|name| name.trim() == SHARE_VERSION)
+/// The feature of `FEATURE=LEVEL`.
+fn name_in(feature: &str) -> &str {
+    feature.split('=').next().unwrap_or_default().trim()
 }
 
 impl FormatArgs {
@@ -139,17 +140,25 @@ impl FormatArgs {
             formatted_users.extend(users.iter().map(|user| SaltedUser::of(user, &SystemRandom)));
         }
         let cluster_id = cluster_id.map(str::to_owned);
-        let share_version = self.share_version()?;
-        Ok(BootstrapFile { cluster_id, formatted_users, share_version, ..BootstrapFile::default() })
+        let (share_version, streams_version) =
+            (self.level(SHARE_VERSION)?, self.level(STREAMS_VERSION)?);
+        Ok(BootstrapFile {
+            cluster_id,
+            formatted_users,
+            share_version,
+            streams_version,
+            ..BootstrapFile::default()
+        })
     }
 
-    fn share_version(&self) -> anyhow::Result<Option<i16>> {
-        let Some(text) = self.feature.iter().rfind(|it| is_share_version(it)) else {
+    fn level(&self, name: &str) -> anyhow::Result<Option<i16>> {
+        let Some(text) = self.feature.iter().rfind(|it| name_in(it) == name) else {
             return Ok(None);
         };
         let (_, level) = features::read(text)?;
-        if !(0..=NEWEST_SHARE_LEVEL).contains(&level) {
-            bail!("--feature {text}: {SHARE_VERSION} has the levels 0 to {NEWEST_SHARE_LEVEL}");
+        let newest = level_until_stored(name).unwrap_or_default();
+        if !(0..=newest).contains(&level) {
+            bail!("--feature {text}: {name} has the levels 0 to {newest}");
         }
         Ok(Some(level))
     }
@@ -190,7 +199,11 @@ impl FormatArgs {
             ("--initial-controllers", self.initial_controllers.is_some(), voters),
             ("--no-initial-controllers", self.no_initial_controllers, voters),
             ("--release-version", self.release_version.as_deref().is_some_and(is_other), levels),
-            ("--feature", !self.feature.iter().all(|it| is_share_version(it)), levels),
+            (
+                "--feature",
+                self.feature.iter().any(|it| level_until_stored(name_in(it)).is_none()),
+                levels,
+            ),
         ];
         let given = flags.into_iter().filter(|(_, is_given, _)| *is_given);
         given.map(|(flag, _, why)| format!("{flag} has no effect: {why}")).collect()

@@ -74,13 +74,15 @@ fn format_takes_kafkas_flags_in_all_spellings() {
 }
 
 #[test]
-fn format_keeps_a_level_of_share_groups_that_there_is() {
+fn format_keeps_levels_of_share_and_streams_groups_that_there_are() {
     let scene = Scene::new();
-    for wrong in ["share.version=3", "share.version=on", "share.version"] {
+    for wrong in ["share.version=3", "share.version=on", "share.version", "streams.version=2"] {
         let error = scene.format("storage", &format!("-c FILE -f {wrong}")).unwrap_err();
         assert!(error.to_string().contains(wrong), "{error}");
     }
-    let formatted = scene.format("storage", "-c FILE --feature share.version=0").unwrap();
+    let formatted =
+        scene.format("storage", "-c FILE --feature share.version=0 -f streams.version=1").unwrap();
+    assert_eq!(scene.file().unwrap().streams_version, Some(1));
     assert_eq!((scene.file().unwrap().share_version, formatted.notes.len()), (Some(0), 0));
 }
 

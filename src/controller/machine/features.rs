@@ -6,8 +6,8 @@ use crate::controller::machine::{
     ControllerRefusal, Decision, FeatureUpdate, FeatureUpdateKind, Reply, Situation,
 };
 use crate::metadata::features::{
-    self, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, REMOTE_VERSION, SHARE_VERSION,
-    level_name, range,
+    self, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED,
+    REMOTE_VERSION, SHARE_VERSION, level_name, range,
 };
 use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{FeatureRange, Image, MetadataRecord};
@@ -43,11 +43,12 @@ pub(super) fn update(
     draft.reply(Reply::Done)
 }
 
-/// True if the update changes nothing. A level of [`SHARE_VERSION`] that is not stored may still change
-/// by itself.
+/// True if the update changes nothing. The level of a feature that is on until it is stored may still
+/// change by itself.
 fn is_in_force(image: &Image, update: &FeatureUpdate) -> bool {
     update.level == image.feature_level(&update.name)
-        && (update.name != SHARE_VERSION || image.features.contains_key(SHARE_VERSION))
+        && (features::level_until_stored(&update.name).is_none()
+            || image.features.contains_key(&update.name))
 }
 
 /// Returns the level of [`SHARE_VERSION`], if share groups are on and nothing says so yet.
@@ -84,13 +85,19 @@ fn check(situation: &Situation<'_>, update: &FeatureUpdate, now: i16) -> Result<
     let invalid =
         |why: String| Err(format!("Invalid update version {level} for feature {name}. {why}"));
     let node = situation.options.node_id;
-    if let Some(why) = lacks(&features::supported(), name, *level) {
+    if let Some(why) = lacks(&features::shown(), name, *level) {
         // This is the only one of these sentences that Kafka ends with a full stop.
         let stop = if why.ends_with("feature") { "." } else { "" };
         return invalid(format!("Local controller {node} {why}{stop}"));
     }
     if is_in_force(situation.image, update) {
         return Ok(());
+    }
+    if name == KRAFT_VERSION {
+        return invalid(format!(
+            "Can't downgrade the version of this feature. The voters of every quorum can change, which is \
+             level {KRAFT_LEVEL}."
+        ));
     }
     if let Some(why) = lacking_node(situation, name, *level) {
         return invalid(why);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::metadata::features::{self, TRANSACTION_VERSION};
+use crate::metadata::features::{self, STREAMS_VERSION, TRANSACTION_VERSION};
 use crate::metadata::timeline::Timeline;
 use crate::metadata::{
     ApplyError, BrokerRegistration, Cause, Image, LeaderRecoveryState, MetadataRecord, Partition,
@@ -32,6 +32,11 @@ pub fn first_image(kafka: &Image, cluster_id: &str, offset: Offset) -> Result<Im
         };
         MetadataRecord::Feature { name: feature.name, level }
     }));
+    // Nothing in the metadata says whether Kafka has had streams groups. If it had them off, they are on
+    // without a level.
+    if let Some(&level) = kafka.features.get(STREAMS_VERSION).filter(|level| **level > 0) {
+        records.push(MetadataRecord::Feature { name: STREAMS_VERSION.to_owned(), level });
+    }
     records.extend(kafka.to_records().into_iter().filter_map(carried_over));
     Image::from_records(&records)
 }

@@ -15,7 +15,7 @@ use crate::controller::raft::types::address;
 use crate::controller::takeover::first_image;
 use crate::controller::test_support::{Cluster, Node, eventually, member};
 use crate::controller::{Build, KafkaMetadata, KafkaPosition, KafkaVoter, has_metadata};
-use crate::metadata::features::{GROUP_VERSION, TRANSACTION_VERSION};
+use crate::metadata::features::{GROUP_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
 use crate::metadata::{ConfigResource, Image, MetadataRecord};
 use crate::storage::InlineOffload;
 use crate::types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, ProducerId, TopicId, TopicName};
@@ -28,6 +28,7 @@ fn kafka(last_epoch: i32, end: i64) -> KafkaMetadata {
     let records = [
         MetadataRecord::Feature { name: TRANSACTION_VERSION.to_owned(), level: 1 },
         MetadataRecord::Feature { name: GROUP_VERSION.to_owned(), level: 0 },
+        MetadataRecord::Feature { name: STREAMS_VERSION.to_owned(), level: 1 },
         MetadataRecord::Topic { name, topic_id: TopicId(Uuid::from_u128(77)) },
         MetadataRecord::ProducerIds {
             node_id: NodeId(1),
@@ -95,6 +96,7 @@ async fn rule_takeover_greatest_log_becomes_the_metadata_once() {
     all_have(&cluster, "at-4-60").await;
     assert!(has(&cluster));
     let image = cluster.controller(active).metadata().image();
+    assert_eq!(image.features.get(STREAMS_VERSION), Some(&1));
     let levels = [TRANSACTION_VERSION, GROUP_VERSION].map(|name| image.feature_level(name));
     assert_eq!((levels, image.metadata_level()), ([1, 1], 33));
     let broker_epoch = cluster.register(2).await;

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use crate::controller::{Build, QuorumInfo};
 use crate::http::node::Node;
-use crate::metadata::features::{level_name, range};
+use crate::metadata::features::{KRAFT_VERSION, level_name, range};
 use crate::metadata::{FeatureRange, Image};
 
 /// The longest wait for the quorum's leader, which knows the releases of all nodes.
@@ -80,7 +80,9 @@ fn view(image: &Image, quorum: &QuorumInfo) -> Features {
         node_id: member.node_id.0,
         release: member.build.as_ref().map(release),
     });
-    Features { features: image.feature_levels().map(feature).collect(), nodes: nodes.collect() }
+    // No release has another level of it, and nodes do not list it.
+    let levels = image.feature_levels().filter(|(name, _)| name != KRAFT_VERSION);
+    Features { features: levels.map(feature).collect(), nodes: nodes.collect() }
 }
 
 #[cfg(test)]

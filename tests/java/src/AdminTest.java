@@ -225,7 +225,8 @@ public class AdminTest {
     private static void features(Admin admin) throws Exception {
         String feature = "eligible.leader.replicas.version";
         FeatureMetadata before = admin.describeFeatures().featureMetadata().get();
-        Set<String> all = Set.of("metadata.version", "group.version", "share.version", "transaction.version", feature);
+        Set<String> all = Set.of("metadata.version", "group.version", "kraft.version", "share.version", "streams.version",
+            "transaction.version", feature);
         Brokers.same(before.finalizedFeatures().keySet(), all, "features that are on");
         Brokers.check(before.supportedFeatures().keySet().containsAll(all), "they are supported: " + before);
         int level = before.finalizedFeatures().get(feature).maxVersionLevel();

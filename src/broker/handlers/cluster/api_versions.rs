@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::metadata::MetadataSource;
-use crate::metadata::features::{OWN, supported};
+use crate::metadata::features::{OWN, shown};
 use crate::net::server::ClientSoftware;
 use crate::protocol::ApiKey;
 use crate::protocol::messages::api_versions::{
@@ -92,7 +92,7 @@ impl ApiVersions {
             min_version_level: level,
         });
         // Kafka's tests and people's scripts compare the list, so a feature of Ottla's own shows once it is on.
-        let readable = supported()
+        let readable = shown()
             .into_iter()
             .filter(|feature| {
                 !OWN.contains(&feature.name.as_str()) || image.feature_level(&feature.name) > 0

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::*;
 use crate::metadata::features::{
-    METADATA_VERSION, NEWEST_METADATA_LEVEL, SHARE_VERSION, first_unknown, of_first_release,
-    of_kafka, supported,
+    KRAFT_VERSION, METADATA_VERSION, NEWEST_METADATA_LEVEL, SHARE_VERSION, STREAMS_VERSION,
+    first_unknown, of_first_release, of_kafka, supported,
 };
 use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{BrokerRegistration, Cause};
@@ -181,9 +181,13 @@ fn register_old(world: &mut World) -> bool {
     }));
     match reply {
         Reply::Registered { .. } => true,
-        Reply::Refused(refusal) if refusal.message.contains("2 of share.version") => false,
+        Reply::Refused(refusal) if is_about_groups(&refusal.message) => false,
         other => panic!("{other:?}"),
     }
+}
+
+fn is_about_groups(refusal: &str) -> bool {
+    refusal.contains("2 of share.version") || refusal.contains("1 of streams.version")
 }
 
 fn use_share_groups(world: &mut World) {
@@ -247,4 +251,37 @@ fn share_version_that_somebody_chose_is_kept() {
         assert_eq!(share_levels(&world), (level, Some(level)));
         assert_eq!(first_unknown(&of_kafka(), &world.image.features).is_none(), level == 0);
     }
+}
+
+#[test]
+fn streams_version_follows_the_brokers_until_it_is_stored() {
+    use FeatureUpdateKind::{SafeDowngrade, Upgrade};
+    for (level, kind) in [(0, SafeDowngrade), (1, Upgrade)] {
+        let mut world = World::of(1);
+        assert!(register_old(&mut world));
+        assert_eq!(world.image.streams_version(), 0);
+        let refused = set_level(&mut world, STREAMS_VERSION, level, kind).unwrap_err();
+        assert!(refused.contains("Broker 9 does not support this feature"), "{refused}");
+        world.run(Command::UnregisterBroker { node_id: NodeId(9) });
+        assert_eq!(world.image.streams_version(), 1);
+        assert_eq!(set_level(&mut world, STREAMS_VERSION, level, kind), Ok(()));
+        world.image = Image::from_records(&world.image.to_records()).unwrap();
+        assert_eq!(world.image.streams_version(), level);
+        assert_eq!(register_old(&mut world), level == 0);
+    }
+}
+
+#[test]
+fn kraft_version_is_always_one_and_keeps_no_node_out() {
+    use FeatureUpdateKind::{UnsafeDowngrade, Upgrade};
+    let mut world = mixed();
+    let before = world.image.features.clone();
+    assert_eq!(set_level(&mut world, KRAFT_VERSION, 1, Upgrade), Ok(()));
+    for (level, kind, says) in
+        [(0, UnsafeDowngrade, "Can't downgrade"), (2, Upgrade, "only supports versions 0-1")]
+    {
+        let refused = set_level(&mut world, KRAFT_VERSION, level, kind).unwrap_err();
+        assert!(refused.contains(says), "{refused}");
+    }
+    assert_eq!((world.image.feature_level(KRAFT_VERSION), &world.image.features), (1, &before));
 }
