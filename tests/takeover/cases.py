@@ -66,6 +66,16 @@ def round_trip(shape: Shape, kills: bool, folder: Path) -> None:
     cluster, application, view = fill(folder, shape)
     end = cluster.kill if kills else cluster.stop
     unchecked = DELETED_BEGINNINGS if kills else None
+    has_new_groups = shape.version == "4.4"
+
+    def use_new_groups() -> None:
+        if has_new_groups:
+            application.do("share")
+            application.do("stream")
+
+    if has_new_groups:
+        application.do("stream")
+        view = application.view("streaming")
     end()
     kafkas = files(cluster, with_nested=True)
     takeover(cluster, "--check")
@@ -74,9 +84,7 @@ def round_trip(shape: Shape, kills: bool, folder: Path) -> None:
     cluster.start_ottla()
     expect(application, "taken-over", view, unchecked)
     application.do("more first")
-    has_new_groups = shape.version == "4.4"
-    if has_new_groups:
-        application.do("share")
+    use_new_groups()
     if has_new_groups and kills:
         application.do("reuse streamers")
     view = application.view("before-kafka")
@@ -86,17 +94,14 @@ def round_trip(shape: Shape, kills: bool, folder: Path) -> None:
     to_kafka(cluster, by_reports=kills, release="4.4" if has_new_groups else "4.0")
     cluster.start_kafka("4.4")
     view = expect(application, "given-back", view)
-    if has_new_groups:
-        assert kills or "group streamers Streams" in view, "Kafka no longer has the streams group"
-        application.do("share")
+    use_new_groups()
     application.do("more second")
     view = application.view("before-ottla")
     end()
 
     cluster.start_ottla()
     expect(application, "taken-again", view, unchecked)
-    if has_new_groups:
-        application.do("share")
+    use_new_groups()
     application.do("more third")
     view = application.view("before-finish")
     takeover(cluster, "--finish")

@@ -8,9 +8,6 @@ from nodes import Application, Cluster
 
 NESTED = "__cluster_metadata-1"
 MAY_GO = {
-    # Ottla has no streams groups. It shows the offsets of one as those of a classic group.
-    "group streamers Streams",
-    "group streamers Classic",
     # Kafka 3 deletes a group that never had members without a tombstone. It is listed, empty, until it expires.
     "group deleted Classic",
 }

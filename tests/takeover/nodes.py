@@ -216,6 +216,8 @@ class Cluster:
             "group.consumer.min.heartbeat.interval.ms": 1000,
             "group.share.heartbeat.interval.ms": 1000,
             "group.share.min.heartbeat.interval.ms": 1000,
+            "group.streams.session.timeout.ms": 600000,
+            "group.streams.max.session.timeout.ms": 600000,
             "group.streams.heartbeat.interval.ms": 1000,
             "group.streams.min.heartbeat.interval.ms": 1000,
             "group.streams.initial.rebalance.delay.ms": 0,

@@ -8,6 +8,7 @@ import java.nio.file.*;
  * more NAME   goes on with the same producers and consumers, and adds a topic, a rule, a user and a quota of that name
  * reuse ID    reads as a consumer group of that id, and leaves it
  * share       works off the queue of the share group
+ * stream      has a member of a streams group, which stays, process some new records
  * view FILE   writes down all that a client can see
  * </pre>
  */
@@ -22,6 +23,7 @@ public class Application {
                 case "more" -> history.more(words[1]);
                 case "reuse" -> history.reuse(words[1]);
                 case "share" -> history.share();
+                case "stream" -> history.stream();
                 case "view" -> Files.write(Path.of(words[1]), new View(cluster).lines());
                 default -> throw new IllegalArgumentException("no such command: " + line);
             }

@@ -10,6 +10,7 @@ import org.apache.kafka.common.quota.*;
 import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.streams.*;
+import org.apache.kafka.streams.kstream.Consumed;
 
 /** Writes to the cluster. Its producers and consumers stay open from one command to the next. */
 class History {
@@ -29,6 +30,9 @@ class History {
     /** The values in `payments`, by the outcome of their transaction. */
     final List<String> committed = new ArrayList<>(), aborted = new ArrayList<>(), open = new ArrayList<>();
     KafkaProducer<String, String> payer, slowPayer;
+    /** The values in `streamed` that `streamer` has processed since the last command. */
+    final List<String> processed = new CopyOnWriteArrayList<>();
+    KafkaStreams streamer;
     int written;
 
     History(Cluster cluster) {
@@ -252,14 +256,36 @@ class History {
         set(ConfigResource.Type.GROUP, "sharers", "share.auto.offset.reset", "earliest");
         share();
         var seen = new CountDownLatch(3);
-        var builder = new StreamsBuilder();
-        builder.stream("reborn").foreach((key, value) -> seen.countDown());
-        var settings = cluster.settings("application.id", "streamers", "group.protocol", "streams", "state.dir", "streams",
-            "default.key.serde", Serdes.StringSerde.class.getName(), "default.value.serde", Serdes.StringSerde.class.getName());
-        try (var streams = new KafkaStreams(builder.build(), new StreamsConfig(settings))) {
-            streams.start();
+        try (var streams = startStreams("streamers", "reborn", value -> seen.countDown())) {
             Cluster.await("the records for the streams group", () -> seen.getCount() == 0);
         }
+    }
+
+    KafkaStreams startStreams(String group, String topic, java.util.function.Consumer<String> process) {
+        var builder = new StreamsBuilder();
+        builder.stream(topic, Consumed.with(Serdes.String(), Serdes.String())).foreach((key, value) -> process.accept(value));
+        var settings = cluster.settings("application.id", group, "group.protocol", "streams", "state.dir", "streams",
+            "commit.interval.ms", "100", "client.tag.zone", "east");
+        var streams = new KafkaStreams(builder.build(), new StreamsConfig(settings));
+        streams.start();
+        return streams;
+    }
+
+    /** The member processes each new record once, and commits. */
+    void stream() throws Exception {
+        if (streamer == null) {
+            create("streamed", 2);
+            streamer = startStreams("live-streamers", "streamed", processed::add);
+        }
+        var partition = new TopicPartition("streamed", 1);
+        var values = write(producer("none"), "streamed", 1, 3);
+        long end = admin.listOffsets(Map.of(partition, OffsetSpec.latest())).partitionResult(partition).get().offset();
+        Cluster.await("the commit of the streams group", () -> {
+            var committed = admin.listConsumerGroupOffsets("live-streamers").partitionsToOffsetAndMetadata().get().get(partition);
+            return committed != null && committed.offset() == end;
+        });
+        Cluster.check(processed.equals(values), "processed " + processed + " instead of " + values);
+        processed.clear();
     }
 
     void restrict() throws Exception {

@@ -98,10 +98,21 @@ class View {
             admin.listConsumerGroupOffsets(id).partitionsToOffsetAndMetadata().get().forEach((partition, offset) -> {
                 if (offset != null) add("offset", id, partition, offset.offset(), offset.leaderEpoch().orElse(-1), offset.metadata());
             });
-            if (type == GroupType.STREAMS) continue;
+            if (type == GroupType.STREAMS) {
+                streamsGroup(admin.describeStreamsGroups(List.of(id)).all().get().get(id));
+                continue;
+            }
             for (var member : admin.describeConsumerGroups(List.of(id)).all().get().get(id).members()) {
                 add("member", id, member.consumerId(), member.assignment().topicPartitions().stream().map(String::valueOf).sorted().toList());
             }
+        }
+    }
+
+    void streamsGroup(StreamsGroupDescription group) {
+        group.subtopologies().forEach(it -> add("subtopology", group.groupId(), it.subtopologyId(), it.sourceTopics()));
+        for (var member : group.members()) {
+            add("member", group.groupId(), member.memberId(), member.processId(), member.clientTags());
+            member.assignment().activeTasks().forEach(it -> add("tasks", member.memberId(), it.subtopologyId(), new TreeSet<>(it.partitions())));
         }
     }
 
