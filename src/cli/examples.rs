@@ -64,6 +64,12 @@ pub(super) fn of(command: &str) -> &'static [&'static str] {
             "ottla share-groups --cancel --group workers --topic orders --search order-17 --execute",
             "ottla share-groups --group workers --topic orders --reset-offsets --to-earliest --execute",
         ],
+        "streams-groups" => &[
+            "ottla streams-groups --describe --group wordcount --members",
+            "ottla streams-groups --describe --group wordcount --history",
+            "ottla streams-groups --group wordcount --reset-offsets --all-input-topics --to-earliest \
+             --delete-all-internal-topics --execute",
+        ],
         "producer-perf-test" => &[
             "ottla producer-perf-test --topic orders --num-records 100000 --record-size 100 --throughput -1",
             "ottla producer-perf-test --topic orders --num-records 1000 --record-size 100 --throughput 100 \

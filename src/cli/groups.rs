@@ -25,7 +25,7 @@ pub struct GroupsArgs {
     /// Only groups of this type
     #[arg(long, value_name = "TYPE", ignore_case = true)]
     group_type: Option<GroupType>,
-    /// Only groups whose members speak this: consumer, share, connect
+    /// Only groups whose members speak this: consumer, share, streams, connect
     #[arg(long, value_name = "PROTOCOL")]
     protocol: Option<String>,
     /// Only groups of consumers, of both types
@@ -34,6 +34,9 @@ pub struct GroupsArgs {
     /// Only share groups
     #[arg(long, conflicts_with_all = ["group_type", "protocol", "consumer"])]
     share: bool,
+    /// Only streams groups
+    #[arg(long, conflicts_with_all = ["group_type", "protocol", "consumer", "share"])]
+    streams: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -41,6 +44,7 @@ enum GroupType {
     Classic,
     Consumer,
     Share,
+    Streams,
 }
 
 /// Prints the groups that the flags select.
@@ -64,6 +68,7 @@ impl GroupsArgs {
             Some(GroupType::Classic) => is_of("classic"),
             Some(GroupType::Consumer) => is_of("consumer"),
             Some(GroupType::Share) => is_of("share"),
+            Some(GroupType::Streams) => is_of("streams"),
         };
         let has_protocol = self.protocol.as_ref().is_none_or(|wanted| *wanted == group.protocol);
         // A client that only commits offsets has no protocol.
@@ -72,6 +77,7 @@ impl GroupsArgs {
             && has_protocol
             && (!self.consumer || is_consumers)
             && (!self.share || is_of("share"))
+            && (!self.streams || is_of("streams"))
     }
 }
 
@@ -118,9 +124,12 @@ mod tests {
             group("c", "classic", "connect"),
             group("d", "classic", ""),
             group("e", "share", "share"),
+            group("f", "streams", "streams"),
         ];
         for (line, expected) in [
-            ("--list", "abcde"),
+            ("--list", "abcdef"),
+            ("--list --streams", "f"),
+            ("--list --group-type streams", "f"),
             ("--list --share", "e"),
             ("--list --group-type share", "e"),
             ("--list --consumer", "abd"),

@@ -1,7 +1,8 @@
 //! The command line: `ottla broker`, `ottla dev`, and Kafka's tools by their own names and flags.
 //!
 //! - one module per command: [`broker`], [`dev`], [`topics`], [`configs`], [`acls`], [`delegation_tokens`], [`console_producer`],
-//!   [`console_consumer`], [`console_share_consumer`], [`consumer_groups`], [`share_groups`], [`producer_perf`], [`consumer_perf`],
+//!   [`console_consumer`], [`console_share_consumer`], [`consumer_groups`], [`share_groups`],
+//!   [`streams_groups`], [`producer_perf`], [`consumer_perf`],
 //!   [`metadata_quorum`], [`broker_api_versions`], [`delete_records`], [`get_offsets`], [`groups`],
 //!   [`leader_election`], [`transactions`], [`schemas`], [`features`], [`cluster`], [`dlq`], [`dump_log`], [`log_dirs`], [`timeline`],
 //!   [`storage`], [`takeover`], [`mirror`], [`remote`], [`reassign_partitions`], [`brokers`], [`watch`], [`health`], [`kubernetes`], [`completions`], [`manual`]
@@ -59,6 +60,7 @@ mod schemas;
 mod search_args;
 mod share_groups;
 mod storage;
+mod streams_groups;
 mod table;
 mod takeover;
 mod timeline;
@@ -115,6 +117,8 @@ enum Command {
     ConsoleShareConsumer(console_share_consumer::ConsoleShareConsumerArgs),
     #[command(alias = "kafka-share-groups")]
     ShareGroups(share_groups::ShareGroupsArgs),
+    #[command(alias = "kafka-streams-groups")]
+    StreamsGroups(streams_groups::StreamsGroupsArgs),
     #[command(alias = "kafka-producer-perf-test")]
     ProducerPerfTest(producer_perf::ProducerPerfArgs),
     #[command(alias = "kafka-consumer-perf-test")]
@@ -200,6 +204,7 @@ async fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::ConsumerGroups(args) => consumer_groups::run(args).await,
         Command::ConsoleShareConsumer(args) => console_share_consumer::run(args).await,
         Command::ShareGroups(args) => share_groups::run(args).await,
+        Command::StreamsGroups(args) => streams_groups::run(args).await,
         Command::ProducerPerfTest(args) => producer_perf::run(args).await,
         Command::ConsumerPerfTest(args) => consumer_perf::run(args).await,
         Command::MetadataQuorum(args) => metadata_quorum::run(args).await,
@@ -415,6 +420,7 @@ mod tests {
              --command-config c.properties",
             "kafka-consumer-groups --delete-offsets --group g --topic t",
             "kafka-share-groups --bootstrap-server a:1 --describe --group g --members --timeout 100",
+            "kafka-streams-groups --bootstrap-server a:1 --describe --group g --topology --timeout 100",
             "kafka-console-share-consumer --bootstrap-server a:1 --topic t --reject --consumer-config c \
              --property print.delivery=true --reject-message-on-error --timeout-ms 100",
             "dump-log --files 00000000000000000000.log,b.log --print-data-log --deep-iteration \

@@ -45,6 +45,21 @@ impl Table {
     }
 }
 
+/// Formats a table without the columns whose headings are `hidden`.
+pub(super) fn table<const N: usize>(
+    columns: [(&'static str, usize); N],
+    rows: impl IntoIterator<Item = [String; N]>,
+    hidden: &[&str],
+) -> String {
+    let is_shown = |column: &(&str, usize)| !hidden.contains(&column.0);
+    let mut table = Table::new(&columns.into_iter().filter(is_shown).collect::<Vec<_>>());
+    for row in rows {
+        let cells = columns.iter().zip(row).filter(|(column, _)| is_shown(column));
+        table.row(cells.map(|(_, cell)| cell).collect());
+    }
+    table.to_string()
+}
+
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f)?;

@@ -9,7 +9,7 @@
 //! - [`dead_letters`]: looks at the dead letters of share groups, and sends them back
 //! - [`deletions`]: deletes the oldest records
 //! - [`groups`]: requests to the coordinators of groups
-//! - [`shares`]: share groups, and the consumer that is a member of one
+//! - [`shares`]: share groups, and the consumer that is a member of one; [`streams`]: streams groups
 //! - [`transactions`]: transactions, and the producers that partitions remember; [`waiting`]: who waits
 //!   for them
 //! - [`schemas`]: has the schema registry changed
@@ -57,6 +57,7 @@ pub mod reassignments;
 pub mod remote_logs;
 pub mod schemas;
 pub mod shares;
+pub mod streams;
 #[cfg(test)]
 mod tests;
 pub mod throttles;

@@ -90,6 +90,8 @@ causes! {
     9 ProtocolChanged;
     10 MemberRemoved;
     11 MemberRejoined;
+    12 WarmedUp;
+    13 ConfigChanged;
 }
 
 /// The reason why a record cannot be read.

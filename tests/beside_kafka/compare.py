@@ -41,6 +41,7 @@ TOOLS = {
     "metadata-quorum": "MetadataQuorumCommand",
     "producer-perf-test": "ProducerPerformance",
     "share-groups": "consumer.group.ShareGroupCommand",
+    "streams-groups": "streams.StreamsGroupCommand",
     "topics": "TopicCommand",
 }
 # Each side has topics and groups of its own. Their names are equally long, so that tables are equally wide.

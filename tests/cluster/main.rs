@@ -10,6 +10,7 @@
 //! - `configs`: configurations that change while the cluster runs
 //! - `console_groups`: groups as the command line's user sees them
 //! - `share_tools`: share groups through Ottla's own client and commands
+//! - `streams_tools`: streams groups through Ottla's commands
 //! - `remote_tools`: tiered topics through Ottla's own client and commands
 //! - `console_tools`: the console tools and perf tests as scripts use them
 //! - `dlq`: dead letters are listed, edited and sent back, once and in no loop
@@ -86,6 +87,7 @@ mod remote_tools;
 mod schemas;
 mod share_tools;
 mod start_errors;
+mod streams_tools;
 mod topics;
 mod unsafe_recovery;
 mod upgrade;

@@ -49,7 +49,7 @@ fn produce(cluster: &Cluster, round: &str, count: usize) {
 }
 
 /// Returns whether a command line succeeded, and all that it printed with single spaces.
-fn run(cluster: &Cluster, line: &str) -> (bool, String) {
+pub fn run(cluster: &Cluster, line: &str) -> (bool, String) {
     let output = cluster.ottla_output(&line.split_whitespace().collect::<Vec<_>>());
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     let lines =

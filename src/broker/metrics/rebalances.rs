@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::coordinator::group::rebalance::RebalanceCause;
 
 /// In the order of their declaration.
-const CAUSES: [RebalanceCause; 12] = [
+const CAUSES: [RebalanceCause; 14] = [
     RebalanceCause::MemberJoined,
     RebalanceCause::MemberLeft,
     RebalanceCause::SessionTimedOut,
@@ -18,6 +18,8 @@ const CAUSES: [RebalanceCause; 12] = [
     RebalanceCause::CoordinatorMoved,
     RebalanceCause::ProtocolChanged,
     RebalanceCause::MemberRemoved,
+    RebalanceCause::WarmedUp,
+    RebalanceCause::ConfigChanged,
 ];
 
 fn name(cause: RebalanceCause) -> &'static str {
@@ -34,6 +36,8 @@ fn name(cause: RebalanceCause) -> &'static str {
         RebalanceCause::CoordinatorMoved => "coordinator_moved",
         RebalanceCause::ProtocolChanged => "protocol_changed",
         RebalanceCause::MemberRemoved => "member_removed",
+        RebalanceCause::WarmedUp => "warmed_up",
+        RebalanceCause::ConfigChanged => "config_changed",
     }
 }
 

@@ -1,15 +1,11 @@
 //! The flags of `consumer-groups`, and their valid combinations.
 
-use std::path::PathBuf;
-
 use anyhow::bail;
 use clap::Args;
 
 use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
+use crate::cli::consumer_groups::reset::flags::ScenarioArgs;
 use crate::cli::consumer_groups::reset::scenario::Scenario;
-use crate::cli::consumer_groups::reset::time::{IsoDuration, parse_duration};
-use crate::types::datetime::parse_datetime;
-use crate::types::{Offset, TimestampMs};
 
 /// List, describe, reset and delete consumer groups and their offsets
 #[derive(Debug, Clone, Args)]
@@ -80,30 +76,8 @@ pub struct ConsumerGroupsArgs {
     /// Print the new offsets as CSV, for --from-file
     #[arg(long)]
     pub(super) export: bool,
-    /// Reset to the first record there is
-    #[arg(long)]
-    to_earliest: bool,
-    /// Reset to the end
-    #[arg(long)]
-    to_latest: bool,
-    /// Reset to what is committed, and where nothing is, to the end
-    #[arg(long)]
-    to_current: bool,
-    /// Reset to this offset
-    #[arg(long, value_name = "OFFSET", allow_negative_numbers = true)]
-    to_offset: Option<i64>,
-    /// Go on by so many offsets, or back by a negative number
-    #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
-    shift_by: Option<i64>,
-    /// Reset to the first record from then on: YYYY-MM-DDTHH:mm:SS.sss, with Z or +hh:mm (default: UTC)
-    #[arg(long, value_name = "DATETIME", value_parser = parse_datetime)]
-    to_datetime: Option<TimestampMs>,
-    /// Reset to the first record that is no older than this: PnDTnHnMnS
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, allow_hyphen_values = true)]
-    by_duration: Option<IsoDuration>,
-    /// Reset to the offsets in a CSV file as --export writes it
-    #[arg(long, value_name = "FILE")]
-    from_file: Option<PathBuf>,
+    #[command(flatten)]
+    scenario: ScenarioArgs,
 
     /// How long anything may take, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 5000)]
@@ -215,7 +189,7 @@ impl ConsumerGroupsArgs {
         only(self.dry_run, "dry-run", &[reset])?;
         only(self.execute, "execute", &[reset])?;
         only(self.export, "export", &[reset])?;
-        for (name, _) in self.scenarios() {
+        for (name, _) in self.scenario.given() {
             only(true, name, &[reset])?;
         }
         Ok(())
@@ -233,37 +207,14 @@ impl ConsumerGroupsArgs {
         }
     }
 
-    /// The reset scenarios that the flags name, each with its flag.
-    fn scenarios(&self) -> Vec<(&'static str, Scenario)> {
-        [
-            ("to-earliest", self.to_earliest.then_some(Scenario::ToEarliest)),
-            ("to-latest", self.to_latest.then_some(Scenario::ToLatest)),
-            ("to-current", self.to_current.then_some(Scenario::ToCurrent)),
-            ("to-offset", self.to_offset.map(|offset| Scenario::ToOffset(Offset(offset)))),
-            ("shift-by", self.shift_by.map(Scenario::ShiftBy)),
-            ("to-datetime", self.to_datetime.map(Scenario::ToDatetime)),
-            ("by-duration", self.by_duration.map(Scenario::ByDuration)),
-            ("from-file", self.from_file.clone().map(Scenario::FromFile)),
-        ]
-        .into_iter()
-        .filter_map(|(name, scenario)| Some((name, scenario?)))
-        .collect()
-    }
-
     fn reset_scenario(&self) -> anyhow::Result<Scenario> {
         if self.dry_run && self.execute {
             bail!("--reset-offsets only accepts one of --execute and --dry-run");
         }
-        let mut given = self.scenarios();
-        let (Some((name, scenario)), true) = (given.pop(), given.is_empty()) else {
-            bail!(
-                "--reset-offsets requires exactly one of: --to-earliest, --to-latest, \
-                 --to-current, --to-offset, --shift-by, --to-datetime, --by-duration, --from-file"
-            );
-        };
+        let scenario = self.scenario.only()?;
         match (self.topic.is_empty(), self.all_topics) {
             (false, true) => bail!("--topic and --all-topics do not go together"),
-            (true, false) if name != "from-file" => {
+            (true, false) if !matches!(scenario, Scenario::FromFile(_)) => {
                 bail!("One of the reset scopes should be defined: --all-topics, --topic")
             }
             _ => Ok(scenario),
@@ -275,6 +226,8 @@ impl ConsumerGroupsArgs {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
+    use crate::cli::consumer_groups::reset::time::IsoDuration;
+    use crate::types::{Offset, TimestampMs};
     use clap::Parser;
 
     #[derive(Debug, Parser)]

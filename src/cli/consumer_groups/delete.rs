@@ -59,20 +59,22 @@ fn report(outcome: &PerGroup<()>, kind: &str) -> (String, String) {
     if deleted.is_empty() {
         return (String::new(), complaint);
     }
-    (format!("\nThese {kind} groups were deleted successfully: {deleted}\n"), complaint)
+    // Kafka's tools differ in this.
+    let end = if kind == "streams" { "." } else { "" };
+    (format!("\nThese {kind} groups were deleted successfully: {deleted}{end}\n"), complaint)
 }
 
 type Outcome = BTreeMap<TopicPartition, Result<(), ClientFailure>>;
 
 /// Deletes a group's offsets for some topics, and prints the result for each partition.
-pub(super) async fn offsets(
+pub(in crate::cli) async fn offsets(
     cluster: &Cluster,
-    args: &ConsumerGroupsArgs,
+    group: &str,
+    topics: &[String],
 ) -> anyhow::Result<ExitCode> {
-    let Some(group) = args.group.first() else { return Ok(ExitCode::FAILURE) };
     let mut outcome = Outcome::new();
     let mut partitions = Vec::new();
-    for text in &args.topic {
+    for text in topics {
         let TopicArg { topic, .. } = scope::parse(text).map_err(anyhow::Error::msg)?;
         match scope::partitions(cluster, std::slice::from_ref(text)).await {
             Ok(found) => partitions.extend(found),
@@ -84,6 +86,16 @@ pub(super) async fn offsets(
             }
         }
     }
+    offsets_in(cluster, group, partitions, outcome).await
+}
+
+/// The same for `partitions`. `outcome` has what has failed before.
+pub(in crate::cli) async fn offsets_in(
+    cluster: &Cluster,
+    group: &str,
+    partitions: Vec<TopicPartition>,
+    mut outcome: Outcome,
+) -> anyhow::Result<ExitCode> {
     let deleted = if partitions.is_empty() {
         Ok(Outcome::new())
     } else {
@@ -105,7 +117,13 @@ pub(super) async fn offsets(
     }
     let is_whole = outcome.values().all(Result::is_ok);
     match (is_whole, refusal) {
-        (true, _) => println!("Request succeeded for deleting offsets from group {group}."),
+        (true, _) => {
+            let group = printable(group);
+            writeln!(
+                std::io::stdout(),
+                "Request succeeded for deleting offsets from group {group}."
+            )?;
+        }
         (false, Some(refusal)) => super::complain(&refusal)?,
         (false, None) => {
             super::complain("Encountered some partition-level error, see the follow-up details.")?;
@@ -128,7 +146,8 @@ fn table(outcome: &Outcome) -> String {
     table.to_string()
 }
 
-fn reason(failure: &ClientFailure) -> String {
+/// A failure in the words of the tool, by the name that it was called.
+pub(in crate::cli) fn reason(failure: &ClientFailure) -> String {
     match failure.code() {
         Some(ErrorCode::GroupSubscribedToTopic) => {
             "The group is subscribed to this topic: its offsets are in use.".to_owned()

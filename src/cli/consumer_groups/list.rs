@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use anyhow::bail;
 
+use crate::cli::table::Table;
 use crate::client::groups::listing::ListedGroup;
 use crate::types::text::printable;
 
@@ -22,11 +23,14 @@ const TYPES: [&str; 2] = ["Classic", "Consumer"];
 
 /// Parses the value of `--state` into Kafka's names.
 pub(super) fn states(text: &str) -> anyhow::Result<Vec<String>> {
-    match known(text, &STATES) {
+    states_among(text, &STATES)
+}
+
+/// The same for a kind of groups that has the states `valid`.
+pub(in crate::cli) fn states_among(text: &str, valid: &[&str]) -> anyhow::Result<Vec<String>> {
+    match known(text, valid) {
         Some(states) => Ok(states),
-        None => {
-            bail!("Invalid state list '{text}'. Valid states are: {}", STATES.join(", "))
-        }
+        None => bail!("Invalid state list '{text}'. Valid states are: {}", valid.join(", ")),
     }
 }
 
@@ -39,7 +43,7 @@ pub(super) fn types(text: &str) -> anyhow::Result<Vec<String>> {
 }
 
 /// Parses a list of names, ignoring case. An empty list means no filter.
-pub(in crate::cli) fn known(text: &str, names: &[&str]) -> Option<Vec<String>> {
+fn known(text: &str, names: &[&str]) -> Option<Vec<String>> {
     if text.is_empty() {
         return Some(Vec::new());
     }
@@ -49,8 +53,22 @@ pub(in crate::cli) fn known(text: &str, names: &[&str]) -> Option<Vec<String>> {
 
 /// Lists the groups' ids, one per line. Clients choose the ids, so terminal control characters are
 /// not printed.
-pub(in crate::cli) fn plain(groups: &[ListedGroup]) -> String {
+pub(super) fn plain(groups: &[ListedGroup]) -> String {
     groups.iter().map(|group| format!("{}\n", printable(&group.group_id))).collect()
+}
+
+/// The list of the tools for share groups and streams groups. With `states` it is a table of the
+/// groups in these states, or of all if there are none.
+pub(in crate::cli) fn in_states(groups: Vec<ListedGroup>, states: Option<&[String]>) -> String {
+    let Some(states) = states else { return plain(&groups) };
+    let mut table = Table::new(&[("GROUP", 15), ("STATE", 0)]);
+    for ListedGroup { group_id, state, .. } in groups {
+        if states.is_empty() || states.contains(&state) {
+            table.row(vec![group_id, state]);
+        }
+    }
+    // This table has no empty line before it.
+    table.to_string().trim_start().to_owned()
 }
 
 /// Formats the table as Kafka does: the first column is ten wider than the widest id, and no empty

@@ -4,7 +4,8 @@
 //! that may be gone.
 //!
 //! - [`args`]: the flags and their valid combinations
-//! - [`list`], [`describe`], [`delete`], [`reset`]: one for each action. `share-groups` uses parts of them
+//! - [`list`], [`describe`], [`delete`], [`reset`]: one for each action. `share-groups` and
+//!   `streams-groups` use parts of them
 
 mod args;
 pub(super) mod delete;
@@ -16,7 +17,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::cli::connection::{connect, warn_of_unknown};
+use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
 use crate::cli::kafka_name;
 use crate::client::{Cluster, ClusterOptions};
 use args::Action;
@@ -31,22 +32,22 @@ pub(super) async fn run(args: ConsumerGroupsArgs) -> anyhow::Result<ExitCode> {
     }
     let states = list::states(args.state.as_deref().unwrap_or_default())?;
     let types = list::types(args.group_type.as_deref().unwrap_or_default())?;
-    let properties = args.config_file.properties()?;
-    warn_of_unknown(&properties);
-    let servers = args.connection.servers(&properties)?;
-    let mut options =
-        ClusterOptions::from_properties(&servers, "ottla-consumer-groups", &properties)?;
-    options.api_timeout = Duration::from_millis(args.timeout);
-    options.request_timeout = options.request_timeout.min(options.api_timeout);
+    let options = options(&args.connection, &args.config_file, "consumer", args.timeout)?;
     let outcome = async {
         let cluster = connect(options).await?;
         match action {
             Action::List => list_groups(&cluster, &args, &states, &types).await,
             Action::Describe(view) => describe::run(&cluster, &args, view).await,
-            Action::History => describe::history::run(&cluster, &args).await,
+            Action::History => {
+                let groups = named_groups(&cluster, &args).await?;
+                describe::history::run(&cluster, &groups, args.verbose).await
+            }
             Action::Delete => delete::groups(&cluster, &args).await,
             Action::ResetOffsets(scenario) => reset::run(&cluster, &args, &scenario).await,
-            Action::DeleteOffsets => delete::offsets(&cluster, &args).await,
+            Action::DeleteOffsets => match args.group.first() {
+                Some(group) => delete::offsets(&cluster, group, &args.topic).await,
+                None => Ok(ExitCode::FAILURE),
+            },
             Action::ValidateRegex(regex) => validate_regex(&regex),
         }
     };
@@ -55,6 +56,23 @@ pub(super) async fn run(args: ConsumerGroupsArgs) -> anyhow::Result<ExitCode> {
         complain(&format!("{FAILED} {}", kafka_name::words(error)))?;
     }
     outcome
+}
+
+/// The client's options for the tool of one kind of groups. Nothing takes longer than `timeout_ms`.
+pub(super) fn options(
+    connection: &ConnectionArgs,
+    config_file: &CommandConfigArgs,
+    kind: &str,
+    timeout_ms: u64,
+) -> anyhow::Result<ClusterOptions> {
+    let properties = config_file.properties()?;
+    warn_of_unknown(&properties);
+    let servers = connection.servers(&properties)?;
+    let client_id = format!("ottla-{kind}-groups");
+    let mut options = ClusterOptions::from_properties(&servers, &client_id, &properties)?;
+    options.api_timeout = Duration::from_millis(timeout_ms);
+    options.request_timeout = options.request_timeout.min(options.api_timeout);
+    Ok(options)
 }
 
 /// The first words of Kafka's tool when it gives up.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use clap::Args;
 
 use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
@@ -156,6 +156,7 @@ impl ShareGroupsArgs {
         }
         self.check_companions()?;
         if self.list {
+            let states = |text| list::states_among(text, &STATES);
             return Ok(Action::List(self.state.as_deref().map(states).transpose()?));
         }
         if self.describe || self.delete {
@@ -280,12 +281,6 @@ impl ShareGroupsArgs {
         };
         Ok(scenario)
     }
-}
-
-fn states(text: &str) -> anyhow::Result<Vec<String>> {
-    list::known(text, &STATES).with_context(|| {
-        format!("Invalid state list '{text}'. Valid states are: {}", STATES.join(", "))
-    })
 }
 
 #[cfg(test)]

@@ -1,19 +1,9 @@
-//! The tables of `--list` and `--describe`, as Kafka's tool prints them.
+//! The tables of `--describe`, as Kafka's tool prints them.
 
 use crate::cli::consumer_groups::describe::{assignment_text, or_missing};
-use crate::cli::table::Table;
-use crate::client::groups::listing::ListedGroup;
+use crate::cli::table::table;
 use crate::client::shares::admin::{ShareGroupDescription, ShareOffsets};
 use crate::types::text::printable;
-
-pub(super) fn listing(groups: &[ListedGroup]) -> String {
-    let mut table = Table::new(&[("GROUP", 15), ("STATE", 0)]);
-    for group in groups {
-        table.row(vec![group.group_id.clone(), group.state.clone()]);
-    }
-    // This table alone has no empty line before it.
-    table.to_string().trim_start().to_owned()
-}
 
 pub(super) fn offsets(group: &str, offsets: &ShareOffsets, is_verbose: bool) -> String {
     if offsets.is_empty() {
@@ -86,21 +76,6 @@ pub(super) fn state(group: &ShareGroupDescription, is_verbose: bool) -> String {
         group.members.len().to_string(),
     ];
     table(columns, [row], if is_verbose { &[] } else { &["GROUP-EPOCH", "ASSIGNMENT-EPOCH"] })
-}
-
-/// Formats a table without the columns whose headings are `hidden`.
-pub(super) fn table<const N: usize>(
-    columns: [(&'static str, usize); N],
-    rows: impl IntoIterator<Item = [String; N]>,
-    hidden: &[&str],
-) -> String {
-    let is_shown = |column: &(&str, usize)| !hidden.contains(&column.0);
-    let mut table = Table::new(&columns.into_iter().filter(is_shown).collect::<Vec<_>>());
-    for row in rows {
-        let cells = columns.iter().zip(row).filter(|(column, _)| is_shown(column));
-        table.row(cells.map(|(_, cell)| cell).collect());
-    }
-    table.to_string()
 }
 
 #[cfg(test)]

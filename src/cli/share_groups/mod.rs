@@ -15,13 +15,12 @@ mod times;
 
 use std::io::Write;
 use std::process::ExitCode;
-use std::time::Duration;
 
-use crate::cli::connection::{connect, warn_of_unknown};
-use crate::cli::consumer_groups::{complain, exit_code, list};
+use crate::cli::connection::connect;
+use crate::cli::consumer_groups::{complain, exit_code, list, options};
 use crate::cli::kafka_name;
 use crate::client::shares::admin::ShareGroupDescription;
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
+use crate::client::{ClientFailure, Cluster};
 use crate::types::ErrorCode;
 use crate::types::text::printable;
 pub use args::ShareGroupsArgs;
@@ -34,12 +33,7 @@ const FAILED: &str = "Executing share group command failed due to";
 pub(super) async fn run(args: ShareGroupsArgs) -> anyhow::Result<ExitCode> {
     args.connection.refuse_zookeeper()?;
     let action = args.action()?;
-    let properties = args.config_file.properties()?;
-    warn_of_unknown(&properties);
-    let servers = args.connection.servers(&properties)?;
-    let mut options = ClusterOptions::from_properties(&servers, "ottla-share-groups", &properties)?;
-    options.api_timeout = Duration::from_millis(args.timeout);
-    options.request_timeout = options.request_timeout.min(options.api_timeout);
+    let options = options(&args.connection, &args.config_file, "share", args.timeout)?;
     let outcome = async { act(&*connect(options).await?, &args, action).await }.await;
     if let (Err(error), true) = (&outcome, kafka_name::is_used()) {
         complain(&format!("{FAILED} {}", printable(&kafka_name::words(error))))?;
@@ -74,14 +68,7 @@ async fn named_groups(cluster: &Cluster, args: &ShareGroupsArgs) -> anyhow::Resu
 }
 
 async fn list_groups(cluster: &Cluster, states: Option<&[String]>) -> anyhow::Result<ExitCode> {
-    let mut groups = cluster.list_share_groups().await?;
-    let text = match states {
-        None => list::plain(&groups),
-        Some(states) => {
-            groups.retain(|group| states.is_empty() || states.contains(&group.state));
-            describe::listing(&groups)
-        }
-    };
+    let text = list::in_states(cluster.list_share_groups().await?, states);
     std::io::stdout().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }

@@ -2,8 +2,8 @@
 //! still.
 
 use crate::cli::consumer_groups::describe::or_missing;
-use crate::cli::share_groups::describe::table;
 use crate::cli::share_groups::times::{between, span};
+use crate::cli::table::table;
 use crate::client::shares::overview::QueueOverview;
 use crate::types::TimestampMs;
 use crate::types::text::printable;

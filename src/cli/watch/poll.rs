@@ -26,7 +26,7 @@ pub struct Polled {
     pub events: Vec<DescribedEvent>,
 }
 
-/// A consumer group with its lag.
+/// A consumer group or streams group with its lag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CountedGroup {
     pub id: String,
@@ -81,7 +81,7 @@ pub async fn groups(
     pause: Duration,
 ) -> Result<Vec<CountedGroup>, ClientFailure> {
     tokio::time::sleep(pause).await;
-    let listed = cluster.list_groups(&[], &[]).await?;
+    let listed = cluster.list_committing_groups().await?;
     let counted = listed.iter().take(COUNTED_GROUPS).map(|group| group.group_id.clone());
     let committed = cluster.committed_offsets_of(&counted.collect::<Vec<_>>()).await?;
     let committed: BTreeMap<String, Offsets> =

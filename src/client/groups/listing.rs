@@ -12,6 +12,10 @@ use crate::protocol::messages::list_groups::{ListGroupsRequest, ListGroupsRespon
 /// From this version on, ListGroups filters by type (KIP-848); the version before filters by state.
 const FILTERS_BY_TYPE: i16 = 5;
 
+/// Kafka's names of two types of groups. Brokers may write them in any case.
+pub const SHARE: &str = "share";
+pub const STREAMS: &str = "streams";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AnyGroup {
     pub group_id: String,
@@ -21,6 +25,18 @@ pub struct AnyGroup {
     pub protocol: String,
     /// The state by Kafka's name; empty if the broker sent none.
     pub state: String,
+}
+
+impl AnyGroup {
+    /// `consumer` for both protocols of consumers and for groups that only commit offsets, [`SHARE`]
+    /// or [`STREAMS`]. None for others, such as the workers of Connect.
+    pub fn kind(&self) -> Option<&'static str> {
+        let mut types = [SHARE, STREAMS].into_iter();
+        let is_consumers = self.protocol.is_empty() || self.protocol == CONSUMER;
+        types
+            .find(|it| self.group_type.eq_ignore_ascii_case(it))
+            .or(is_consumers.then_some(CONSUMER))
+    }
 }
 
 /// A group as listed by its coordinator.
@@ -62,6 +78,26 @@ impl Cluster {
             .map(|group| (group.group_id.clone(), group))
             .collect();
         Ok(all.into_values().collect())
+    }
+
+    /// Lists the groups that commit offsets, sorted by id: consumer groups and streams groups.
+    pub async fn list_committing_groups(&self) -> Result<Vec<ListedGroup>, ClientFailure> {
+        self.list_groups_of_kinds(&[CONSUMER, STREAMS]).await
+    }
+
+    /// Lists the groups whose [`AnyGroup::kind`] is among `kinds`, sorted by id.
+    pub(in crate::client) async fn list_groups_of_kinds(
+        &self,
+        kinds: &[&str],
+    ) -> Result<Vec<ListedGroup>, ClientFailure> {
+        let all = self.list_all_groups().await?.into_iter();
+        let wanted = all.filter(|group| group.kind().is_some_and(|kind| kinds.contains(&kind)));
+        let listed = |AnyGroup { group_id, state, group_type, .. }| ListedGroup {
+            group_id,
+            state,
+            group_type,
+        };
+        Ok(wanted.map(listed).collect())
     }
 
     async fn list_of_each_broker(

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::client::cluster::Cluster;
 use crate::client::error::ClientFailure;
-use crate::client::groups::listing::ListedGroup;
+use crate::client::groups::listing::{ListedGroup, SHARE};
 use crate::client::groups::offsets::by_topic;
 use crate::client::groups::{Coordinator, PerGroup};
 use crate::protocol::messages::alter_share_group_offsets::{
@@ -76,15 +76,7 @@ pub type ShareOffsets = BTreeMap<TopicPartition, ShareOffset>;
 impl Cluster {
     /// Lists the share groups of all brokers, sorted by id.
     pub async fn list_share_groups(&self) -> Result<Vec<ListedGroup>, ClientFailure> {
-        let all = self.list_all_groups().await?.into_iter();
-        Ok(all
-            .filter(|group| group.group_type.eq_ignore_ascii_case("share"))
-            .map(|it| ListedGroup {
-                group_id: it.group_id,
-                state: it.state,
-                group_type: it.group_type,
-            })
-            .collect())
+        self.list_groups_of_kinds(&[SHARE]).await
     }
 
     pub async fn describe_share_groups(

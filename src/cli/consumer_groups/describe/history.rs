@@ -3,11 +3,8 @@
 
 use std::io::Write;
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::time::Duration;
 
 use crate::broker::history::rebalances::rebalances;
-use crate::cli::consumer_groups::args::ConsumerGroupsArgs;
 use crate::cli::perf::format_time;
 use crate::cli::table::Table;
 use crate::client::options::ConsumerOptions;
@@ -15,17 +12,18 @@ use crate::client::properties::Properties;
 use crate::client::{ClientFailure, Cluster};
 use crate::coordinator::group::rebalance::Moved;
 use crate::coordinator::history::Remembered;
+use crate::types::text::printable;
 
 /// Shows each group's rebalances, the oldest first. Deleted groups have a history too.
-pub(in crate::cli::consumer_groups) async fn run(
-    cluster: &Arc<Cluster>,
-    args: &ConsumerGroupsArgs,
+pub(in crate::cli) async fn run(
+    cluster: &Cluster,
+    groups: &[String],
+    is_verbose: bool,
 ) -> anyhow::Result<ExitCode> {
-    let groups = crate::cli::consumer_groups::named_groups(cluster, args).await?;
     let options = ConsumerOptions::from_properties(&Properties::default())?;
     let mut code = ExitCode::SUCCESS;
-    for group in &groups {
-        let wait = Duration::from_millis(args.timeout);
+    for group in groups {
+        let wait = cluster.options().api_timeout;
         let reading = rebalances(cluster, group, &options);
         let remembered =
             tokio::time::timeout(wait, reading).await.map_err(|_| ClientFailure::TimedOut {
@@ -34,10 +32,10 @@ pub(in crate::cli::consumer_groups) async fn run(
                 reason: None,
             })??;
         if remembered.is_empty() {
-            eprintln!("Error: no rebalance of group '{group}' is remembered.");
+            eprintln!("Error: no rebalance of group '{}' is remembered.", printable(group));
             code = ExitCode::FAILURE;
         } else {
-            std::io::stdout().write_all(text(&remembered, args.verbose).as_bytes())?;
+            std::io::stdout().write_all(text(&remembered, is_verbose).as_bytes())?;
         }
     }
     Ok(code)

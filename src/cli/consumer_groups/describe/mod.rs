@@ -5,7 +5,7 @@
 //! - [`history`]: the table of rebalances
 //! - [`state`]: the table of coordinators and states
 
-pub(super) mod history;
+pub(in crate::cli) mod history;
 mod members;
 mod offsets;
 mod state;
@@ -17,6 +17,7 @@ use std::process::ExitCode;
 use crate::cli::consumer_groups::args::{ConsumerGroupsArgs, View};
 use crate::cli::kafka_name;
 use crate::client::groups::describe::GroupDescription;
+use crate::client::groups::listing::AnyGroup;
 use crate::client::groups::offsets::Offsets;
 use crate::client::log_offsets::LogPoint;
 use crate::client::{ClientFailure, Cluster, waiting};
@@ -43,7 +44,7 @@ pub(super) async fn run(
                 if kafka_name::is_used() {
                     super::complain(&format!("{} {in_java}", super::FAILED))?;
                 }
-                eprintln!("Error: {line}{}", hint_at_share_group(cluster, &group).await);
+                eprintln!("Error: {line}{}", hint_at_tool(cluster, &group, "consumer").await);
                 is_whole = false;
                 continue;
             }
@@ -63,12 +64,15 @@ pub(super) async fn run(
     Ok(super::exit_code(is_whole))
 }
 
-/// Says where to look if a group that was not found is a share group.
-async fn hint_at_share_group(cluster: &Cluster, group: &str) -> &'static str {
-    let listed = cluster.list_share_groups().await.unwrap_or_default();
-    match listed.iter().any(|listed| listed.group_id == group) {
-        true => " A share group has this name: use 'ottla share-groups --describe'.",
-        false => "",
+/// Names the tool for a group that was not found, if a group of another kind than `sought` has its name.
+pub(in crate::cli) async fn hint_at_tool(cluster: &Cluster, group: &str, sought: &str) -> String {
+    let listed = cluster.list_all_groups().await.unwrap_or_default();
+    let kind = listed.iter().find(|listed| listed.group_id == group).and_then(AnyGroup::kind);
+    match kind.filter(|kind| *kind != sought) {
+        Some(kind) => {
+            format!(" A {kind} group has this name: use 'ottla {kind}-groups --describe'.")
+        }
+        None => String::new(),
     }
 }
 
@@ -134,7 +138,10 @@ async fn describe_offsets(
 
 /// Says on stderr for which open transactions the group's members wait, if they read committed
 /// records only. A broker that does not tell is no reason to describe nothing.
-async fn warn_of_open_transactions(cluster: &Cluster, partitions: &BTreeSet<TopicPartition>) {
+pub(in crate::cli) async fn warn_of_open_transactions(
+    cluster: &Cluster,
+    partitions: &BTreeSet<TopicPartition>,
+) {
     let open = cluster.holding_back(partitions).await.unwrap_or_default();
     let now = SystemClock::new().wall();
     for transaction in &open {

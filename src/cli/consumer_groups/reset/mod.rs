@@ -1,11 +1,12 @@
 //! `--reset-offsets`: sets new offsets for groups without members.
 //!
-//! - [`scenario`]: the new offset of one partition
+//! - [`flags`]: those that name a scenario; [`scenario`]: the new offset of one partition
 //! - [`scope`]: the partitions that `--topic` selects
 //! - [`time`]: dates and durations
 //! - [`csv`]: the file of `--export` and `--from-file`
 
 pub(in crate::cli) mod csv;
+pub(in crate::cli) mod flags;
 pub(in crate::cli) mod scenario;
 pub(in crate::cli) mod scope;
 pub(super) mod time;
@@ -60,10 +61,8 @@ pub(super) async fn run(
                 BTreeMap::new()
             }
         };
-        if args.execute && !offsets.is_empty() {
-            let commits = as_commits(&offsets);
-            let committed = cluster.commit_offsets(&group, &commits).await;
-            committed.with_context(|| format!("cannot reset the offsets of group '{group}'"))?;
+        if args.execute {
+            commit(cluster, &group, &offsets).await?;
         }
         plan.insert(group, offsets);
     }
@@ -94,15 +93,33 @@ fn check_inactive(
     described: Result<GroupDescription, ClientFailure>,
 ) -> Result<(), String> {
     match described {
-        Ok(described) if matches!(described.state.as_str(), "Empty" | "Dead") => Ok(()),
-        Ok(described) => Err(format!(
-            "Assignments can only be reset if the group '{group}' is inactive, but the current \
-             state is {}.",
-            described.state
-        )),
+        Ok(described) => check_state(group, &described.state),
         Err(failure) if failure.code() == Some(ErrorCode::GroupIdNotFound) => Ok(()),
         Err(failure) => Err(format!("cannot describe group '{group}': {failure}")),
     }
+}
+
+/// Fails unless the state is one without members.
+pub(in crate::cli) fn check_state(group: &str, state: &str) -> Result<(), String> {
+    match state {
+        "Empty" | "Dead" => Ok(()),
+        _ => Err(format!(
+            "Assignments can only be reset if the group '{group}' is inactive, but the current \
+             state is {state}."
+        )),
+    }
+}
+
+/// A group's committed offsets. One that does not exist has none.
+pub(in crate::cli) async fn current_offsets(
+    cluster: &Cluster,
+    group: &str,
+) -> Result<BTreeMap<TopicPartition, Offset>, ClientFailure> {
+    let committed = match cluster.committed_offsets(group).await {
+        Err(failure) if failure.code() == Some(ErrorCode::GroupIdNotFound) => Offsets::new(),
+        outcome => outcome?,
+    };
+    Ok(committed.into_iter().map(|(partition, it)| (partition, it.offset)).collect())
 }
 
 async fn plan_group(
@@ -112,16 +129,12 @@ async fn plan_group(
     group: &str,
     file: Option<&BTreeMap<TopicPartition, Offset>>,
 ) -> anyhow::Result<BTreeMap<TopicPartition, Offset>> {
-    let committed = match cluster.committed_offsets(group).await {
-        Err(failure) if failure.code() == Some(ErrorCode::GroupIdNotFound) => Offsets::new(),
-        outcome => outcome?,
-    };
+    let current = current_offsets(cluster, group).await?;
     let partitions = match file {
         Some(file) => file.keys().cloned().collect(),
-        None if args.all_topics => committed.keys().cloned().collect(),
+        None if args.all_topics => current.keys().cloned().collect(),
         None => scope::partitions(cluster, &args.topic).await?,
     };
-    let current = committed.into_iter().map(|(partition, it)| (partition, it.offset)).collect();
     new_offsets(cluster, scenario, &partitions, &current, file).await
 }
 
@@ -212,14 +225,33 @@ fn time_of(scenario: &Scenario, now: TimestampMs) -> Option<TimestampMs> {
     }
 }
 
-fn as_commits(offsets: &BTreeMap<TopicPartition, Offset>) -> Offsets {
+/// Commits a group's new offsets, if there are any.
+pub(in crate::cli) async fn commit(
+    cluster: &Cluster,
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, Offset>,
+) -> anyhow::Result<()> {
+    if offsets.is_empty() {
+        return Ok(());
+    }
     let commit = |&offset| Committed { offset, leader_epoch: LeaderEpoch::NONE };
-    offsets.iter().map(|(partition, offset)| (partition.clone(), commit(offset))).collect()
+    let commits = offsets.iter().map(|(partition, offset)| (partition.clone(), commit(offset)));
+    let committed = cluster.commit_offsets(group, &commits.collect()).await;
+    committed.with_context(|| format!("cannot reset the offsets of group '{group}'"))
 }
 
 pub(in crate::cli) fn table(plan: &Plan) -> String {
-    let mut table =
-        Table::new(&[("GROUP", 15), ("TOPIC", 15), ("PARTITION", 10), ("NEW-OFFSET", 0)]);
+    table_with_widths(plan, 15, 0)
+}
+
+/// The same with the least widths of the names and of the offset.
+pub(in crate::cli) fn table_with_widths(plan: &Plan, names: usize, offset: usize) -> String {
+    let mut table = Table::new(&[
+        ("GROUP", names),
+        ("TOPIC", names),
+        ("PARTITION", 10),
+        ("NEW-OFFSET", offset),
+    ]);
     for (group, offsets) in plan {
         for (TopicPartition { topic, partition }, offset) in offsets {
             table.row(vec![

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail};
 
 use crate::cli::consumer_groups::exit_code;
-use crate::cli::share_groups::describe::table;
 use crate::cli::share_groups::sleepers::args::{Wanted, partitions};
 use crate::cli::share_groups::sleepers::describe::sentence;
+use crate::cli::table::table;
 use crate::client::Cluster;
 use crate::client::shares::sleepers::{
     AlteredSleepers, RecordSleep, SleeperAction, SleeperChange, SleeperChoice,

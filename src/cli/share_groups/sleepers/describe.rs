@@ -1,9 +1,9 @@
 //! `--describe --sleepers`: what sleeps until when, in sum and for one record.
 
 use crate::cli::consumer_groups::describe::or_missing;
-use crate::cli::share_groups::describe::table;
 use crate::cli::share_groups::sleepers::args::{Shown, partitions};
 use crate::cli::share_groups::times::{between, moment, until};
+use crate::cli::table::table;
 use crate::client::shares::sleepers::{
     PartitionSleepers, RecordSleep, SleeperOverview, SleeperSums, SleepingRecord,
 };
