@@ -80,6 +80,7 @@ assets![
     "sleepers.js",
     "storage.js",
     "story.js",
+    "streams.js",
     "table.js",
     "theme.js",
     "timeline.js",

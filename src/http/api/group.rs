@@ -17,6 +17,7 @@ use crate::client::groups::offsets::Offsets;
 use crate::client::log_offsets::LogPoint;
 use crate::client::shares::admin::ShareMember;
 use crate::coordinator::history::Remembered;
+use crate::http::api::streams::{self, StreamsView};
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::Named;
 use crate::http::node::Node;
@@ -25,13 +26,13 @@ use crate::types::{ErrorCode, Offset, TopicPartition};
 /// The longest wait for leaders to report the ends of their logs.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// A consumer group.
+/// A group.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct GroupView {
     group_id: String,
     /// Kafka's name of the group's state.
     state: String,
-    /// `classic` or `consumer`; `share` for a queue, of which `/api/v1/queues/{id}` has the offsets.
+    /// `classic`, `consumer` or `streams`; `share` for a queue, of which `/api/v1/queues/{id}` has the offsets.
     protocol: &'static str,
     /// The assignor that distributes its partitions.
     assignor: String,
@@ -43,6 +44,8 @@ pub(super) struct GroupView {
     rebalances: Vec<RebalanceView>,
     /// The lag over the last half hour.
     lag_over_time: Vec<LagAt>,
+    /// Null unless it is a streams group.
+    streams: Option<StreamsView>,
 }
 
 /// A member of a group.
@@ -97,7 +100,8 @@ struct LagAt {
     lag: i64,
 }
 
-/// Shows a group with its members, its offsets and its last rebalances.
+/// Shows a group with its members, its offsets and its last rebalances; a streams group also with its
+/// tasks, its topology and its problems.
 #[utoipa::path(
     get,
     path = "/api/v1/groups/{id}",
@@ -116,12 +120,17 @@ pub(super) async fn show(
     let described = cluster.describe_groups(std::slice::from_ref(&id)).await?;
     let unknown =
         || ApiError::kafka(ErrorCode::GroupIdNotFound, format!("there is no group '{id}'"));
-    let group = match described.into_values().next().ok_or_else(unknown)? {
-        Ok(group) if !group.is_dead() => group,
+    let (group, streams) = match described.into_values().next().ok_or_else(unknown)? {
+        Ok(group) if !group.is_dead() => (group, None),
         Err(failure) if failure.code() != Some(ErrorCode::GroupIdNotFound) => {
             return Err(failure.into());
         }
-        _ => return queue(&cluster, &id).await.map(Json).ok_or_else(unknown),
+        _ => match cluster.find_streams_group(&id, true).await? {
+            Some(group) => {
+                (cluster.as_consumers(&group).await?, Some(streams::view(group, &node.image())))
+            }
+            None => return queue(&cluster, &id).await.map(Json).ok_or_else(unknown),
+        },
     };
     let committed = cluster.committed_offsets(&id).await?;
     let readers = readers(&group.members);
@@ -136,7 +145,7 @@ pub(super) async fn show(
     let lags = activity?.lags.remove(&id).unwrap_or_default();
     let lag_over_time = lags.iter().map(|at| LagAt { at_ms: at.at_ms, lag: at.records }).collect();
     let offsets = offsets(&partitions, &committed, &ends, &readers);
-    Ok(Json(view(group, offsets, &remembered?, lag_over_time)))
+    Ok(Json(view(group, streams, offsets, &remembered?, lag_over_time)))
 }
 
 /// The share group of this name, if there is one.
@@ -157,11 +166,13 @@ async fn queue(cluster: &Cluster, id: &String) -> Option<GroupView> {
         offsets: Vec::new(),
         rebalances: Vec::new(),
         lag_over_time: Vec::new(),
+        streams: None,
     })
 }
 
 fn view(
     group: GroupDescription,
+    streams: Option<StreamsView>,
     offsets: Vec<GroupOffset>,
     remembered: &[Remembered],
     lag_over_time: Vec<LagAt>,
@@ -172,8 +183,12 @@ fn view(
         sentence: rebalance.sentence(),
     });
     GroupView {
-        // Only groups of the consumer protocol have epochs.
-        protocol: if group.group_epoch.is_some() { "consumer" } else { "classic" },
+        protocol: match (&streams, group.group_epoch) {
+            (Some(_), _) => "streams",
+            // Classic groups have no epochs.
+            (None, Some(_)) => "consumer",
+            (None, None) => "classic",
+        },
         group_id: group.group_id,
         state: group.state,
         assignor: group.assignor,
@@ -182,6 +197,7 @@ fn view(
         offsets,
         rebalances: rebalances.collect(),
         lag_over_time,
+        streams,
     }
 }
 

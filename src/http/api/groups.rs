@@ -1,4 +1,4 @@
-//! Lists the consumer groups and share groups with their lag, and deletes one.
+//! Lists the consumer groups, streams groups and share groups with their lag, and deletes one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::Cluster;
-use crate::client::groups::listing::ListedGroup;
+use crate::client::groups::listing::{ListedGroup, STREAMS};
 use crate::client::groups::offsets::Offsets;
 use crate::client::log_offsets::LogPoint;
+use crate::client::{ClientFailure, Cluster};
 use crate::http::api::queues::list::share_groups;
 use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
@@ -24,7 +24,7 @@ use crate::types::{Offset, TopicPartition};
 /// The longest wait for the lags. The list is shown without them if they take longer.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// All consumer groups and share groups.
+/// All consumer groups, streams groups and share groups.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Groups {
     groups: Vec<GroupSummary>,
@@ -36,7 +36,7 @@ struct GroupSummary {
     group_id: String,
     /// Kafka's name of the group's state.
     state: String,
-    /// `classic`, `consumer` or `share`.
+    /// `classic`, `consumer`, `streams` or `share`.
     protocol: String,
     members: usize,
     /// The number of messages still to read; null if it is not known.
@@ -53,7 +53,7 @@ fn lag(committed: &Offsets, ends: &BTreeMap<TopicPartition, Offset>) -> Option<i
     lags.reduce(|one, other| Some(one?.saturating_add(other?))).flatten()
 }
 
-/// Lists all consumer groups and share groups, sorted by id.
+/// Lists all consumer groups, streams groups and share groups, sorted by id.
 #[utoipa::path(
     get,
     path = "/api/v1/groups",
@@ -62,25 +62,23 @@ fn lag(committed: &Offsets, ends: &BTreeMap<TopicPartition, Offset>) -> Option<i
 )]
 pub(super) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Groups>, ApiError> {
     let cluster = node.cluster()?;
-    let listed = cluster.list_groups(&[], &[]).await?;
+    let listed = cluster.list_committing_groups().await?;
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
     let lags = async {
         let lags = tokio::time::timeout(PATIENCE, lags(&cluster, &ids)).await;
         lags.unwrap_or_default()
     };
-    let (described, lags, queues) =
-        tokio::join!(cluster.describe_groups(&ids), lags, share_groups(&cluster, PATIENCE));
-    let described = described?;
-    let groups = listed.into_iter().map(|ListedGroup { group_id, state, group_type }| {
-        let members = described.get(&group_id).and_then(|group| group.as_ref().ok());
-        GroupSummary {
+    let (members, lags, queues) =
+        tokio::join!(member_counts(&cluster, &listed), lags, share_groups(&cluster, PATIENCE));
+    let members = members?;
+    let groups =
+        listed.into_iter().map(|ListedGroup { group_id, state, group_type }| GroupSummary {
             state,
             protocol: group_type.to_lowercase(),
-            members: members.map_or(0, |group| group.members.len()),
+            members: members.get(&group_id).copied().unwrap_or_default(),
             lag: lags.get(&group_id).copied(),
             group_id,
-        }
-    });
+        });
     let queues = queues?.into_iter().map(|queue| GroupSummary {
         protocol: "share".to_owned(),
         members: queue.members,
@@ -91,6 +89,22 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Groups>, 
     let mut groups: Vec<GroupSummary> = groups.chain(queues).collect();
     groups.sort_by(|one, other| one.group_id.cmp(&other.group_id));
     Ok(Json(Groups { groups }))
+}
+
+/// The number of members of each group that can be described.
+async fn member_counts(
+    cluster: &Cluster,
+    groups: &[ListedGroup],
+) -> Result<BTreeMap<String, usize>, ClientFailure> {
+    let ids = |are_streams: bool| -> Vec<String> {
+        let some =
+            groups.iter().filter(|it| it.group_type.eq_ignore_ascii_case(STREAMS) == are_streams);
+        some.map(|it| it.group_id.clone()).collect()
+    };
+    let consumers = cluster.describe_groups(&ids(false)).await?.into_values().flatten();
+    let streams = cluster.describe_streams_groups(&ids(true), false).await?.into_values().flatten();
+    let counts = consumers.map(|it| (it.group_id, it.members.len()));
+    Ok(counts.chain(streams.map(|it| (it.group_id, it.members.len()))).collect())
 }
 
 async fn lags(cluster: &Cluster, groups: &[String]) -> BTreeMap<String, i64> {
@@ -139,7 +153,7 @@ pub(super) async fn of_topic(
 ) -> Result<Json<Readers>, ApiError> {
     let selected = topic_partitions(&*node.known_topic(&name)?);
     let cluster = node.cluster()?;
-    let listed = cluster.list_groups(&[], &[]).await?;
+    let listed = cluster.list_committing_groups().await?;
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
     let (committed, ends, queues) = tokio::join!(
         cluster.committed_offsets_of(&ids),

@@ -12,8 +12,9 @@
 //!   `content`: a whole key or value. `tail`: new messages as they arrive. `search`: searches a
 //!   topic, with `search_params`; `excerpts`: the text around matches
 //! - `export`: messages as a file; `selection`: the messages for it, `csv`: the format of its cells
-//! - `groups`, `group`: consumer groups; `offsets`: sets the offsets of a group; `producers`: those that
-//!   write to a topic; `transactions`: those that readers of a topic wait for, and those that were
+//! - `groups`, `group`: consumer groups and streams groups; `streams`: the tasks and the topology of
+//!   one; `offsets`: sets the offsets of a group; `producers`: those that write to a topic;
+//!   `transactions`: those that readers of a topic wait for, and those that were
 //!   aborted
 //! - `queues`: share groups, their sleepers and dead letters, and what can be done with those
 //! - `quorum`, `log_dirs`, `features`: the nodes themselves, and the releases that they run
@@ -60,6 +61,7 @@ mod search;
 mod search_params;
 mod selection;
 mod storage;
+mod streams;
 mod tail;
 mod throughput;
 mod timeline;

@@ -21,7 +21,8 @@ use crate::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Reset {
-    /// Only in this topic; null: all topics in which the group has committed offsets.
+    /// Only in this topic; null: all topics in which the group has committed offsets, but for the
+    /// internal topics of a streams group.
     topic: Option<String>,
     /// Only these partitions of the topic; null: all.
     #[schema(value_type = Option<Vec<i32>>)]
@@ -83,14 +84,23 @@ pub(super) async fn reset(
     Body(reset): Body<Reset>,
 ) -> Result<Json<ResetOffsets>, ApiError> {
     let cluster = node.cluster()?;
-    let committed = match cluster.committed_offsets(&id).await {
+    let mut committed = match cluster.committed_offsets(&id).await {
         Err(failure) if failure.code() == Some(ErrorCode::GroupIdNotFound) => Offsets::new(),
         outcome => outcome?,
     };
+    let streams = cluster.find_streams_group(&id, false).await?;
+    if let (Some(group), None) = (&streams, &reset.topic) {
+        // What comes again in the input is written to the repartition topics again.
+        let internal = group.topology.internal_topics();
+        committed.retain(|partition, _| !internal.contains(partition.topic.as_str()));
+    }
     let partitions = scope(&node, &reset, &committed)?;
     let after = plan(&cluster, &partitions, &committed, reset.to).await?;
     if !reset.dry_run {
-        check_inactive(&cluster, &id).await?;
+        match &streams {
+            Some(group) => check_inactive(&id, group.members.len())?,
+            None => check_inactive(&id, consumer_count(&cluster, &id).await?)?,
+        }
         let commits = after.iter().map(|(topic_partition, &offset)| {
             (topic_partition.clone(), Committed { offset, leader_epoch: LeaderEpoch::NONE })
         });
@@ -181,16 +191,21 @@ fn new_offset(
 
 /// Fails if the group has members. They would continue from their own positions, and commit these
 /// again.
-async fn check_inactive(cluster: &Cluster, id: &String) -> Result<(), ApiError> {
-    let described = cluster.describe_groups(std::slice::from_ref(id)).await?;
-    match described.into_values().next() {
-        Some(Ok(group)) if !group.members.is_empty() => Err(ApiError::kafka(
+fn check_inactive(id: &str, members: usize) -> Result<(), ApiError> {
+    match members {
+        0 => Ok(()),
+        _ => Err(ApiError::kafka(
             ErrorCode::NonEmptyGroup,
-            format!("group '{id}' has {} members: stop them first", group.members.len()),
+            format!("group '{id}' has {members} members: stop them first"),
         )),
-        Some(Err(ClientFailure::Refused { code: ErrorCode::GroupIdNotFound, .. })) => Ok(()),
-        Some(Err(failure)) => Err(failure.into()),
-        Some(Ok(_)) | None => Ok(()),
+    }
+}
+
+/// The number of members of a consumer group. One that does not exist has none.
+async fn consumer_count(cluster: &Cluster, id: &String) -> Result<usize, ClientFailure> {
+    match cluster.describe_groups(std::slice::from_ref(id)).await?.into_values().next() {
+        Some(Err(ClientFailure::Refused { code: ErrorCode::GroupIdNotFound, .. })) | None => Ok(0),
+        Some(described) => Ok(described?.members.len()),
     }
 }
 

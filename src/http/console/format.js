@@ -66,3 +66,13 @@ export function ago(ms) {
   if (seconds < 2) return 'now';
   return `${lasting(seconds)} ago`;
 }
+
+/** `0-3, 7` */
+export function ranges(numbers) {
+  const runs = [];
+  for (const number of numbers.sort((a, b) => a - b)) {
+    if (runs.at(-1)?.[1] === number - 1) runs.at(-1)[1] = number;
+    else runs.push([number, number]);
+  }
+  return runs.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(', ');
+}

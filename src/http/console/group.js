@@ -1,16 +1,17 @@
-// One consumer group: how far behind it is and since when, who reads what, and why that changed.
+// One consumer group or streams group: how far behind it is and since when, who reads what, and why that changed.
 
 import { remove } from './api.js';
 import { chart } from './chart.js';
 import { ask } from './dialog.js';
 import { draw, h } from './dom.js';
-import { brief, clock, count, date, plural } from './format.js';
+import { brief, clock, count, date, plural, ranges } from './format.js';
 import { fresh } from './fresh.js';
 import { standing } from './groups.js';
 import { canChange } from './live.js';
 import { command, empty } from './notices.js';
 import { reset } from './reset.js';
 import { go, link } from './router.js';
+import { streamsParts, threadName } from './streams.js';
 import { figure, table } from './table.js';
 
 export function show(main, { path: [, name] }, signal) {
@@ -51,9 +52,10 @@ export function show(main, { path: [, name] }, signal) {
     ],
   });
 
-  const parts = h('div', { hidden: true }, lag.element,
-    h('section', null, h('h2', null, 'Offsets'), offsets.element),
-    h('section', null, h('h2', null, 'Members'), people.element),
+  const streams = streamsParts(signal);
+  const consumers = h('section', null, h('h2', null, 'Members'), people.element);
+  const parts = h('div', { hidden: true }, streams.problems, lag.element, streams.tasks,
+    h('section', null, h('h2', null, 'Offsets'), offsets.element), consumers, streams.topology,
     h('section', null, h('h2', null, 'Rebalances'), rebalances));
   main.append(
     h('p.crumbs', null, h('a', { href: '#/groups' }, 'Groups')),
@@ -76,13 +78,14 @@ export function show(main, { path: [, name] }, signal) {
       const total = group.offsets.reduce((sum, row) => sum + (row.lag ?? 0), 0);
       // Partitions without a leader tell nothing.
       const isKnown = group.offsets.every((row) => row.end != null);
-      draw(facts, standing(group.state), ` ${plural(group.members.length, 'member')}, `,
+      draw(facts, standing(group.state), ` ${plural(group.members.length, 'member')}`,
+        group.streams?.instances.length ? ` in ${plural(group.streams.instances.length, 'instance')}, ` : ', ',
         `${isKnown ? '' : 'at least '}${count(total)} behind`,
         group.assignor && `, assigned by ${group.assignor}`, ` (${group.protocol} protocol)`,
         group.coordinator != null && `, coordinator: broker ${group.coordinator}`);
       draw(actions, canChange() && [
         h('button', { type: 'button', onclick: () => reset(name, group, again) }, 'Reset offsets'),
-        h('button.danger', { type: 'button', onclick: () => drop(name) }, 'Delete'),
+        h('button.danger', { type: 'button', onclick: () => drop(name, group) }, 'Delete'),
       ]);
       const last = group.lag_over_time.at(-1)?.at_ms ?? 0;
       if (isKnown) seen.push({ at_ms: Date.now(), lag: total });
@@ -90,6 +93,8 @@ export function show(main, { path: [, name] }, signal) {
       lag.set([...group.lag_over_time, ...seen]);
       offsets.set(group.offsets);
       people.set(group.members);
+      consumers.hidden = Boolean(group.streams);
+      streams.set(group.streams);
       draw(rebalances, group.rebalances.map(rebalance),
         !group.rebalances.length && h('li.hint', null, 'None that the coordinator knows of.'));
     },
@@ -110,7 +115,7 @@ function rebalance({ at_ms: at, generation, sentence }) {
 
 function reader(member) {
   if (!member) return h('span.hint', null, 'no member');
-  return h('span', { title: member.member_id }, `${member.client_id} at ${member.host}`);
+  return h('span', { title: member.member_id }, `${threadName(member.client_id)} at ${member.host}`);
 }
 
 /** `orders 0-3, 7` */
@@ -120,20 +125,20 @@ export function assignment({ partitions }) {
   return h('span', { title: each.join('\n') }, each.join('; ') || 'none');
 }
 
-function ranges(numbers) {
-  const runs = [];
-  for (const number of numbers.sort((a, b) => a - b)) {
-    if (runs.at(-1)?.[1] === number - 1) runs.at(-1)[1] = number;
-    else runs.push([number, number]);
-  }
-  return runs.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(', ');
+/** A name as one word of a shell, whatever a client has put into it. */
+function quoted(name) {
+  return /^[\w.-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
-function drop(name) {
+function drop(name, { streams }) {
   ask({
     title: 'Delete this group?', action: 'Delete', danger: true, typed: name,
     fields: [h('p', null,
-      'Its committed offsets are deleted. Consumers that join again start where their auto.offset.reset says.')],
+      'Its committed offsets are deleted. Consumers that join again start where their auto.offset.reset says.'),
+    streams?.internal_topics.length > 0 && [
+      h('p', null, 'Its internal topics are kept, with the application’s state. This deletes them with the group:'),
+      command(`ottla streams-groups --delete --delete-all-internal-topics --group ${quoted(name)}`),
+    ]],
     submit: async () => {
       await remove(['groups', name]);
       go(['groups']);

@@ -3,6 +3,7 @@
 // - pages: overview, topics, topic (with messages, partitions, configs, events), groups, group, cluster, timeline
 // - messages: seeking (where and what for), reading (how they come), record (one in full), produce, export; found
 //   marks what was searched, long draws what is long
+// - streams: the tasks and the topology on the page of a streams group
 // - whole topics: copying, purge
 // - queues: share groups; queue shows one, letters its dead letters, and redrive sends those back; sleepers shows its
 //   records that wait for a time, and waking wakes or cancels those

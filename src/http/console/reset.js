@@ -15,9 +15,10 @@ const TO = [
   ['offset', 'An offset'],
 ];
 
-export function reset(group, { offsets, members }, done) {
+export function reset(group, { offsets, members, streams }, done) {
   const closed = new AbortController();
-  const topics = [...new Set(offsets.map((row) => row.topic))].sort();
+  const internal = new Set(streams?.internal_topics.map((row) => row.name));
+  const topics = [...new Set(offsets.map((row) => row.topic))].filter((name) => !internal.has(name)).sort();
   const alert = h('div');
   const sum = h('p.hint', { role: 'status' });
   const preview = table({
@@ -86,7 +87,7 @@ export function reset(group, { offsets, members }, done) {
     partition.disabled = !topic.value;
     look();
   };
-  const names = [['', 'All topics'], ...topics.map((name) => [name, name])];
+  const names = [['', streams ? 'All input topics' : 'All topics'], ...topics.map((name) => [name, name])];
   const topic = select(names, topics.length === 1 ? topics[0] : '', { onchange: choose });
 
   choose();
@@ -95,6 +96,7 @@ export function reset(group, { offsets, members }, done) {
     fields: [
       members.length > 0 && h('p', null, h('b.bad', null, `${plural(members.length, 'member is', 'members are')} connected.`),
         ' Offsets can be reset only while none is: stop them first.'),
+      streams && h('p', null, 'The application keeps its state: records that it reads again count twice in it.'),
       h('div.pair', null,
         field('Topic', topic), field('Partition', partition), field('Go to', h('span.pair', null, to, point))),
       alert, sum, h('div.preview', null, preview.element),
