@@ -68,11 +68,15 @@ class Node {
     }
 
     String lastWords() {
+        List<String> lines = logLines();
+        return String.join("\n", lines.subList(Math.max(0, lines.size() - 3), lines.size()));
+    }
+
+    List<String> logLines() {
         try {
-            List<String> lines = Files.readAllLines(folder.resolve("log"));
-            return String.join("\n", lines.subList(Math.max(0, lines.size() - 3), lines.size()));
+            return Files.readAllLines(folder.resolve("log"));
         } catch (IOException e) {
-            return "(no log)";
+            return List.of("(no log)");
         }
     }
 

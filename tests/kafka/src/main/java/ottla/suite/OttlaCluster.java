@@ -6,6 +6,8 @@ import kafka.server.KafkaBroker;
 
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AdminClientConfig;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.FeatureUpdate;
 import org.apache.kafka.clients.admin.FeatureUpdate.UpgradeType;
@@ -119,6 +121,13 @@ public class OttlaCluster implements ClusterInstance {
             .filter(entry -> entry.value() != null).collect(Collectors.toMap(ConfigEntry::name, ConfigEntry::value));
     }
 
+    /** Sets a key of a topic; without a value, takes it away. */
+    void configure(String topic, String key, String value) {
+        AlterConfigOp change = new AlterConfigOp(new ConfigEntry(key, value), value == null ? OpType.DELETE : OpType.SET);
+        ConfigResource resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
+        ask(admin -> admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all().get());
+    }
+
     private String voters() {
         return controllerPorts.entrySet().stream().map(c -> c.getKey() + "@localhost:" + c.getValue()).collect(Collectors.joining(","));
     }
@@ -147,6 +156,13 @@ public class OttlaCluster implements ClusterInstance {
             .mapToObj(disk -> folder.resolve("data-" + id + "-" + disk).toString()).collect(Collectors.joining(",")));
         properties.put("ottla.http.listeners", "");
         properties.putAll(config.propertiesOf(id));
+        return withoutPlugIns(properties);
+    }
+
+    private Map<String, String> withoutPlugIns(Map<String, String> properties) {
+        // Kafka keeps the descriptions of topologies only if it has a plug-in for that; Ottla keeps them unless it is told not to.
+        boolean hasPlugIn = properties.remove("group.streams.topology.description.plugin.class") != null;
+        properties.put("ottla.streams.topology.description.enable", String.valueOf(hasPlugIn));
         return withStore(properties);
     }
 
@@ -174,7 +190,7 @@ public class OttlaCluster implements ClusterInstance {
             all.computeIfPresent(key, (same, listeners) -> listeners.replaceAll(":\\d+", ":" + port));
         all.put("controller.quorum.voters", voters());
         all.put("ottla.http.listeners", "");
-        nodes.put(id, new Node(folder.resolve("node-" + id), withStore(all)));
+        nodes.put(id, new Node(folder.resolve("node-" + id), withoutPlugIns(all)));
         views.remove(id);
         return brokerServers(Set.of(id)).get(id);
     }
@@ -294,11 +310,11 @@ public class OttlaCluster implements ClusterInstance {
             .map(AclBinding::entry).collect(Collectors.toSet()).equals(new HashSet<>(entries)));
     }
 
-    private interface Condition {
+    interface Condition {
         boolean isMet(Admin admin) throws ExecutionException, InterruptedException;
     }
 
-    private void await(String what, Condition condition) {
+    void await(String what, Condition condition) {
         long end = System.currentTimeMillis() + 60_000;
         ExecutionException last = null;
         Admin admin = admin(Map.of("default.api.timeout.ms", 10_000, "request.timeout.ms", 10_000));

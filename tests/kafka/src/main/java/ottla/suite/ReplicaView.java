@@ -11,6 +11,7 @@ import org.apache.kafka.common.requests.ListOffsetsRequest;
 import org.apache.kafka.common.requests.ListOffsetsResponse;
 import org.apache.kafka.common.requests.MetadataResponse.PartitionMetadata;
 import org.apache.kafka.server.IntegrationTestUtils;
+import org.apache.kafka.storage.internals.log.LogCleaner;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogManager;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
@@ -23,10 +24,13 @@ import java.io.UncheckedIOException;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
-/** A broker's replicas: whether it leads, in which epoch, and where its logs begin, end and lie. */
+/** A broker's replicas: whether it leads, in which epoch, where its logs begin, end and lie, and how far they are compacted. */
 class ReplicaView {
+    private static final String MAX_LAG = "max.compaction.lag.ms";
+
     private final OttlaCluster cluster;
     private final int brokerId;
     private final int port;
@@ -50,7 +54,29 @@ class ReplicaView {
 
     LogManager logs() {
         return OutsideView.view(LogManager.class, Map.of(
-            "getLog", of -> folder((TopicPartition) of[0]).map(folder -> log((TopicPartition) of[0]))));
+            "getLog", of -> folder((TopicPartition) of[0]).map(folder -> log((TopicPartition) of[0])),
+            "cleaner", of -> cleaner()));
+    }
+
+    /** No request seals a segment. But the cleaner seals one whose records are overdue, and compacts it. */
+    private Object roll(TopicPartition place) {
+        if (!cluster.configOf(place.topic()).get("cleanup.policy").contains("compact"))
+            throw new NeedsKafkaProcess("UnifiedLog.roll");
+        cluster.configure(place.topic(), MAX_LAG, "1");
+        return null;
+    }
+
+    private LogCleaner cleaner() {
+        return OutsideView.view(LogCleaner.class, Map.of("awaitCleaned", of -> awaitCleaned((TopicPartition) of[0], (long) of[1])));
+    }
+
+    /** Only the broker's own log says how far a partition is compacted. */
+    private boolean awaitCleaned(TopicPartition place, long offset) {
+        Pattern pass = Pattern.compile("compacted log=" + Pattern.quote(place.toString()) + " through=(\\d+)");
+        cluster.await(place + " is compacted up to offset " + offset, admin ->
+            node.logLines().stream().map(pass::matcher).anyMatch(line -> line.find() && Long.parseLong(line.group(1)) >= offset));
+        cluster.configure(place.topic(), MAX_LAG, null);
+        return true;
     }
 
     private Optional<File> folder(TopicPartition place) {
@@ -82,6 +108,7 @@ class ReplicaView {
             "logStartOffset", of -> offset(place, ListOffsetsRequest.EARLIEST_TIMESTAMP),
             "logEndOffset", of -> offset(place, ListOffsetsRequest.LATEST_TIMESTAMP),
             "config", of -> config(place),
+            "roll", of -> roll(place),
             "dir", of -> folder(place).orElseThrow(),
             "numberOfSegments", of -> folder(place).orElseThrow().list((folder, file) -> file.endsWith(".log")).length,
             "highWatermark", of -> offset(place, ListOffsetsRequest.LATEST_TIMESTAMP)));

@@ -93,7 +93,7 @@ public class Suite {
     private record WantedClasses(Selection selection) implements ClassNameFilter {
         @Override
         public FilterResult apply(String testClass) {
-            // Classes within others repeat their tests without an interval between assignments, and Ottla has none.
+            // Classes within others only repeat their tests without an interval between assignments.
             return FilterResult.includedIf(!testClass.contains("$") && selection.wantsSomeOf(Worker.simpleName(testClass)));
         }
     }
