@@ -56,7 +56,7 @@ def to_kafka(cluster: Cluster, by_reports: bool = False, release: str = "4.0") -
         ottla(*command, *(word for node in cluster.nodes for word in ("--config", node.config)))
         return
     for node in cluster.nodes:
-        ottla(*command, "--config", node.config, "--write-report", node.folder / "report")
+        ottla("storage", "to-kafka", "--config", node.config, "--write-report", node.folder / "report")
     for node in cluster.nodes:
         ottla(*command, "--config", node.config, *(word for other in cluster.nodes for word in ("--report", other.folder / "report")))
 

@@ -6,7 +6,7 @@ import java.nio.file.*;
  * <pre>
  * fill        gives an empty cluster a history
  * more NAME   goes on with the same producers and consumers, and adds a topic, a rule, a user and a quota of that name
- * reuse ID    reads as a consumer group of that id, and leaves it
+ * reuse ID    reads as a classic group of that id, and leaves it
  * share       works off the queue of the share group
  * stream      has a member of a streams group, which stays, process some new records
  * view FILE   writes down all that a client can see

@@ -103,7 +103,7 @@ class History {
     }
 
     void reuse(String group) throws Exception {
-        try (var member = cluster.consumer("group.id", group, "group.protocol", "consumer")) {
+        try (var member = cluster.consumer("group.id", group, "group.protocol", "classic")) {
             member.subscribe(List.of("orders"));
             Cluster.await("a record for " + group, () -> !member.poll(Cluster.POLL).isEmpty());
             member.commitSync();
