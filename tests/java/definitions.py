@@ -104,6 +104,8 @@ def differences(path: str, ours: dict, theirs: dict, known: set):
             if (our or their).versions & known and (their or our.tag < OWN_TAGS):
                 yield f"{place} is {'there' if our else 'missing'}"
             continue
+        # A struct that messages share may name versions in which this one does not have it.
+        our, their = (it._replace(versions=it.versions & known, nullable=it.nullable & known) for it in (our, their))
         for fact in ("versions", "tag", "type", "is_list", "nullable"):
             if getattr(our, fact) != getattr(their, fact):
                 yield f"{place}: {fact} {getattr(our, fact)}, in Kafka {getattr(their, fact)}"

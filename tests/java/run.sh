@@ -49,6 +49,9 @@ done
 # Share groups in seconds: short locks are allowed, members hear of their partitions soon, and logs are compacted soon.
 export OTTLA_GROUP_SHARE_MIN_RECORD_LOCK_DURATION_MS=1000 OTTLA_LOG_CLEANER_BACKOFF_MS=500
 export OTTLA_GROUP_SHARE_MIN_HEARTBEAT_INTERVAL_MS=500 OTTLA_GROUP_SHARE_HEARTBEAT_INTERVAL_MS=500
+# Streams groups in seconds, too.
+export OTTLA_GROUP_STREAMS_MIN_HEARTBEAT_INTERVAL_MS=500 OTTLA_GROUP_STREAMS_HEARTBEAT_INTERVAL_MS=500
+export OTTLA_GROUP_STREAMS_MIN_SESSION_TIMEOUT_MS=6000 OTTLA_GROUP_STREAMS_SESSION_TIMEOUT_MS=6000
 start_brokers 'ready: '
 export BOOTSTRAP="127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))" WORK="$work"
 # The first of five, for programs that have servers of their own.

@@ -20,4 +20,21 @@ final class Jvm {
         Runtime.getRuntime().addShutdownHook(new Thread(process::destroy));
         return process;
     }
+
+    interface Program {
+        void run() throws Exception;
+    }
+
+    /** Runs a program, kills the processes that it has started, and ends this one, whatever threads are left. */
+    static void exitAfter(Program program) {
+        int status = 0;
+        try {
+            program.run();
+        } catch (Exception | AssertionError failure) {
+            failure.printStackTrace();
+            status = 1;
+        }
+        ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly);
+        System.exit(status);
+    }
 }

@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Runs an application of Kafka Streams 4.4 (a join, windows, standbys, exactly-once) in a streams group on three brokers, under
+# load, while its instances are added, stopped and killed, and its coordinator's broker is killed. Prints how many tasks moved
+# at each step, beside the fewest that balance the group. Fails if a result is wrong, missing or there twice, if a task has two
+# owners, or if Ottla moves more tasks than it may (tests/java/src/StreamsDrill.java).
+# Needs a JDK (17 or later) and Maven, which fetches Kafka.
+#
+#   ./scripts/drill-streams.sh [-rounds 2] [-rate 500] [-seed N]     the rate is orders a second
+#   ./scripts/drill-streams.sh -on kafka                             the same with Kafka 4.4
+#
+# OTTLA names a binary to test instead of building one. With LOG_LEVEL=info the clients log more.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+. scripts/bench_setup.sh
+. tests/java/streams.sh
+run_streams StreamsDrill ottla '-rounds -rate -seed' "$@"
