@@ -7,7 +7,7 @@ use crate::coordinator::transaction::command::{
 };
 use crate::coordinator::transaction::draft::Draft;
 use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::interruption::{ClientName, InterruptionCause};
+use crate::coordinator::transaction::interruption::{ClientName, Interruption, InterruptionCause};
 use crate::coordinator::transaction::state::{Note, State, Transaction};
 use crate::types::{
     ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicPartition,
@@ -25,6 +25,10 @@ use crate::types::{
 /// With an epoch for each transaction, the producer's epoch tells a repeated request from one about
 /// the next transaction. That one may have written nothing yet: then it can only be aborted, which
 /// changes the epoch all the same.
+///
+/// A commit that comes after the coordinator's own abort looks like a repeated request. It gets
+/// PRODUCER_FENCED, from which Kafka Streams recovers; INVALID_TXN_STATE would end the instance
+/// (KAFKA-20785).
 pub(super) fn end(draft: &mut Draft<'_>, request: TransactionRequest<EndTransaction>) {
     let response = match decide(draft, &request) {
         Ok(response) => response,
@@ -54,6 +58,10 @@ fn decide(
         if present.epoch != producer.epoch {
             return Err(ErrorCode::ProducerFenced);
         }
+    }
+    let lost = known.interruptions.last().filter(|last| last.producer == producer);
+    if committed && is_repeated && lost.is_some_and(Interruption::leaves_nobody) {
+        return Err(ErrorCode::ProducerFenced);
     }
     if let Some(decided) = known.state.preparing() {
         return Err(match is_repeated && decided != committed {

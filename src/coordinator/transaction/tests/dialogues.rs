@@ -118,13 +118,10 @@ fn transaction_timeout_aborts_and_fences_the_producer() {
         assert_eq!(bench.state(), State::Ongoing);
         bench.advance(Duration::from_millis(1));
         assert_eq!(bench.state(), State::PrepareAbort);
+        assert_eq!(bench.end(first, true, protocol), refused(ErrorCode::ProducerFenced));
         assert_eq!(bench.write_markers(), [(producer(101, 1), false)]);
         assert_eq!(bench.add(first, 0, protocol), refused(ErrorCode::ProducerFenced));
-        assert_ne!(
-            bench.end(first, true, protocol),
-            TransactionResponse::Producer(first),
-            "it is not committed"
-        );
+        assert_eq!(bench.end(first, true, protocol), refused(ErrorCode::ProducerFenced));
         bench.advance(Duration::from_secs(3600));
         assert_eq!(bench.markings, []);
     }
