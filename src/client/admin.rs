@@ -2,12 +2,14 @@
 //! what the controller has to decide.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use crate::client::cluster::Cluster;
 use crate::client::description::{ConfigEntry, PartitionDescription, TopicDescription};
 use crate::client::error::ClientFailure;
 use crate::client::metadata::nodes;
 use crate::client::options::Endpoints;
+use crate::net::client::BrokerClient;
 use crate::net::transport::HostPort;
 use crate::protocol::messages::add_raft_voter::AddRaftVoterRequest;
 use crate::protocol::messages::create_partitions::{
@@ -373,6 +375,17 @@ impl Cluster {
             ClientFailure::check(response.error_code, response.error_message.as_deref())
         })
         .await
+    }
+
+    /// Looks up a node of the kind in the options, and returns a connection to it.
+    pub(super) async fn node(&self, node: NodeId) -> Result<Arc<BrokerClient>, ClientFailure> {
+        let nodes = self.nodes().await?;
+        match self.options().endpoints {
+            Endpoints::Brokers => self.broker(node).await,
+            Endpoints::Controllers => {
+                self.dial(nodes.get(&node).ok_or(ClientFailure::UnknownBroker(node))?).await
+            }
+        }
     }
 
     /// The nodes of the kind in the options, with their addresses.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use crate::client::cluster::Cluster;
 use crate::client::error::ClientFailure;
-use crate::client::options::Endpoints;
 use crate::net::client::BrokerClient;
 use crate::protocol::Request;
 use crate::protocol::messages::describe_configs::{
@@ -223,17 +222,9 @@ impl Cluster {
             }
             ResourceType::Topic | ResourceType::ClientMetrics | ResourceType::Group => None,
         };
-        match (node, self.options().endpoints) {
-            (Some(node), Endpoints::Brokers) => {
-                self.live_brokers().await?;
-                self.broker(node).await
-            }
-            (Some(node), Endpoints::Controllers) => {
-                let controllers = self.nodes().await?;
-                let address = controllers.get(&node).ok_or(ClientFailure::UnknownBroker(node))?;
-                self.dial(address).await
-            }
-            (None, _) => self.any().await,
+        match node {
+            Some(node) => self.node(node).await,
+            None => self.any().await,
         }
     }
 }

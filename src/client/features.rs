@@ -57,7 +57,7 @@ impl Cluster {
         };
         let response = self.retry("the features", || async {
             let connection = match node {
-                Some(node) => self.broker(node).await?,
+                Some(node) => self.node(node).await?,
                 None => self.any().await?,
             };
             let response = connection.call(&request).await?;
