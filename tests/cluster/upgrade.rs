@@ -7,6 +7,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use ottla::net::client::{ClientOptions, Connection};
+use ottla::net::{HostPort, TcpNetwork};
+use ottla::protocol::messages::streams_group_heartbeat::{
+    StreamsGroupHeartbeatRequest, StreamsSubtopology, StreamsTopology,
+};
+use ottla::types::ErrorCode;
+
 use crate::harness::{Cluster, eventually};
 use crate::history::{History, Load, await_one_length, stop_all};
 use crate::members::{Event, Member, await_all_taken};
@@ -33,9 +40,7 @@ fn today() -> PathBuf {
 /// Restarts one node after the other with `program`, as an operator does it.
 fn roll(cluster: &mut Cluster, load: &Load, program: &Path) {
     for id in 1..=3 {
-        cluster.terminate(id);
-        cluster.nodes[id as usize - 1].program = program.to_owned();
-        cluster.spawn(id);
+        replace(cluster, id, program.to_owned());
         cluster.await_brokers(3);
         cluster.await_in_sync(TOPIC, 3);
         cluster.await_in_sync(QUIET_TOPIC, 3);
@@ -67,9 +72,7 @@ fn rolling_upgrade_and_downgrade_work_under_load() {
     let upgraded = Instant::now();
 
     // Nodes of both releases follow when the levels go down and up again.
-    cluster.terminate(3);
-    cluster.nodes[2].program = released;
-    cluster.spawn(3);
+    replace(&mut cluster, 3, released);
     cluster.await_brokers(3);
     let lower =
         ["features", "downgrade", "--metadata", "4.3", "--feature", "transaction.version=0"];
@@ -118,6 +121,93 @@ fn a_topic_that_is_deleted_while_a_node_is_upgraded_is_cleaned_up_there() {
         let names = std::fs::read_dir(&directory).unwrap().map(|entry| entry.unwrap().file_name());
         let mut names = names.map(|name| name.into_string().unwrap());
         names.any(|name| name.starts_with("gone-0.") && name.ends_with("-gone-stray")).then_some(())
+    });
+}
+
+/// Stops a node, and starts it with `program`.
+fn replace(cluster: &mut Cluster, id: i32, program: PathBuf) {
+    cluster.terminate(id);
+    cluster.nodes[id as usize - 1].program = program;
+    cluster.spawn(id);
+}
+
+/// Sends a node the first heartbeat of a member of the streams group `app`. Returns the error code.
+fn join_streams_group(cluster: &Cluster, id: i32) -> Option<i16> {
+    let (subtopology_id, source_topics) = ("0".into(), vec![TOPIC.into()]);
+    let reading = StreamsSubtopology { subtopology_id, source_topics, ..Default::default() };
+    let request = StreamsGroupHeartbeatRequest {
+        group_id: "app".into(),
+        member_id: "thread".into(),
+        process_id: Some("process".into()),
+        rebalance_timeout_ms: 60_000,
+        topology: Some(StreamsTopology { epoch: 0, subtopologies: vec![reading] }),
+        active_tasks: Some(Vec::new()),
+        standby_tasks: Some(Vec::new()),
+        warmup_tasks: Some(Vec::new()),
+        ..Default::default()
+    };
+    let address = HostPort::new("127.0.0.1", cluster.node(id).port);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async {
+        let connection = Connection::connect(&TcpNetwork, &address, ClientOptions::default());
+        Some(connection.await.ok()?.call(&request).await.ok()?.error_code)
+    })
+}
+
+fn await_streams_version(cluster: &Cluster, level: i16) {
+    eventually(&format!("streams.version {level}"), || {
+        let features = cluster.ottla(&["features", "describe", "--node-id", "1"]);
+        let line = features.lines().find(|line| line.contains("streams.version"))?;
+        line.contains(&format!("FinalizedVersionLevel: {level} ")).then_some(())
+    });
+}
+
+#[test]
+fn nodes_of_the_last_release_work_until_the_first_streams_group() {
+    // The last release ignores the first two keys, whatever their values.
+    let settings = "group.streams.assignors=com.example.Mine\ngroup.streams.max.size=many\n\
+                    offsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0";
+    let mut cluster = Cluster::start_program(&released(), settings);
+    cluster.create_topic(TOPIC, 1, 3, &[]);
+    let set_offset = ["consumer-groups", "--group", "app", "--topic", TOPIC, "--reset-offsets"];
+    cluster.ottla(&[&set_offset[..], &["--to-earliest", "--execute"]].concat());
+    for id in 1..=3 {
+        replace(&mut cluster, id, today());
+        cluster.await_brokers(3);
+    }
+    await_streams_version(&cluster, 1);
+    replace(&mut cluster, 3, released());
+    await_streams_version(&cluster, 0);
+    assert_eq!(join_streams_group(&cluster, 1), Some(ErrorCode::UnsupportedVersion.code()));
+
+    replace(&mut cluster, 3, today());
+    eventually("the first streams group", || {
+        (1..=3).find(|id| join_streams_group(&cluster, *id) == Some(0))
+    });
+    eventually("a heartbeat to store the level", || {
+        let is_stored = |id| cluster.node(id).log_output().contains("streams.version is stored");
+        (1..=3).find(|id| join_streams_group(&cluster, *id).is_some() && is_stored(*id))
+    });
+    replace(&mut cluster, 3, released());
+    let refusal = cluster.await_refusal(3);
+    assert!(refusal.contains("streams.version"), "{refusal}");
+
+    // The way back. The last release passes over the group's records, and keeps its offsets.
+    cluster.nodes[2].program = today();
+    cluster.spawn(3);
+    eventually("streams groups to be off", || {
+        let disabled = cluster.ottla(&["features", "disable", "--feature", "streams.version"]);
+        disabled.contains("streams.version was disabled").then_some(())
+    });
+    for id in 1..=3 {
+        replace(&mut cluster, id, released());
+        cluster.await_brokers(3);
+    }
+    eventually("the group's offsets", || {
+        cluster
+            .ottla(&["consumer-groups", "--describe", "--group", "app"])
+            .contains(TOPIC)
+            .then_some(())
     });
 }
 
