@@ -11,6 +11,8 @@
 #                                               most have delays, back-off or an order of keys
 #   ./scripts/sim.sh --tiering N [--from SEED]  N runs on tiered topics whose object store fails too, beside the usual faults;
 #                                               every fourth has unclean elections instead
+#   ./scripts/sim.sh --streams N [--from SEED]  N runs of a streams group whose instances come, go, die and freeze, beside the
+#                                               usual faults
 #   ./scripts/sim.sh --seed SEED                one seed again; its timeline goes to sim-SEED.txt
 #
 # With --twice each seed is played again, and has to give the same timeline.
@@ -22,7 +24,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-usage() { sed -n '2,21s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,23s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 number() {
   case "${2:-}" in
@@ -40,6 +42,7 @@ while [ $# -gt 0 ]; do
     --mirror) number "$@"; export OTTLA_SIM_SEEDS=$2; test=mirrored_topics_keep; shift 2 ;;
     --queues) number "$@"; export OTTLA_SIM_SEEDS=$2; test=queues_settle; shift 2 ;;
     --tiering) number "$@"; export OTTLA_SIM_SEEDS=$2; test=tiered_topics_keep; shift 2 ;;
+    --streams) number "$@"; export OTTLA_SIM_SEEDS=$2; test=streams_tasks_have; shift 2 ;;
     --every-step) export OTTLA_SIM_EVERY_STEP=1; shift ;;
     --twice) export OTTLA_SIM_TWICE=1; shift ;;
     --from) number "$@"; export OTTLA_SIM_FROM=$2; shift 2 ;;

@@ -7,16 +7,26 @@ use std::time::Duration;
 use ottla::net::HostPort;
 use ottla::net::client::{ClientError, ClientOptions, Connection};
 use ottla::protocol::Request;
+use ottla::protocol::messages::find_coordinator::FindCoordinatorRequest;
 use ottla::protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
 };
-use ottla::types::Random;
+use ottla::types::{ErrorCode, Random};
 use uuid::Uuid;
 
 use crate::world::network::SimNetwork;
 
 /// The time after which another broker is asked for metadata.
 const METADATA_PATIENCE: Duration = Duration::from_millis(300);
+
+/// FindCoordinator's number for groups.
+pub const A_GROUP_KEY: i8 = 0;
+
+/// Fails with the first of the codes that is an error.
+pub fn all_well(codes: impl IntoIterator<Item = i16>) -> Result<(), String> {
+    let error = codes.into_iter().find(|code| *code != 0);
+    error.map_or(Ok(()), |code| Err(format!("{:?}", ErrorCode::from_code(code))))
+}
 
 /// Connections to brokers, and their answers about topics.
 pub struct Client {
@@ -97,6 +107,15 @@ impl Client {
     pub fn any(&self) -> HostPort {
         let place = self.random.below(self.bootstrap.len() as u64);
         self.bootstrap[usize::try_from(place).unwrap_or(0)].clone()
+    }
+
+    /// Asks a random broker for the coordinator of that key.
+    pub async fn coordinator(&mut self, key_type: i8, key: &str) -> Option<HostPort> {
+        let coordinator_keys = vec![key.into()];
+        let request = FindCoordinatorRequest { key_type, coordinator_keys, ..Default::default() };
+        let response = self.ask(&self.any(), &request).await.ok()?;
+        let found = response.coordinators.into_iter().find(|found| found.error_code == 0)?;
+        Some(HostPort::new(found.host.to_string(), u16::try_from(found.port).ok()?))
     }
 
     /// Returns the topic's id and the address of the leader of `partition`, if they are known or

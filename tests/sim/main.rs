@@ -8,6 +8,7 @@
 //! - [`round_trip`]: to Kafka and back, with crashes on the way
 //! - [`mirror`]: a move from another cluster, with faults on both sides
 //! - [`queues`]: a share group whose workers stall and die
+//! - [`streams`]: a Kafka Streams application whose instances come and go
 //! - [`tiering`]: topics whose old records lie in an object store that fails too
 //! - [`invariants`]: conditions that must hold at every moment
 //! - [`run`]: one seed from beginning to end; [`ending`]: the recovery, and the final contents of
@@ -44,6 +45,7 @@ mod queues;
 mod round_trip;
 mod run;
 mod seeds;
+mod streams;
 mod tiering;
 mod trace;
 mod workload;
@@ -102,6 +104,11 @@ fn mirrored_topics_keep_their_offsets() {
 #[test]
 fn queues_settle_each_record_once() {
     seeds::run_all(Options::queues, 3);
+}
+
+#[test]
+fn streams_tasks_have_one_owner() {
+    seeds::run_all(Options::streams, 1);
 }
 
 #[test]

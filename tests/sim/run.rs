@@ -18,6 +18,8 @@ use crate::panics;
 use crate::queues::plan::QueuePlan;
 use crate::queues::{self, Queue};
 use crate::round_trip::RoundTrips;
+use crate::streams::plan::StreamsPlan;
+use crate::streams::{self, Application};
 use crate::tiering::plan::{Retention, TieringPlan};
 use crate::tiering::{self, Tiers};
 use crate::trace::{self, Trace};
@@ -91,6 +93,8 @@ pub struct Options {
     pub mirror: Option<MirrorPlan>,
     /// The share group, if one works on the clients' topic.
     pub queue: Option<QueuePlan>,
+    /// The Kafka Streams application, if one reads the clients' topic.
+    pub streams: Option<StreamsPlan>,
 }
 
 impl Options {
@@ -196,6 +200,7 @@ impl Options {
             round_trips: 0,
             mirror: None,
             queue: None,
+            streams: None,
         }
     }
 
@@ -309,6 +314,28 @@ impl Options {
         }
     }
 
+    /// Returns a run of three nodes with a Kafka Streams application. Few records are written: it reads none.
+    pub fn streams(seed: u64) -> Options {
+        let (drawn, streams) = (Options::drawn(seed), StreamsPlan::of(seed));
+        let plan = Plan {
+            partitions: streams.partitions,
+            producers: vec![Sending::Idempotent],
+            readers: 0,
+            moves: drawn.plan.moves,
+            leisure: 40,
+            ..Plan::quiet()
+        };
+        Options {
+            plan,
+            working: Duration::from_secs(6),
+            faults: !seed.is_multiple_of(16),
+            steady: false,
+            hasty: drawn.hasty,
+            streams: Some(streams),
+            ..Options::steady(seed)
+        }
+    }
+
     /// Returns a run whose topics are tiered. Where elections are unclean, a lost marker would leave its
     /// transaction open for good, and deleted records would come back: those runs have neither.
     pub fn tiering(seed: u64) -> Options {
@@ -365,7 +392,8 @@ impl Options {
         let balance = self.balance();
         let queue = self.queue.as_ref().map(QueuePlan::properties).unwrap_or_default();
         let tiering = self.plan.tiering.as_ref().map(TieringPlan::properties).unwrap_or_default();
-        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}")
+        let streams = self.streams.as_ref().map(StreamsPlan::properties).unwrap_or_default();
+        format!("{flush}{rolls}{hasty}{slowly}{rules}{balance}{queue}{tiering}{streams}")
     }
 }
 
@@ -424,6 +452,7 @@ struct Run<'a> {
     mirroring: Option<Mirroring>,
     queue: Option<Queue>,
     tiers: Option<Tiers>,
+    application: Option<Application>,
 }
 
 impl Run<'_> {
@@ -464,7 +493,13 @@ impl Run<'_> {
         let source = options.mirror.map(|_| mirror::SOURCE);
         let workers = options.queue.iter().flat_map(|_| queues::MACHINES);
         let historian = options.plan.tiering.map(|_| tiering::MACHINE);
-        let clients = clients::MACHINES.into_iter().chain(source).chain(workers).chain(historian);
+        let instances = options.streams.iter().flat_map(|_| streams::MACHINES);
+        let clients = clients::MACHINES
+            .into_iter()
+            .chain(source)
+            .chain(workers)
+            .chain(historian)
+            .chain(instances);
         let around = Surroundings {
             seed: options.seed,
             nodes: options.nodes,
@@ -488,6 +523,7 @@ impl Run<'_> {
         }
         let queue = options.queue.map(|plan| Queue::start(plan, &mut sim, &around));
         let tiers = options.plan.tiering.map(|it| Tiers::start(it, &mut sim, &machines, &around));
+        let application = options.streams.map(|plan| Application::start(plan, &mut sim, &around));
         let invariants = Invariants::new(&around.responses, options);
         let round_trips = (options.round_trips > 0)
             .then(|| RoundTrips::new(options.round_trips, &machines, configurations, &around));
@@ -505,6 +541,7 @@ impl Run<'_> {
             mirroring,
             queue,
             tiers,
+            application,
         }
     }
 
@@ -531,16 +568,19 @@ impl Run<'_> {
         self.around.trace.note("run", "nothing fails any more");
         self.queue.iter().for_each(Queue::begin_ending);
         self.tiers.iter_mut().for_each(Tiers::begin_ending);
+        self.application.iter().for_each(Application::begin_ending);
         let patience = self.around.trace.now() + HEALING;
         let copies = loop {
             let has_moved = self.mirroring.as_ref().map_or(Ok(()), Mirroring::is_complete);
             let is_worked_off =
                 self.queue.as_mut().map_or(Ok(()), |queue| queue.is_complete(&self.machines));
             let is_tiered = self.tiers.as_ref().map_or(Ok(()), Tiers::is_complete);
+            let is_checked = self.application.as_ref().map_or(Ok(()), Application::is_complete);
             // Reading the logs finds rotten records, which are mended then.
             match has_moved
                 .and(is_worked_off)
                 .and(is_tiered)
+                .and(is_checked)
                 .and_then(|()| ending::healed(&self.machines))
             {
                 Ok(copies) => break copies,
@@ -612,6 +652,9 @@ impl Run<'_> {
         }
         if let Some(tiers) = &mut self.tiers {
             tiers.look(&self.machines, &self.invariants)?;
+        }
+        if let Some(application) = &mut self.application {
+            application.look(&self.machines, &self.invariants)?;
         }
         if let Some(copies) = &mut self.copies {
             if now >= COPIED && !copies.are_started() {

@@ -10,7 +10,7 @@
 //! - [`access`]: access rules; [`reassigning`]: reassignments
 //! - [`takeover`]: Kafka's directories, and the way back; [`mirroring`]: a move from a running cluster
 //! - [`queues`]: share groups; [`sleepers`]: their delays, back-off and order of keys
-//! - [`tiering`]: tiered storage
+//! - [`tiering`]: tiered storage; [`streams`]: streams groups
 //! - [`plant`]: a copy of this package in which all of them can be chosen
 //!
 //! `scripts/planted.sh` makes the copy, and reports how many seeds it takes to find each bug.
@@ -27,6 +27,7 @@ mod reassigning;
 mod schemas;
 mod serving;
 mod sleepers;
+mod streams;
 mod takeover;
 mod tiering;
 mod transactions;
@@ -59,6 +60,8 @@ impl Bug {
             "queues_settle"
         } else if is_among(tiering::BUGS) {
             "tiered_topics_keep"
+        } else if is_among(streams::BUGS) {
+            "streams_tasks_have"
         } else {
             "acknowledged_records_survive"
         }
@@ -81,6 +84,7 @@ fn all() -> impl Iterator<Item = &'static Bug> {
         queues::BUGS,
         sleepers::BUGS,
         tiering::BUGS,
+        streams::BUGS,
     ];
     rooms.into_iter().flatten()
 }

@@ -18,23 +18,19 @@ use ottla::protocol::messages::create_topics::{
 use ottla::protocol::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
 };
-use ottla::protocol::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
-};
 use ottla::protocol::messages::read_share_group_state_summary::{
     ReadShareGroupStateSummaryRequest, ReadStateSummaryPartition, ReadStateSummaryTopic,
 };
 use ottla::types::{ErrorCode, Offset, Random, TopicId};
 
-use super::crowd;
 use super::history::Reset;
 use super::plan::{DEAD_LETTERS, GROUP};
 use super::scene::{Scene, Standing};
 use super::sleepers::Waker;
-use super::worker::heartbeats::{find_coordinator, find_coordinator_of};
-use crate::client::Client;
+use super::worker::heartbeats::find_coordinator;
+use crate::client::{Client, all_well};
 use crate::workload::consumer::{LATEST, end_of_log};
-use crate::workload::produce::Author;
+use crate::workload::produce::{self, Author};
 use crate::workload::{Surroundings, TOPIC, admin};
 
 const NAME: &str = "operator";
@@ -86,12 +82,6 @@ pub async fn run(around: Surroundings, scene: Arc<Scene>) -> turmoil::Result {
     }
 }
 
-/// Fails with the first of the codes that is an error.
-fn all_well(codes: impl IntoIterator<Item = i16>) -> Result<(), String> {
-    let error = codes.into_iter().find(|code| *code != 0);
-    error.map_or(Ok(()), |code| Err(format!("{:?}", ErrorCode::from_code(code))))
-}
-
 impl Operator {
     /// Tries until it succeeds.
     async fn insist<T>(
@@ -131,21 +121,7 @@ impl Operator {
     }
 
     async fn configure(&mut self, config: &[(&'static str, String)]) -> Result<(), String> {
-        let set = |(name, value): (&str, String)| AlterableConfig {
-            name: name.into(),
-            config_operation: 0,
-            value: Some(value.into()),
-        };
-        let resource = AlterConfigsResource {
-            resource_type: A_GROUP,
-            resource_name: GROUP.into(),
-            configs: config.iter().cloned().map(set).collect(),
-        };
-        let request =
-            IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };
-        let address = self.client.any();
-        let response = self.client.ask(&address, &request).await.map_err(|it| it.to_string())?;
-        all_well(response.responses.iter().map(|resource| resource.error_code))
+        admin::configure(&mut self.client, A_GROUP, GROUP, config).await
     }
 
     /// Sends the workers away, and sets the offsets of most partitions anywhere in their logs. Nothing fails
@@ -227,14 +203,14 @@ impl Operator {
 
     async fn write(&mut self, partition: i32) -> Result<(), String> {
         self.client.forget(TOPIC);
-        crowd::write(&self.around, &mut self.client, &mut self.author, partition).await
+        produce::write(&self.around, &mut self.client, &mut self.author, TOPIC, partition).await
     }
 
     /// Finds a share partition's state by its key, as Kafka's brokers do.
     async fn find_state(&mut self) -> Result<(), String> {
         let (topic_id, _) = self.client.leader(TOPIC, 0).await.ok_or("no leader")?;
         let key = format!("{GROUP}:{}:0", TopicId(topic_id));
-        let coordinator = find_coordinator_of(&mut self.client, A_SHARE_PARTITION, &key).await;
+        let coordinator = self.client.coordinator(A_SHARE_PARTITION, &key).await;
         let coordinator = coordinator.ok_or(format!("no coordinator for {key}"))?;
         let partitions = vec![ReadStateSummaryPartition { partition: 0, leader_epoch: -1 }];
         let topics = vec![ReadStateSummaryTopic { topic_id, partitions }];

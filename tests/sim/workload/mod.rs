@@ -57,7 +57,7 @@ pub struct Surroundings {
     pub plan: Plan,
     /// True if records are flushed before they are acknowledged.
     pub flush: bool,
-    /// The machines of the clients, and those of a mirror's source and of a queue's workers.
+    /// The machines of the clients, and those of a mirror's source, a queue's workers and an application.
     pub clients: Vec<String>,
     /// The machine on which the present client runs.
     pub machine: String,

@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::recorder::{OperationIndex, written};
 use super::{Surroundings, TOPIC};
 use crate::checker::history::{Acks, Action, Outcome, Process, Send, TransactionId, Value};
+use crate::client::Client;
 
 /// The time that a leader may wait for its followers, in milliseconds.
 const TIMEOUT_MS: i32 = 1_500;
@@ -173,4 +174,25 @@ pub fn answer(response: &ProduceResponse, partition: i32) -> Result<Offset, Erro
 /// followers.
 pub fn is_refusal(error: ErrorCode) -> bool {
     matches!(error, ErrorCode::NotEnoughReplicas | ErrorCode::OutOfOrderSequenceNumber)
+}
+
+/// Writes one batch, in one attempt.
+pub async fn write(
+    around: &Surroundings,
+    client: &mut Client,
+    author: &mut Author,
+    topic: &str,
+    partition: i32,
+) -> Result<(), String> {
+    let (topic_id, leader) = client.leader(topic, partition).await.ok_or("no leader")?;
+    let (values, sends) = author.write(around, topic_id, partition, Acks::All, None);
+    let batches = [Batch { partition, values, sequence: None }];
+    let request = request(around, topic_id, Acks::All, &batches);
+    let request = request.map_err(|it| it.to_string())?;
+    let response = client.ask(&leader, &request).await.map_err(|it| it.to_string())?;
+    let first = answer(&response, partition).map_err(|code| format!("{code:?}"))?;
+    for (send, nth) in sends.into_iter().zip(0..) {
+        around.recorder.sent(send, Outcome::Acknowledged(Some(first.plus(nth))));
+    }
+    Ok(())
 }

@@ -4,12 +4,11 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use ottla::net::HostPort;
-use ottla::protocol::messages::find_coordinator::FindCoordinatorRequest;
 use ottla::protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use ottla::types::ErrorCode;
 
 use super::member::{AGAIN, Member};
-use crate::client::Client;
+use crate::client::{A_GROUP_KEY, Client};
 use crate::queues::plan::GROUP;
 use crate::workload::TOPIC;
 
@@ -29,17 +28,7 @@ pub(super) struct Heartbeats<'a> {
 
 /// Asks some broker for the group's coordinator.
 pub async fn find_coordinator(client: &mut Client) -> Option<HostPort> {
-    find_coordinator_of(client, 0, GROUP).await
-}
-
-/// The same for any type of key.
-pub async fn find_coordinator_of(client: &mut Client, key_type: i8, key: &str) -> Option<HostPort> {
-    let coordinator_keys = vec![key.into()];
-    let request = FindCoordinatorRequest { key_type, coordinator_keys, ..Default::default() };
-    let address = client.any();
-    let response = client.ask(&address, &request).await.ok()?;
-    let found = response.coordinators.into_iter().find(|found| found.error_code == 0)?;
-    Some(HostPort::new(found.host.to_string(), u16::try_from(found.port).ok()?))
+    client.coordinator(A_GROUP_KEY, GROUP).await
 }
 
 impl<'a> Heartbeats<'a> {
