@@ -189,8 +189,12 @@ fn nodes_of_the_last_release_work_until_the_first_streams_group() {
         (1..=3).find(|id| join_streams_group(&cluster, *id).is_some() && is_stored(*id))
     });
     replace(&mut cluster, 3, released());
-    let refusal = cluster.await_refusal(3);
-    assert!(refusal.contains("streams.version"), "{refusal}");
+    // It ends if its own log has the level already. Else it waits to be let in.
+    eventually("the last release to be refused", || {
+        let refusal = "does not know streams.version";
+        cluster.node(3).log_output().contains(refusal).then_some(())
+    });
+    cluster.kill(3);
 
     // The way back. The last release passes over the group's records, and keeps its offsets.
     cluster.nodes[2].program = today();
