@@ -65,6 +65,8 @@ pub struct History {
     mirrored_end: Option<Offset>,
     /// The step at which the latest leader epoch was first seen, and the end of its leader's log then.
     reign_seen: (u64, Offset),
+    /// The end of what any replica has compacted. A replica with a new disk copies that as it is now.
+    compacted_to: Offset,
 }
 
 /// The number of steps that an answer may be on its way.
@@ -147,6 +149,7 @@ impl History {
             writers: Writers::default(),
             mirrored_end: None,
             reign_seen: (0, Offset::ZERO),
+            compacted_to: Offset::ZERO,
         }
     }
 
@@ -184,6 +187,9 @@ impl History {
             let topic = partition.topic_id();
             let endless = mirrors.is_read_only(topic).then_some(Offset(i64::MAX));
             self.mirrored_end = endless.or(mirrors.mirrored_end(topic, self.name.partition));
+        }
+        if self.mirrored_end.is_none() && log.compacted_to() > log.local_log_start_offset() {
+            self.compacted_to = self.compacted_to.max(log.compacted_to());
         }
         let process = Arc::downgrade(moment.server);
         self.writers.begins_at(ends.start, !log.damage().is_empty());
@@ -343,7 +349,8 @@ impl History {
     /// Compares the committed records of a replica with those of others. Returns the offset up to
     /// which it did.
     fn compare(&mut self, log: &Log, ends: Ends, compared: Offset) -> Result<Offset, String> {
-        let mut from = compared.min(ends.end).max(log.local_log_start_offset());
+        let mut from =
+            compared.min(ends.end).max(log.local_log_start_offset()).max(self.compacted_to);
         // Only the source compacts a mirrored topic.
         let is_compacted =
             log.config().cleanup_compact && log.segment_count() > 1 && self.mirrored_end.is_none();
