@@ -42,7 +42,7 @@ pub(super) fn member(
                 Err(GroupRefusal::unreleased_instance(id, instance, &owner))
             }
             STATIC_LEAVE_EPOCH => {
-                take_over(edit, &owner, &MemberId::from(id));
+                take_over(edit, &owner, request);
                 Ok(())
             }
             // The response to its first heartbeat was lost, or it was fenced.
@@ -78,14 +78,16 @@ pub(super) fn known_member(
     }
 }
 
-fn take_over(edit: &mut Edit<'_>, old: &MemberId, new: &MemberId) {
-    let member = edit.member(old);
+fn take_over(edit: &mut Edit<'_>, old: &MemberId, request: &StreamsGroupHeartbeatRequest) {
+    let (member, new) = (edit.member(old), &MemberId::from(request.member_id.as_str()));
     // The new member has had its tasks since epoch 0, when it joined.
-    let current = Current {
-        assigned: member.current.assigned.clone(),
-        state: member.current.state,
-        ..Current::default()
-    };
+    let mut current = Current::default();
+    // In another process, a thread that came back earlier may have copies of them. Then it gets each
+    // task of its target when that is free.
+    if request.process_id.as_deref().is_none_or(|id| *id == *member.metadata.process_id) {
+        current.assigned = member.current.assigned.clone();
+        current.state = member.current.state;
+    }
     edit.remove_member(old);
     edit.record(StreamsRecord::Member(new.clone(), Some(member.metadata.to_stored())));
     if let Some(target) = &member.target {

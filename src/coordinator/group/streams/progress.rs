@@ -25,8 +25,10 @@ use crate::types::{TopicName, TopicPartition};
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// The same for the changelogs of all tasks, while there are warm-up tasks.
 const MEASURE_ALL_INTERVAL: Duration = Duration::from_secs(10);
-/// The age up to which a measurement counts.
-const MEASUREMENT_AGE: Duration = Duration::from_secs(15);
+/// The age up to which a measurement counts for the lag of a copy.
+const AGE_FOR_LAG: Duration = Duration::from_secs(2);
+/// The age up to which it counts for the size of a task.
+const AGE_FOR_SIZE: Duration = Duration::from_secs(15);
 /// A copy never reads the markers of transactions at the end of its changelogs.
 const UNREAD_MARKERS: i64 = 8;
 /// A warm-up task without a known end has read all that there is if it stands still for so long.
@@ -98,9 +100,9 @@ impl StreamsGroup {
         reported_end(member, task).or(measured)
     }
 
-    fn measured_end(&self, task: &TaskId, now: Monotonic) -> Option<i64> {
+    fn measured_end(&self, task: &TaskId, now: Monotonic, age: Duration) -> Option<i64> {
         let (end, at) = self.soft.changelogs.ends.get(task)?;
-        (now.since(*at) <= MEASUREMENT_AGE).then_some(*end)
+        (now.since(*at) <= age).then_some(*end)
     }
 }
 
@@ -113,7 +115,8 @@ pub(super) fn is_caught_up(edit: &Edit<'_>, member: &Member, task: &TaskId) -> b
         return false;
     }
     let offset = reported.offsets.get(task).copied().filter(|it| (0..i64::MAX).contains(it));
-    let ends = reported_end(member, task).into_iter().chain(edit.group.measured_end(task, now));
+    let measured = edit.group.measured_end(task, now, AGE_FOR_LAG);
+    let ends = reported_end(member, task).into_iter().chain(measured);
     let acceptable = edit.settings.acceptable_recovery_lag.max(UNREAD_MARKERS);
     if ends.min().is_some_and(|end| end.saturating_sub(offset.unwrap_or(0)) <= acceptable) {
         return true;
@@ -129,7 +132,7 @@ pub(super) fn is_caught_up(edit: &Edit<'_>, member: &Member, task: &TaskId) -> b
 /// The tasks whose whole state is within the acceptable lag.
 pub(super) fn small_tasks(edit: &Edit<'_>) -> Tasks {
     let is_small = |task: &&TaskId| {
-        let end = edit.group.measured_end(task, edit.now.monotonic);
+        let end = edit.group.measured_end(task, edit.now.monotonic, AGE_FOR_SIZE);
         end.is_some_and(|end| end <= edit.settings.acceptable_recovery_lag)
     };
     edit.group.soft.changelogs.ends.keys().filter(is_small).cloned().collect()

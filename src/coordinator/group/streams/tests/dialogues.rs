@@ -152,6 +152,16 @@ fn static_member_keeps_its_tasks_over_a_restart() {
 }
 
 #[test]
+fn static_member_in_a_new_process_waits_for_the_copies_of_its_other_threads() {
+    let mut world = World::new(1);
+    world.set("streams.num.standby.replicas", "1");
+    assert_eq!(world.says(as_static(join("a2"))), "2 a0");
+    world.says(as_static(beat("a2", -2)));
+    assert_eq!(world.says(join("b1")), "3 s0");
+    assert_eq!(world.says(as_static(join("b2"))), "4 none");
+}
+
+#[test]
 fn new_number_of_standbys_raises_the_epoch() {
     let mut world = two_members();
     world.set("streams.num.standby.replicas", "1");

@@ -48,6 +48,9 @@ fn measured_end_stands_in_for_one_that_the_member_does_not_know() {
         assert!(!ends_warmup(&mut world, &[(1, 0, unknown)]));
         world.measure(&[MILLION, MILLION]);
         assert!(!ends_warmup(&mut world, &[(1, 5, unknown)]));
+        world.bench.pass(3 * SECOND);
+        assert!(!ends_warmup(&mut world, &[(1, MILLION, unknown)]), "the measurement is old");
+        world.measure(&[MILLION, MILLION]);
         assert!(ends_warmup(&mut world, &[(1, MILLION, unknown)]));
     }
 }

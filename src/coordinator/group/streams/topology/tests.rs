@@ -1,5 +1,6 @@
 //! Tables of topologies. The details and counts are those that Kafka 4.4 gives, unless a test says
 //! otherwise.
+#![allow(clippy::unwrap_used, clippy::panic)]
 
 use crate::coordinator::group::streams::topology::{Configured, Topology};
 use crate::protocol::Str;
