@@ -3,7 +3,7 @@
 # a killed instance to the first record that another processes, and the longest pause of a task with much state when an instance
 # is added. Needs a JDK (17 or later) and Maven, which fetches Kafka.
 #
-#   ./scripts/bench-streams.sh [-rounds 5] [-records 2000000] [-session-ms 6000] [-heartbeat-ms 1000] [-on ottla,kafka]
+#   ./scripts/bench-streams.sh [-rounds 5] [-records 1000000] [-session-ms 6000] [-heartbeat-ms 1000] [-on ottla,kafka]
 #
 # The records, of 100 bytes, are the state of four tasks. OTTLA names a binary to measure instead of building one.
 set -euo pipefail

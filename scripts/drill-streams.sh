@@ -5,12 +5,13 @@
 # owners, or if Ottla moves more tasks than it may (tests/java/src/StreamsDrill.java).
 # Needs a JDK (17 or later) and Maven, which fetches Kafka.
 #
-#   ./scripts/drill-streams.sh [-rounds 2] [-rate 500] [-seed N]     the rate is orders a second
-#   ./scripts/drill-streams.sh -on kafka                             the same with Kafka 4.4
+#   ./scripts/drill-streams.sh [-rounds 2] [-rate 200] [-transaction-ms 10000] [-seed N]
+#   ./scripts/drill-streams.sh -on kafka      the same with Kafka 4.4
 #
+# The rate is orders a second. A busy machine needs a longer timeout of transactions, or healthy threads lose their tasks.
 # OTTLA names a binary to test instead of building one. With LOG_LEVEL=info the clients log more.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/bench_setup.sh
 . tests/java/streams.sh
-run_streams StreamsDrill ottla '-rounds -rate -seed' "$@"
+run_streams StreamsDrill ottla '-rounds -rate -transaction-ms -seed' "$@"

@@ -59,7 +59,7 @@ final class Shop {
             .map((window, count) -> KeyValue.pair(window.key() + " from " + window.window().start(), count.toString())).to(results);
         return APPLICATION.instance(name, builder.build(), Map.of(
             StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2,
-            StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 500,
+            StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 1_000,
             StreamsConfig.producerPrefix("transaction.timeout.ms"), transactionTimeoutMs,
             StreamsConfig.NUM_STREAM_THREADS_CONFIG, THREADS));
     }

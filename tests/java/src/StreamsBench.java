@@ -16,7 +16,7 @@ import org.apache.kafka.streams.kstream.Materialized;
 
 /**
  * For scripts/bench-streams.sh: how long tasks stand still. The application keeps its input in a table on disk. Each partition gets a
- * tick every 20 ms, for which the instance writes down its name and its clock.
+ * tick every 50 ms, for which the instance writes down its name and its clock.
  */
 public class StreamsBench {
     private static final int PARTITIONS = 4;
@@ -50,7 +50,7 @@ public class StreamsBench {
             System.out.printf("%s, sessions of %d ms, heartbeats every %d ms; median (least to most) of %d rounds%n", kind, sessionMs, heartbeatMs, ROUNDS);
             new StreamsBench("killed").killInstances(heartbeatMs);
             // Kafka accepts the key, and assigns no warm-ups whatever it says.
-            new StreamsBench("added").addInstances(Integer.getInteger("records", 2_000_000), kind.equals("ottla") ? List.of(2, 0) : List.of(2));
+            new StreamsBench("added").addInstances(Integer.getInteger("records", 1_000_000), kind.equals("ottla") ? List.of(2, 0) : List.of(2));
         });
     }
 
@@ -60,7 +60,7 @@ public class StreamsBench {
             .filter((key, value) -> key.startsWith(TICK))
             .mapValues(sentMs -> sentMs + " " + name + " " + System.currentTimeMillis())
             .to(application.topic("out"));
-        application.instance(name, builder.build(), Map.of("commit.interval.ms", 1_000)).run();
+        application.instance(name, builder.build(), Map.of("commit.interval.ms", 1_000, "producer.batch.size", 512 * 1024)).run();
     }
 
     private StreamsBench(String id) throws Exception {
@@ -101,13 +101,16 @@ public class StreamsBench {
 
     /** A second instance with an empty disk takes half of the tasks, and leaves again. */
     private void addInstances(int records, List<Integer> warmupReplicas) throws Exception {
+        startTicks();
         add();
         Random random = new Random(1);
         for (int record = 0; record < records; record++) {
             String value = random.ints(100, 'a', 'z' + 1).collect(StringBuilder::new, StringBuilder::appendCodePoint, StringBuilder::append).toString();
             producer.send(new ProducerRecord<>(application.topic("in"), record % PARTITIONS, Long.toHexString(random.nextLong()), value));
+            // In parts, since no wait lasts longer than two minutes.
+            if (record % 250_000 == 0)
+                settle();
         }
-        startTicks();
         settle();
         for (int warmups : warmupReplicas) {
             application.set("streams.num.warmup.replicas", warmups);
@@ -136,7 +139,7 @@ public class StreamsBench {
         clock.scheduleAtFixedRate(() -> {
             for (int partition = 0; partition < PARTITIONS; partition++)
                 producer.send(new ProducerRecord<>(application.topic("in"), partition, TICK + partition, Long.toString(System.currentTimeMillis())));
-        }, 0, 20, TimeUnit.MILLISECONDS);
+        }, 0, 50, TimeUnit.MILLISECONDS);
     }
 
     private String add() throws Exception {

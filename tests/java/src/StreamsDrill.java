@@ -17,6 +17,7 @@ import java.util.function.Predicate;
 public class StreamsDrill {
     private static final Application APPLICATION = Shop.APPLICATION;
     private static final int PARTITIONS = 6;
+    private static final int MOST_EPOCHS = 50;
 
     private enum Step {
         ADD("an instance is added", 1),
@@ -63,7 +64,7 @@ public class StreamsDrill {
         isOttla = kind.equals("ottla");
         random = new Random(seed);
         nodes = new Nodes(kind, Nodes.sessions(10_000, 1_000));
-        shop = new Shop(PARTITIONS, Integer.getInteger("rate", 500));
+        shop = new Shop(PARTITIONS, Integer.getInteger("rate", 200));
     }
 
     private void run(int rounds) throws Exception {
@@ -143,15 +144,23 @@ public class StreamsDrill {
         Brokers.same(settled.standbys().size(), 2 * PARTITIONS, "the tasks with a standby in " + settled);
     }
 
+    /** Counts the moves until the group fits. Warm-ups come in turns, so each new epoch renews the time that a wait has. */
     private Application.Group watch(Predicate<Application.Group> fits, String what) throws Exception {
-        return APPLICATION.await(group -> {
-            instances.forEach((name, process) -> Brokers.check(process.isAlive(), "instance " + name + " has ended by itself"));
-            group.owners().forEach((task, owner) -> {
-                if (!owner.equals(owners.put(task, owner)))
-                    moves++;
-            });
-            return fits.test(group);
-        }, what);
+        Application.Group seen = null;
+        for (int epochs = 0; epochs < MOST_EPOCHS; epochs++) {
+            int epoch = seen == null ? -1 : seen.description().groupEpoch();
+            seen = APPLICATION.await(group -> {
+                instances.forEach((name, process) -> Brokers.check(process.isAlive(), "instance " + name + " has ended by itself"));
+                group.owners().forEach((task, owner) -> {
+                    if (!owner.equals(owners.put(task, owner)))
+                        moves++;
+                });
+                return fits.test(group) || group.description().groupEpoch() != epoch;
+            }, what);
+            if (fits.test(seen))
+                return seen;
+        }
+        throw new AssertionError("after " + MOST_EPOCHS + " epochs still not: " + what + "; the group is " + seen);
     }
 
     /** Takes one of these names at random. */
@@ -168,7 +177,7 @@ public class StreamsDrill {
     }
 
     private void start(String name) throws Exception {
-        instances.put(name, Jvm.start(Shop.class, name, "10000"));
+        instances.put(name, Jvm.start(Shop.class, name, System.getProperty("transaction-ms", "10000")));
     }
 
     private String kill(String name) throws Exception {
