@@ -194,6 +194,16 @@ impl Partition {
         leader_log_start: Offset,
     ) -> Followed {
         let appended = !records.is_empty();
+        // A mirror's leader empties its log before a gap that may hide markers, and so must this replica.
+        // Else a producer's next marker would decide its open transaction (rule `mirrors`).
+        let own_end = self.log().log_end_offset();
+        if appended
+            && leader_log_start >= own_end
+            && self.log().log_start_offset() < own_end
+            && !self.log().open_transactions().is_empty()
+        {
+            return Followed::AdvanceStart { appended: false, log_start: own_end };
+        }
         if appended {
             match self.log().append_as_follower(records.clone(), params.leader_epoch) {
                 Ok(_) => {
