@@ -36,9 +36,9 @@ message! {
         /// A bit set; `i32::MIN` if it was not asked for.
         authorized_operations: i32 [0..] = i32::MIN;
         /// Set if and only if the status is `DESCRIPTION_AVAILABLE`.
-        topology_description: Option<TopologyDescription> [1..];
+        topology_description: Option<TopologyDescription> [1..; ignorable];
         /// One of the constants of this type.
-        topology_description_status: i8 [1..];
+        topology_description_status: i8 [1..; ignorable];
         assignor_name: Option<Str> [1..; ignorable];
         /// Ottla's own. What keeps the group from working well, in whole sentences for people.
         problems: Vec<Str> [0.., tag 10_000];
