@@ -42,7 +42,7 @@ pub const VERSIONS: &[Version] = &[
     },
     Version {
         number: TAKEOVER,
-        release: None,
+        release: Some("0.3.0"),
         brought: "a cluster begins with Kafka's metadata; mirrors",
     },
 ];

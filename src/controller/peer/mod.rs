@@ -31,6 +31,8 @@ mod version5;
 mod version5_tests;
 #[cfg(test)]
 mod version6_tests;
+#[cfg(test)]
+mod version7_tests;
 
 pub use build::{Build, Builds};
 pub use client::{PeerClient, PeerClientOptions};

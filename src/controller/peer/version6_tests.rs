@@ -158,7 +158,7 @@ fn commands() -> Vec<Command> {
 }
 
 /// The requests that version 5 does not know, and entries that its test leaves out.
-fn requests() -> Vec<PeerRequest> {
+pub(super) fn requests() -> Vec<PeerRequest> {
     let (process, node_id, directory_id) = (IncarnationId(Uuid::from_u128(6)), NODE, directory());
     let origin = Origin {
         principal: "p".into(),
@@ -197,7 +197,7 @@ fn requests() -> Vec<PeerRequest> {
 
 /// The answers that version 5 does not know or encodes differently, and those of raft that its test
 /// leaves out.
-fn responses() -> Vec<PeerResponse> {
+pub(super) fn responses() -> Vec<PeerResponse> {
     let refusal = || ControllerRefusal::new(ErrorCode::InvalidRequest, "no");
     let voter = QuorumMember {
         node_id: NODE,
