@@ -274,7 +274,13 @@ mod tests {
             feature(TRANSACTION_VERSION, 0, 2),
             feature(METADATA_VERSION, 30, 33),
         ];
-        for released in [of_first_release(), second_release].concat() {
+        let third_release = vec![
+            feature("share.version", 0, 2),
+            feature("streams.version", 0, 1),
+            feature("ottla.mirror.version", 0, 1),
+            feature("ottla.remote.version", 0, 1),
+        ];
+        for released in [of_first_release(), second_release, third_release].concat() {
             let (min, max) = range(&supported(), &released.name);
             assert!(min <= released.min && released.max <= max, "{released:?}");
         }

@@ -453,8 +453,8 @@ fn every_cause_round_trips_through_its_code() {
     assert_eq!(codes, (0..21).collect::<Vec<_>>());
 }
 
-/// Release 0.1.0 ended at level 30, release 0.2.0 at 33. Their nodes stop at what they do not know, so
-/// whatever is new waits for a higher level.
+/// Release 0.1.0 ended at level 30, releases 0.2.0 and 0.3.0 at 33. Their nodes stop at what they do not
+/// know, so whatever is new waits for a higher level.
 #[test]
 fn records_and_causes_wait_for_the_level_that_they_were_released_with() {
     let golden = golden();
