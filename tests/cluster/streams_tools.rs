@@ -107,6 +107,16 @@ fn topics(cluster: &Cluster) -> Vec<String> {
     ok(cluster, "topics --list --exclude-internal").lines().map(str::to_owned).collect()
 }
 
+/// That keeps out the nodes of release 0.2.0, which would pass over the group's records.
+#[test]
+fn first_streams_group_stores_streams_version() {
+    let cluster = start();
+    eventually("a heartbeat to store the level", || {
+        join(&cluster, "words");
+        cluster.node(1).log_output().contains("streams.version is stored").then_some(())
+    });
+}
+
 #[test]
 fn streams_group_is_described_and_is_not_changed_while_it_runs() {
     let cluster = start();

@@ -12,11 +12,12 @@ use ottla::net::{HostPort, TcpNetwork};
 use ottla::protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsSubtopology, StreamsTopology,
 };
-use ottla::types::ErrorCode;
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, PATIENCE, eventually};
 use crate::history::{History, Load, await_one_length, stop_all};
 use crate::members::{Event, Member, await_all_taken};
+use crate::share_tools::run;
 
 const TOPIC: &str = "upgraded";
 const PARTITIONS: i32 = 6;
@@ -154,65 +155,66 @@ fn join_streams_group(cluster: &Cluster, id: i32) -> Option<i16> {
     })
 }
 
-fn await_streams_version(cluster: &Cluster, level: i16) {
-    eventually(&format!("streams.version {level}"), || {
-        let features = cluster.ottla(&["features", "describe", "--node-id", "1"]);
-        let line = features.lines().find(|line| line.contains("streams.version"))?;
-        line.contains(&format!("FinalizedVersionLevel: {level} ")).then_some(())
+/// Writes the record with that offset. It has to reach the store and the share group, and the streams group has to
+/// take a member.
+fn use_groups_and_tiers(cluster: &Cluster, offset: i32) {
+    let producer: BaseProducer =
+        cluster.client().set("enable.idempotence", "true").create().unwrap();
+    let value = format!("job {offset}");
+    producer.send(BaseRecord::<(), _>::to(TOPIC).payload(&value)).unwrap();
+    producer.flush(PATIENCE).unwrap();
+    eventually(&format!("{value} to be only in the store"), || {
+        let (_, start) =
+            run(cluster, &format!("get-offsets --topic {TOPIC} --time earliest-local"));
+        (start == format!("{TOPIC}:0:{}\n", offset + 1)).then_some(())
+    });
+    let take = ["console-share-consumer", "--topic", TOPIC, "--group", "workers"];
+    let take = [&take[..], &["--max-messages", "1", "--timeout-ms", "60000"]].concat();
+    assert_eq!(cluster.ottla(&take), format!("{value}\n"));
+    eventually("the streams group to take its member", || {
+        (1..=3).find(|id| join_streams_group(cluster, *id) == Some(0))
     });
 }
 
 #[test]
-fn nodes_of_the_last_release_work_until_the_first_streams_group() {
-    // The last release ignores the first two keys, whatever their values.
-    let settings = "group.streams.assignors=com.example.Mine\ngroup.streams.max.size=many\n\
-                    offsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0";
-    let mut cluster = Cluster::start_program(&released(), settings);
-    cluster.create_topic(TOPIC, 1, 3, &[]);
-    let set_offset = ["consumer-groups", "--group", "app", "--topic", TOPIC, "--reset-offsets"];
-    cluster.ottla(&[&set_offset[..], &["--to-earliest", "--execute"]].concat());
-    for id in 1..=3 {
-        replace(&mut cluster, id, today());
-        cluster.await_brokers(3);
+fn share_group_streams_group_and_tiered_topic_work_through_an_upgrade_and_a_downgrade() {
+    let store = tempfile::tempdir().unwrap();
+    // The last release starts with the wrong values of the first two keys.
+    let settings = format!(
+        "group.streams.assignors=com.example.Mine\ngroup.streams.max.size=many\n\
+         offsets.topic.num.partitions=1\nshare.coordinator.state.topic.num.partitions=1\n\
+         rlmm.config.remote.log.metadata.topic.num.partitions=1\n\
+         remote.log.manager.task.interval.ms=50\nlog.initial.task.delay.ms=0\n\
+         ottla.remote.storage.url=file://{}",
+        store.path().display()
+    );
+    let released = released();
+    let mut cluster = Cluster::start_program(&released, &settings);
+    let tiered = [("remote.storage.enable", "true"), ("local.retention.ms", "1")];
+    cluster.create_topic(TOPIC, 1, 3, &tiered);
+    for group in ["consumer-groups --group app", "share-groups --group workers"] {
+        let reset = format!("{group} --topic {TOPIC} --reset-offsets --to-earliest --execute");
+        let (is_ok, text) = run(&cluster, &reset);
+        assert!(is_ok, "{reset}: {text}");
     }
-    await_streams_version(&cluster, 1);
-    replace(&mut cluster, 3, released());
-    await_streams_version(&cluster, 0);
-    assert_eq!(join_streams_group(&cluster, 1), Some(ErrorCode::UnsupportedVersion.code()));
+    use_groups_and_tiers(&cluster, 0);
 
-    replace(&mut cluster, 3, today());
-    eventually("the first streams group", || {
-        (1..=3).find(|id| join_streams_group(&cluster, *id) == Some(0))
-    });
-    eventually("a heartbeat to store the level", || {
-        let is_stored = |id| cluster.node(id).log_output().contains("streams.version is stored");
-        (1..=3).find(|id| join_streams_group(&cluster, *id).is_some() && is_stored(*id))
-    });
-    replace(&mut cluster, 3, released());
-    // It ends if its own log has the level already. Else it waits to be let in.
-    eventually("the last release to be refused", || {
-        let refusal = "does not know streams.version";
-        cluster.node(3).log_output().contains(refusal).then_some(())
-    });
-    cluster.kill(3);
-
-    // The way back. The last release passes over the group's records, and keeps its offsets.
-    cluster.nodes[2].program = today();
-    cluster.spawn(3);
-    eventually("streams groups to be off", || {
-        let disabled = cluster.ottla(&["features", "disable", "--feature", "streams.version"]);
-        disabled.contains("streams.version was disabled").then_some(())
-    });
-    for id in 1..=3 {
-        replace(&mut cluster, id, released());
+    let steps = [today(), released].map(|program| [1, 2, 3].map(|id| (id, program.clone())));
+    for (offset, (id, program)) in (1..).zip(steps.concat()) {
+        replace(&mut cluster, id, program);
         cluster.await_brokers(3);
+        for topic in [TOPIC, "__consumer_offsets", "__share_group_state", "__remote_log_metadata"] {
+            cluster.await_in_sync(topic, 3);
+        }
+        use_groups_and_tiers(&cluster, offset);
     }
-    eventually("the group's offsets", || {
-        cluster
-            .ottla(&["consumer-groups", "--describe", "--group", "app"])
-            .contains(TOPIC)
-            .then_some(())
-    });
+
+    let read = ["console-consumer", "--topic", TOPIC, "--partition", "0", "--offset", "earliest"];
+    let read = [&read[..], &["--max-messages", "7", "--timeout-ms", "60000"]].concat();
+    let jobs: Vec<String> = (0..7).map(|offset| format!("job {offset}")).collect();
+    assert_eq!(cluster.ottla(&read).lines().collect::<Vec<_>>(), jobs);
+    let (_, offsets) = run(&cluster, "streams-groups --describe --group app --verbose");
+    assert!(offsets.contains(&format!("app {TOPIC} 0 0 - 7 7\n")), "{offsets}");
 }
 
 /// The member has to take every record, and none twice.

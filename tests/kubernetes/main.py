@@ -75,7 +75,6 @@ def scrape(url: str, password: str | None, authority: str | None = None) -> str 
 
 def test_cluster_grows_rolls_to_a_new_version_and_shrinks_under_load(folder: Path) -> None:
     with kubernetes(folder) as release:
-        # The last release cannot begin with users for SCRAM.
         passwords = {"client-passwords": "secret", "inter-broker-password": "first", "controller-password": "second"}
         release.plane.request("POST", f"/api/v1/namespaces/{NAMESPACE}/secrets", {"metadata": {"name": "own"}, "stringData": passwords})
         release.install({"image": {"tag": "released"}, "sasl": {"enabledMechanisms": "PLAIN", "existingSecret": "own"}})

@@ -6,8 +6,8 @@
 #   released.sh --archive  writes the archive anew
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-release=0.2.0
-commit=5394da6
+release=0.3.0
+commit=c4268777
 archive=$PWD/tests/upgrade/$release.tar.xz
 # What the binary needs.
 parts=(Cargo.toml Cargo.lock src ':(exclude,glob)src/**/tests/**' ':(exclude,glob)src/**/*tests.rs')
