@@ -263,6 +263,25 @@ async fn invalid_transaction_requests_get_kafkas_error_codes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transaction_that_a_later_marker_has_ended_does_not_block_its_id() {
+    let node = Node::start().await;
+    let connection = &node.connect().await;
+    create(connection, "orders", "delete").await;
+    let producer = take(connection, "billing", TIMEOUT_MS).await;
+    write(connection, "billing", producer, topic_id(connection, "orders").await).await;
+    let later = WritableTxnMarker {
+        producer_id: producer.id.0,
+        producer_epoch: producer.epoch.0 + 5,
+        topics: vec![WritableTxnMarkerTopic { name: "orders".into(), partition_indexes: vec![0] }],
+        ..Default::default()
+    };
+    connection.call(&WriteTxnMarkersRequest { markers: vec![later] }).await.unwrap();
+    assert!(take(connection, "billing", TIMEOUT_MS).await > producer);
+    assert_eq!(log_end(connection, "orders", READ_COMMITTED).await, 2, "one marker, not two");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transaction_ends_whose_topic_or_records_are_gone() {
     let node = Node::start().await;
     let connection = &node.connect().await;

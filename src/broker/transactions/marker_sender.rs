@@ -2,7 +2,8 @@
 //!
 //! A coordinator hands over each transaction once its outcome is committed. Everything that goes to
 //! the same leader while a request is under way is in the next one. What fails is tried again, until
-//! it is written, the partition is gone, or another coordinator has taken over.
+//! it is written, the partition is gone, or another coordinator has taken over. A refused marker is given up only if its
+//! leader shows that the producer has no transaction open there.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,14 +18,19 @@ use crate::coordinator::transaction::command::Marking;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::MetadataSource;
 use crate::protocol::Str;
+use crate::protocol::messages::describe_producers::{
+    DescribeProducersRequest, DescribeProducersResponse, DescribeProducersTopicRequest,
+};
 use crate::protocol::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use crate::types::ids::by_topic;
-use crate::types::{ErrorCode, NodeId, PartitionId, TopicPartition};
+use crate::types::{ErrorCode, NodeId, PartitionId, ProducerId, TopicPartition};
 
 /// The pause before the next try.
 const PAUSE: Duration = Duration::from_millis(50);
+/// The pause after a leader has refused a marker's epoch. That lasts until somebody aborts the open transaction.
+const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(5);
 /// The most transactions in one request.
 const AT_ONCE: usize = 1_000;
 
@@ -69,7 +75,7 @@ impl MarkerSender {
             for (leader, due) in this.by_leader(due) {
                 let Some(leader) = leader else {
                     let (this, again) = (Arc::clone(&this), again.clone());
-                    tasks.spawn(async move { this.try_again(due, &again).await });
+                    tasks.spawn(async move { this.try_again(due, PAUSE, &again).await });
                     continue;
                 };
                 let lane = lanes.entry(leader).or_insert_with(|| {
@@ -120,7 +126,7 @@ impl MarkerSender {
                 let results = response.as_ref().map(|response| results_of(response, index));
                 let results = results.unwrap_or_default();
                 let (this, again) = (Arc::clone(&self), again.clone());
-                tasks.spawn(async move { this.settle(due, &results, &again).await });
+                tasks.spawn(async move { this.settle(leader, due, &results, &again).await });
             }
             while tasks.try_join_next().is_some() {}
         }
@@ -139,13 +145,14 @@ impl MarkerSender {
     /// Tells the coordinator which markers are written, and has the others tried again.
     async fn settle(
         &self,
+        leader: NodeId,
         due: Due,
         results: &BTreeMap<TopicPartition, ErrorCode>,
         again: &mpsc::UnboundedSender<Due>,
     ) {
         let Due { marking, partitions } = due;
         let image = self.metadata.image();
-        let (mut written, mut left) = (Vec::new(), Vec::new());
+        let (mut written, mut left, mut pause) = (Vec::new(), Vec::new(), PAUSE);
         for topic_partition in partitions {
             let result = results.get(&topic_partition).copied();
             match result.unwrap_or(ErrorCode::NetworkException) {
@@ -154,8 +161,14 @@ impl MarkerSender {
                 ErrorCode::TransactionCoordinatorFenced => return,
                 ErrorCode::InvalidProducerEpoch => {
                     let id = &*marking.id;
-                    tracing::warn!(id, partition = %topic_partition, "a later producer has written here already: the transaction needs no marker any more");
-                    written.push(topic_partition);
+                    if self.has_ended(leader, &topic_partition, marking.producer.id).await {
+                        tracing::warn!(id, partition = %topic_partition, "a marker of a later epoch has ended the transaction here already");
+                        written.push(topic_partition);
+                    } else {
+                        tracing::warn!(id, partition = %topic_partition, "the leader refuses the marker's epoch, so the transaction stays open: see `ottla transactions describe-producers` and `abort`");
+                        left.push(topic_partition);
+                        pause = PAUSE_AFTER_REFUSAL;
+                    }
                 }
                 error => {
                     let error = error.name();
@@ -168,8 +181,19 @@ impl MarkerSender {
             return;
         }
         if !left.is_empty() {
-            self.try_again(Due { marking, partitions: left }, again).await;
+            self.try_again(Due { marking, partitions: left }, pause, again).await;
         }
+    }
+
+    /// True if the leader says that the producer has no transaction open in the partition.
+    async fn has_ended(&self, leader: NodeId, at: &TopicPartition, producer: ProducerId) -> bool {
+        let topic = DescribeProducersTopicRequest {
+            name: Str::from(at.topic.as_str().to_owned()),
+            partition_indexes: vec![at.partition.0],
+        };
+        let request = DescribeProducersRequest { topics: vec![topic] };
+        let response = self.connections.call(leader, &request).await;
+        response.is_ok_and(|response| shows_no_transaction(&response, producer))
     }
 
     /// Tells the coordinator of written markers, until it has noted them. Returns false if it
@@ -184,8 +208,8 @@ impl MarkerSender {
         false
     }
 
-    async fn try_again(&self, due: Due, again: &mpsc::UnboundedSender<Due>) {
-        tokio::time::sleep(PAUSE).await;
+    async fn try_again(&self, due: Due, pause: Duration, again: &mpsc::UnboundedSender<Due>) {
+        tokio::time::sleep(pause).await;
         if self.transactions.coordinates(&due.marking) {
             // The receiver ends only with this task.
             again.send(due).unwrap_or_default();
@@ -228,4 +252,42 @@ fn results_of(
         })
     });
     results.collect()
+}
+
+/// True if the response, which is about one partition, has the producer without an open transaction.
+fn shows_no_transaction(response: &DescribeProducersResponse, producer: ProducerId) -> bool {
+    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    let mut producers = partitions.flat_map(|partition| &partition.active_producers);
+    producers.any(|it| it.producer_id == producer.0 && it.current_txn_start_offset < 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::messages::describe_producers::{
+        DescribeProducersPartitionResponse, DescribeProducersTopicResponse, DescribedProducer,
+    };
+
+    #[test]
+    fn refused_marker_is_given_up_only_if_no_transaction_is_open() {
+        for (producers, is_given_up) in
+            [(vec![], false), (vec![(7, 0), (8, -1)], false), (vec![(7, -1), (8, 3)], true)]
+        {
+            let described = |&(producer_id, current_txn_start_offset)| DescribedProducer {
+                producer_id,
+                current_txn_start_offset,
+                ..Default::default()
+            };
+            let active_producers = producers.iter().map(described).collect();
+            let partitions =
+                vec![DescribeProducersPartitionResponse { active_producers, ..Default::default() }];
+            let topics = vec![DescribeProducersTopicResponse { partitions, ..Default::default() }];
+            let response = DescribeProducersResponse { topics, ..Default::default() };
+            assert_eq!(
+                shows_no_transaction(&response, ProducerId(7)),
+                is_given_up,
+                "{producers:?}"
+            );
+        }
+    }
 }

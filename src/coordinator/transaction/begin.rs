@@ -52,9 +52,11 @@ fn next(
         match standing(before, known) {
             ProducerStanding::Present => {}
             ProducerStanding::Before if before.state != State::Ongoing => {
-                // The response to its last request got lost.
-                let again = Transaction { timeout_ms, updated_at: now, ..before.clone() };
-                return Ok(put(draft, request, again));
+                if !before.has_marker_epoch() {
+                    // The response to its last request got lost.
+                    let again = Transaction { timeout_ms, updated_at: now, ..before.clone() };
+                    return Ok(put(draft, request, again));
+                }
             }
             ProducerStanding::Before | ProducerStanding::Lost => {
                 return Err(ErrorCode::ProducerFenced);
@@ -69,11 +71,10 @@ fn next(
         end::fence(draft, &request.id, before, known, (cause, Some(client)));
         return Err(ErrorCode::ConcurrentTransactions);
     }
-    let last_epoch = known.map_or(ProducerEpoch::NONE, |_| before.producer.epoch);
+    let last_epoch = known.map_or(ProducerEpoch::NONE, |known| known.epoch);
     let next = if before.is_exhausted() {
         let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
-        let producer = ProducerIdAndEpoch { id: fresh, epoch: ProducerEpoch(0) };
-        Transaction { producer, previous_id: before.producer.id, ..before.clone() }
+        before.rotated(fresh)
     } else {
         let epoch = ProducerEpoch(before.producer.epoch.0 + 1);
         let producer = ProducerIdAndEpoch { epoch, ..before.producer };

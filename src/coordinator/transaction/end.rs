@@ -70,10 +70,18 @@ fn decide(
         });
     }
     if is_repeated {
-        return match committed == (known.state == State::CompleteCommit) {
-            true => Ok(TransactionResponse::Producer(present)),
-            false => Err(ErrorCode::InvalidTxnState),
-        };
+        if committed != (known.state == State::CompleteCommit) {
+            return Err(ErrorCode::InvalidTxnState);
+        }
+        if !(raises_epoch && known.has_marker_epoch()) {
+            return Ok(TransactionResponse::Producer(present));
+        }
+        // The coordinator's own abort has used up the epochs.
+        let Some(fresh) = fresh else { return Ok(TransactionResponse::NeedsProducerId) };
+        let rotated = Transaction { updated_at: draft.now.wall, ..known.rotated(fresh) };
+        let response = TransactionResponse::Producer(rotated.producer);
+        draft.record(&request.id, Some(rotated));
+        return Ok(response);
     }
     if known.state != State::Ongoing && (committed || !raises_epoch) {
         return Err(ErrorCode::InvalidTxnState);

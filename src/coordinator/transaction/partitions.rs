@@ -56,7 +56,7 @@ fn of_producer(
 ) -> Result<&Transaction, ErrorCode> {
     let known = known.filter(|known| known.producer_after().id == producer.id);
     let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-    if known.producer_after().epoch != producer.epoch {
+    if known.producer_after().epoch != producer.epoch || known.has_marker_epoch() {
         return Err(ErrorCode::ProducerFenced);
     }
     match known.state.preparing() {

@@ -154,6 +154,18 @@ impl Transaction {
         self.producer.epoch >= LAST_EPOCH
     }
 
+    /// True if the present epoch is the one above [`LAST_EPOCH`]. No producer may get it or write with it: the
+    /// marker of its transaction could not have a higher one (KAFKA-20090).
+    pub(super) fn has_marker_epoch(&self) -> bool {
+        self.producer_after().epoch > LAST_EPOCH
+    }
+
+    /// The same transactional id with a new producer id.
+    pub(super) fn rotated(&self, fresh: ProducerId) -> Transaction {
+        let producer = ProducerIdAndEpoch { id: fresh, epoch: ProducerEpoch(0) };
+        Transaction { producer, previous_id: self.producer.id, ..self.clone() }
+    }
+
     /// True if `claimed` is the producer before the last change of its id or epoch: it may have missed
     /// the response.
     pub(super) fn follows(&self, claimed: ProducerIdAndEpoch) -> bool {

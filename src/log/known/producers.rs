@@ -251,7 +251,7 @@ impl Producers {
 
     /// Checks whether a coordinator's marker may be written. If each transaction has an epoch of its
     /// own (`raises_epoch`), the marker's epoch is above that of the transaction's records: with an
-    /// equal one it is late, and the open transaction is the next one (KIP-1228).
+    /// equal one it is late, and the open transaction is the next one (KIP-1228). The largest epoch has no next one.
     pub fn check_marker(
         &self,
         marker: &ProducerMarker,
@@ -259,7 +259,9 @@ impl Producers {
     ) -> Result<(), ProducerError> {
         let ProducerMarker { producer_id, producer_epoch, coordinator_epoch } = *marker;
         let Some(state) = self.states.get(&producer_id) else { return Ok(()) };
-        let is_late = raises_epoch && self.is_in_transaction(producer_id, producer_epoch);
+        let is_late = raises_epoch
+            && producer_epoch.0 < i16::MAX
+            && self.is_in_transaction(producer_id, producer_epoch);
         if producer_epoch < state.epoch || is_late {
             let current = state.epoch;
             return Err(ProducerError::StaleEpoch { producer_id, got: producer_epoch, current });
@@ -621,6 +623,9 @@ mod tests {
         assert_eq!(producers.check_marker(&marker(4, 4), true), Err(fenced));
         producers.apply(&records(4), NOW);
         assert!(producers.check_marker(&marker(4, 5), true).is_err(), "the next one is open");
+        // Release 0.3.0 could leave a transaction open in that epoch.
+        producers.apply(&records(i16::MAX), NOW);
+        assert_eq!(producers.check_marker(&marker(i16::MAX, 5), true), Ok(()));
     }
 
     #[test]

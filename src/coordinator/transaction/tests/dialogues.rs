@@ -203,6 +203,42 @@ fn exhausted_producer_epoch_gets_a_new_producer_id() {
     assert_eq!(bench.init(None), TransactionResponse::Producer(producer(102, 1)));
 }
 
+/// A machine whose producer has an open transaction in its last epoch.
+fn open_in_last_epoch() -> (Bench, ProducerIdAndEpoch) {
+    let mut bench = Bench::new();
+    bench.init(None);
+    bench.skip_to_epoch(i16::MAX - 1);
+    let last = producer(101, i16::MAX - 1);
+    assert_eq!(bench.add(last, 0, NEW), TransactionResponse::Done);
+    (bench, last)
+}
+
+#[test]
+fn abort_after_a_timeout_in_the_last_epoch_gets_a_new_producer_id() {
+    let (mut bench, last) = open_in_last_epoch();
+    bench.advance(Duration::from_secs(60));
+    assert_eq!(bench.write_markers(), [(producer(101, i16::MAX), false)]);
+    assert_eq!(bench.add(producer(101, i16::MAX), 0, NEW), refused(ErrorCode::ProducerFenced));
+    assert_eq!(bench.end(last, true, NEW), refused(ErrorCode::ProducerFenced));
+    let fresh = producer(102, 0);
+    assert_eq!(bench.end(last, false, NEW), TransactionResponse::Producer(fresh));
+    bench.fail_over();
+    assert_eq!(bench.end(last, false, NEW), TransactionResponse::Producer(fresh), "a retry");
+    assert_eq!(bench.add(fresh, 0, NEW), TransactionResponse::Done);
+    bench.end(fresh, true, NEW);
+    assert_eq!(bench.write_markers(), [(producer(102, 1), true)]);
+}
+
+#[test]
+fn init_with_an_open_transaction_in_the_last_epoch_gets_a_new_producer_id() {
+    let (mut bench, last) = open_in_last_epoch();
+    assert_eq!(bench.init(Some(last)), refused(ErrorCode::ConcurrentTransactions));
+    bench.write_markers();
+    let fresh = TransactionResponse::Producer(producer(102, 0));
+    assert_eq!(bench.init(Some(last)), fresh);
+    assert_eq!(bench.init(Some(last)), fresh, "a retry");
+}
+
 #[test]
 fn unused_transactional_ids_expire() {
     let mut bench = Bench::new();

@@ -152,6 +152,15 @@ impl Bench {
         self.ask(Command::Init, body)
     }
 
+    /// Gives the producer that epoch, as if it had used the earlier ones.
+    fn skip_to_epoch(&mut self, epoch: i16) {
+        let mut skipped = self.transaction().clone();
+        skipped.producer.epoch.0 = epoch;
+        let record = TransactionRecord { id: TransactionalId::from(ID), value: Some(skipped) };
+        self.machine.apply(&record);
+        self.log.push(record);
+    }
+
     fn fresh(&mut self) -> ProducerId {
         self.next_id += 1;
         ProducerId(self.next_id)

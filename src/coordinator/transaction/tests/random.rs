@@ -19,6 +19,10 @@ fn acknowledged_outcomes_hold_under_random_clients_and_failovers() {
     for seed in 0..300 {
         let mut random = StdRng::seed_from_u64(seed);
         let mut bench = Bench::new();
+        if seed % 2 == 1 {
+            bench.init(None);
+            bench.skip_to_epoch(i16::MAX - random.random_range(2..12));
+        }
         let mut clients: Vec<Client> = Vec::new();
         // The outcome of each transaction, by the producer that was told.
         let mut outcomes: BTreeMap<ProducerIdAndEpoch, bool> = BTreeMap::new();
@@ -68,6 +72,7 @@ fn acknowledged_outcomes_hold_under_random_clients_and_failovers() {
                     }
                 }
             }
+            assert!(clients.iter().all(|it| it.producer.epoch.0 < i16::MAX), "seed {seed}");
             for marking in &bench.markings {
                 let state = bench.transaction();
                 if state.producer == marking.producer && state.state.preparing().is_some() {
