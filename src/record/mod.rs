@@ -3,6 +3,7 @@
 //!
 //! - `header`: the 61 bytes at the start of every batch
 //! - `batch`: one batch, and an iterator over many
+//! - `running_crc`: verifies batches that pass in pieces
 //! - `compression`: the four codecs in Kafka's framings, with a limit on the unpacked size
 //! - `decode`, `varint`: the records in a batch
 //! - `builder`: creates batches
@@ -28,6 +29,7 @@ mod header;
 mod oracle_tests;
 mod raw;
 mod retain;
+mod running_crc;
 mod search;
 pub(crate) mod varint;
 
@@ -41,4 +43,5 @@ pub use error::RecordError;
 pub use header::{BatchHeader, BatchSpan, CRC_FROM, HEADER_BYTES, TimestampType};
 pub use raw::{RawRecord, RawRecords, raw_records};
 pub use retain::{Retained, emptied};
+pub(crate) use running_crc::RunningCrc;
 pub use search::{Decode, Search, SearchError, SearchIn, SearchQuery};

@@ -10,7 +10,8 @@ use futures::future::BoxFuture;
 
 /// The place of such bytes.
 pub trait Source: Debug + Send + Sync {
-    /// Reads `length` bytes from `at` on; fewer are an error. The future may be dropped.
+    /// Reads `length` bytes from `at` on; fewer are an error. The future may be dropped. Pieces are read in their order, one
+    /// at a time.
     fn read(self: Arc<Self>, at: usize, length: usize) -> BoxFuture<'static, io::Result<Bytes>>;
 }
 

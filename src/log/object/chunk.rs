@@ -65,7 +65,6 @@ impl CheckedChunk {
         let segment = Segment::over(file, path.to_owned(), self.offsets.start);
         let size_bytes = self.bytes.len() as u64;
         segment.restore(size_bytes, self.offsets.end, TimestampMs::NONE, self.index);
-        segment.note_verified(0, size_bytes);
         Ok(segment)
     }
 }

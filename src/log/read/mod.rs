@@ -1,11 +1,9 @@
 //! Reads whole batches of one segment, without the writer's lock.
 //!
-//! Readers get only what was written, as far as that can be checked at a cost that they do not
-//! notice. Each batch must lie where its header says, between its neighbours and within the offsets
-//! of its leader epoch: no checksum covers that. Batches that were on the disk when the log was
-//! opened have their checksums verified when they are first read. Batches that this process wrote
-//! were verified on arrival and are not read back for it: the scrubber does that, and so do
-//! followers and most consumers with what they get.
+//! Readers get only what was written.
+//! Each batch must lie where its header says, between its neighbours and within the offsets
+//! of its leader epoch: no checksum covers that. Every read verifies the checksums, except those of
+//! the unsynced tail ([`Segment::is_verified`]): librdkafka verifies none by default.
 //!
 //! - `stretch`: finds batches that are read later, while they are sent
 //! - `aborted`: finds the aborted transactions among them
@@ -227,7 +225,8 @@ impl Log {
         limit: Offset,
     ) -> Result<(usize, Offset), ReadError> {
         let mut found = BatchSpan::parse(records);
-        let mut walk = Walk { log: self, segment, floor, epoch_span: None };
+        let mut walk =
+            Walk { log: self, segment, floor, epoch_span: None, defers_checksums: false };
         let (mut length, mut next_offset) = (0, Offset::UNKNOWN);
         let wrong = loop {
             let span = match &found {
@@ -254,10 +253,7 @@ impl Log {
         };
         match wrong {
             Some(wrong) if length == 0 => Err(segment.corrupt(first_position, wrong)),
-            Some(_) | None => {
-                segment.note_verified(first_position, first_position + length as u64);
-                Ok((length, next_offset))
-            }
+            Some(_) | None => Ok((length, next_offset)),
         }
     }
 
@@ -346,6 +342,8 @@ struct Walk<'a> {
     floor: Offset,
     /// The leader epoch of the previous batch, and the offset at which the next epoch begins.
     epoch_span: Option<(LeaderEpoch, Offset)>,
+    /// True if the checksums are verified later, while the batches are sent.
+    defers_checksums: bool,
 }
 
 impl Walk<'_> {
@@ -390,7 +388,8 @@ impl Walk<'_> {
     ) -> bool {
         // Either this batch states a wrong length, or the next one is damaged.
         let in_doubt = matches!(next, Some(Err(_)));
-        in_doubt || !self.segment.is_verified(position, position + span.size_bytes as u64)
+        let end = position + span.size_bytes as u64;
+        in_doubt || !(self.defers_checksums || self.segment.is_verified(position, end))
     }
 
     #[inline]

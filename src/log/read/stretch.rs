@@ -1,4 +1,7 @@
-//! Batches that were checked like those of a read, but are not held. They are read when there is room for them.
+//! Batches whose headers were checked like those of a read, but that are not held. They are read when there is room for them.
+//!
+//! Their checksums are verified on the very bytes that are sent, so they are read only once. A wrong one fails the response
+//! before it is whole, which closes the connection. The client asks again, and is then told of the damage.
 
 use std::io;
 use std::sync::Arc;
@@ -7,13 +10,14 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::sync::SemaphorePermit;
 
 use crate::log::error::ReadError;
 use crate::log::partition_log::{DirectoryShared, Log};
 use crate::log::read::{FirstBatch, Walk};
 use crate::log::segment::{MAX_CACHED_READ_BYTES, ReadMode, Segment};
-use crate::record::{BatchSpan, HEADER_BYTES};
+use crate::record::{BatchSpan, HEADER_BYTES, RunningCrc};
 use crate::storage::offload_bulk;
 use crate::types::{Offset, Source, Unread};
 
@@ -36,6 +40,9 @@ pub struct Stretch {
 struct InSegment {
     segment: Arc<Segment>,
     position: u64,
+    length: usize,
+    /// The checksums of what was read so far.
+    crc: Mutex<RunningCrc>,
     /// How often the segment was cut before.
     cuts: u64,
     shared: Arc<DirectoryShared>,
@@ -72,7 +79,6 @@ impl Log {
     ) -> Result<Option<Stretch>, ReadError> {
         let log_end = self.log_end_offset();
         self.check_range(from, log_end)?;
-        // The checksums of what this process wrote are not looked at again, so known damage has to be left out.
         let limit = self.undamaged_limit(from, limit.min(log_end))?;
         if from >= limit || (max_bytes == 0 && !at_least_one) {
             return Ok(None);
@@ -101,16 +107,17 @@ impl Log {
             segment: &segment,
             floor: first.header.base_offset,
             epoch_span: None,
+            defers_checksums: !segment.is_suspect(),
         };
         let length = walk.pass_over(mode, position, limit, max_bytes)?;
         if length == 0 {
             return Ok(None);
         }
         let (next_offset, end) = (walk.floor, position + length as u64);
-        segment.note_verified(position, end);
         segment.note_read_end(from, next_offset, end, cuts);
         let shared = Arc::clone(&self.shared);
-        let source = InSegment { segment, position, cuts: segment_cuts, shared };
+        let crc = Mutex::default();
+        let source = InSegment { segment, position, length, crc, cuts: segment_cuts, shared };
         Ok(Some(Stretch { records: Unread::new(Arc::new(source), length), next_offset }))
     }
 }
@@ -215,6 +222,20 @@ impl InSegment {
     }
 
     fn read_in(&self, mode: ReadMode, at: usize, length: usize) -> Result<Bytes, ReadError> {
-        self.segment.bytes_in(mode, self.position + at as u64, length as u64)
+        let (segment, position) = (&self.segment, self.position + at as u64);
+        let piece = segment.bytes_in(mode, position, length as u64)?;
+        let mut crc = self.crc.lock();
+        if at == 0 {
+            *crc = RunningCrc::default();
+        }
+        let is_trusted = segment.is_verified(position, position + length as u64);
+        let mut verified = crc.pass(&piece, is_trusted);
+        if at + length == self.length {
+            verified = verified.and_then(|()| crc.end());
+        }
+        verified.map(|()| piece).map_err(|error| {
+            segment.set_suspect();
+            segment.corrupt(position, error.to_string())
+        })
     }
 }

@@ -97,8 +97,8 @@ pub struct Segment {
     cuts: Mutex<u64>,
     /// From this position on, this process wrote the bytes, or checked them when it opened the log.
     own_from: AtomicU64,
-    /// Up to this position, readers have found every checksum right since the log was opened.
-    verified_bytes: AtomicU64,
+    /// True once a batch had a wrong checksum while it was being sent.
+    is_suspect: AtomicBool,
     /// The largest timestamp of the first batch; it gives the segment's age.
     first_timestamp: AtomicI64,
     /// Time since which nothing was written, as far as is known; -1 while the segment is written
@@ -145,7 +145,7 @@ impl Segment {
             synced_bytes: AtomicU64::new(0),
             cuts: Mutex::new(0),
             own_from: AtomicU64::new(0),
-            verified_bytes: AtomicU64::new(0),
+            is_suspect: AtomicBool::new(false),
             first_timestamp: AtomicI64::new(TimestampMs::NONE.0),
             idle_since: AtomicI64::new(TimestampMs::NONE.0),
             modified: AtomicI64::new(TimestampMs::NONE.0),
@@ -344,23 +344,27 @@ impl Segment {
         self.first_timestamp.store(first_timestamp.0, Ordering::Release);
         self.next_offset.store(next_offset.0, Ordering::Release);
         self.own_from.store(size_bytes, Ordering::Release);
-        self.verified_bytes.store(0, Ordering::Release);
         self.size_bytes.store(size_bytes, Ordering::Release);
         self.synced_bytes.store(size_bytes, Ordering::Release);
     }
 
-    /// True if the checksums in `from..to` need no check: this run has written or verified the
-    /// bytes.
-    pub fn is_verified(&self, from: u64, to: u64) -> bool {
-        from >= self.own_from.load(Ordering::Acquire)
-            || to <= self.verified_bytes.load(Ordering::Acquire)
+    /// True if the checksums from `from` on need no check: the bytes were just verified and appended, and still wait for
+    /// their sync in the page cache. All others may come from the device, which can change them at any time.
+    pub fn is_verified(&self, from: u64, _to: u64) -> bool {
+        from >= self.synced_bytes.load(Ordering::Acquire) && self.is_tail(from)
     }
 
-    /// Notes that the checksums in `from..to` are right.
-    pub fn note_verified(&self, from: u64, to: u64) {
-        if from <= self.verified_bytes.load(Ordering::Acquire) {
-            self.verified_bytes.fetch_max(to, Ordering::AcqRel);
-        }
+    /// Does nothing.
+    #[deprecated(note = "a check says nothing about the next read")]
+    pub fn note_verified(&self, _from: u64, _to: u64) {}
+
+    /// True once a batch had a wrong checksum while it was being sent. Its batches are then verified before, too.
+    pub(crate) fn is_suspect(&self) -> bool {
+        self.is_suspect.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_suspect(&self) {
+        self.is_suspect.store(true, Ordering::Relaxed);
     }
 
     /// Rewrites in place the bytes that may not be on the device. If an earlier process wrote them
@@ -422,7 +426,7 @@ impl Segment {
             let mut cuts = self.cuts.lock();
             *cuts += 1;
             self.size_bytes.store(size_bytes, Ordering::Release);
-            for bytes in [&self.synced_bytes, &self.own_from, &self.verified_bytes] {
+            for bytes in [&self.synced_bytes, &self.own_from] {
                 bytes.fetch_min(size_bytes, Ordering::AcqRel);
             }
         }
@@ -533,7 +537,8 @@ impl Segment {
     /// Returns the position of the batch of `offset`, if a read ended there and the log's count of
     /// cuts was `cuts` then as now.
     pub(crate) fn read_end_at(&self, offset: Offset, cuts: u64) -> Option<u64> {
-        self.read_ends.position_of(offset, cuts)
+        // The offset may come from the header of the damaged batch.
+        self.read_ends.position_of(offset, cuts).filter(|_| !self.is_suspect())
     }
 
     /// Notes that a read from `from` on ended before the batch of `offset`, which is at `position`.

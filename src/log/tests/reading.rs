@@ -1,8 +1,11 @@
 //! Reads from a log.
 
+use std::io::IoSlice;
+
 use super::world::*;
 use crate::log::{AppendOrigin, ReadError, ReadMode};
 use crate::record::HEADER_BYTES;
+use crate::storage::{Disk, OpenMode};
 use crate::topic_config::TopicConfig;
 use crate::types::{Offset, TimestampMs, Unread};
 
@@ -108,6 +111,37 @@ fn records_truncated_after_they_were_found_are_not_sent() {
     log.append_as_leader(batch(4), EPOCH, AppendOrigin::Client).unwrap();
     let error = contents(found.records, 1 << 20).unwrap_err().to_string();
     assert!(error.ends_with("0.log was truncated while it was being sent"), "{error}");
+}
+
+#[test]
+fn byte_that_changes_on_the_disk_is_not_served_whenever_it_changes() {
+    let batch_bytes = batch(3).len();
+    // In each batch, in the last byte of all, and in a header's field that only the checksum covers.
+    for at in [HEADER_BYTES + 3, batch_bytes + 30, 3 * batch_bytes - 1] {
+        for step in [1, 7, HEADER_BYTES, batch_bytes, 1 << 20] {
+            let world = World::new();
+            let (directory, log) = one_log(&world);
+            for _ in 0..3 {
+                log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+            }
+            directory.checkpoint_blocking().unwrap();
+            let (end, damaged) = (log.log_end_offset(), Offset((at / batch_bytes * 3) as i64));
+            let find = |from| log.find(ReadMode::Blocking, from, end, 1 << 20, true);
+            let sound = log.read(Offset(0), end, 1 << 20, true).unwrap().records;
+            let found = find(Offset(0)).unwrap().unwrap().records;
+            assert_eq!(contents(found.clone(), step).unwrap(), sound);
+
+            let path = log.path().join("00000000000000000000.log");
+            let file = world.disk.open(&path, OpenMode::Write).unwrap();
+            file.write_at(&[IoSlice::new(&[!sound[at]])], at as u64).unwrap();
+            let error = contents(found, step).unwrap_err().to_string();
+            assert!(error.contains("checksum"), "byte {at}, step {step}: {error}");
+            // The client's next fetch gets an error instead of another closed connection.
+            assert!(matches!(find(damaged), Err(ReadError::Corrupt { .. })), "byte {at}");
+            let read = log.read(damaged, end, 1 << 20, true);
+            assert!(matches!(read, Err(ReadError::Corrupt { .. })), "byte {at}");
+        }
+    }
 }
 
 #[test]

@@ -65,9 +65,7 @@ impl Records {
     ) -> Result<Self, ReadError> {
         let from = offsets.start;
         let Batches::Consumed { skips_empty, lists_aborted } = batches else {
-            let records = Self::read_batches(log, mode, offsets, false, limits)?;
-            log.check_before_replication(from, &records.held)?;
-            return Ok(records);
+            return Self::read_batches(log, mode, offsets, false, limits);
         };
         loop {
             let cuts = log.cuts();

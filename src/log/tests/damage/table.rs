@@ -71,7 +71,7 @@ pub enum Outcome {
     Distrusted,
     /// The damaged batches cannot be read, all others can; the scrubber fetches them.
     Withheld,
-    /// As [`Outcome::Withheld`], or read with a wrong checksum, which every reader notices.
+    /// As [`Outcome::Withheld`], or read with a wrong checksum. Only for the unsynced tail, which no disk can change.
     LeftToChecksum,
     /// The log ends before the damage; the directory counts as unclean, so that the rest is
     /// fetched again.
@@ -96,8 +96,8 @@ use Outcome::*;
 
 /// Kind and place; then the outcomes while running, after a kill, and after a clean stop.
 pub const TABLE: &[(Damage, DamageSite, [Outcome; 3])] = &[
-    (BitFlip, Sealed, [LeftToChecksum, Withheld, Withheld]),
-    (BitFlip, ActiveBelow, [LeftToChecksum, Withheld, Withheld]),
+    (BitFlip, Sealed, [Withheld, Withheld, Withheld]),
+    (BitFlip, ActiveBelow, [Withheld, Withheld, Withheld]),
     (BitFlip, ActiveAbove, [LeftToChecksum, CutAndUnclean, Senseless]),
     (BitFlip, Catalog, [Senseless, Senseless, Senseless]), // on_sled: sled has checksums
     (
@@ -107,8 +107,8 @@ pub const TABLE: &[(Damage, DamageSite, [Outcome; 3])] = &[
     ),
     (BitFlip, PartitionMetadata, [Unharmed, Mended, Mended]),
     (BitFlip, Marker, [Unharmed, Distrusted, Distrusted]),
-    (ZeroedPage, Sealed, [LeftToChecksum, Withheld, Withheld]),
-    (ZeroedPage, ActiveBelow, [LeftToChecksum, Withheld, Withheld]),
+    (ZeroedPage, Sealed, [Withheld, Withheld, Withheld]),
+    (ZeroedPage, ActiveBelow, [Withheld, Withheld, Withheld]),
     (ZeroedPage, ActiveAbove, [LeftToChecksum, CutAndUnclean, Senseless]),
     (ZeroedPage, Catalog, [Senseless, Senseless, Senseless]), // on_sled
     (
@@ -129,8 +129,8 @@ pub const TABLE: &[(Damage, DamageSite, [Outcome; 3])] = &[
     ),
     (TruncatedTail, PartitionMetadata, [Unharmed, Mended, Mended]),
     (TruncatedTail, Marker, [Unharmed, Distrusted, Distrusted]),
-    (TornBatch, Sealed, [LeftToChecksum, Withheld, Withheld]),
-    (TornBatch, ActiveBelow, [LeftToChecksum, Withheld, Withheld]),
+    (TornBatch, Sealed, [Withheld, Withheld, Withheld]),
+    (TornBatch, ActiveBelow, [Withheld, Withheld, Withheld]),
     (TornBatch, ActiveAbove, [LeftToChecksum, CutOrUnclean, Senseless]),
     (TornBatch, Catalog, [Senseless, Senseless, Senseless]), // no batches there
     (TornBatch, MetaProperties, [Senseless, Senseless, Senseless]),
