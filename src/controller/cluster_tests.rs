@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::raft::AppendEntriesRequest;
+
 use crate::controller::liveness::LivenessOptions;
 
 use crate::controller::machine::{Command, FeatureUpdate, FeatureUpdateKind, Reply};
@@ -132,6 +134,55 @@ async fn a_node_that_lags_far_behind_catches_up_from_a_snapshot() {
     let follower = cluster.controller(lagging);
     assert!(follower.raft.metrics().borrow().snapshot.is_some());
     drop((leader, follower));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn learner_whose_disk_is_restored_catches_up_with_entries_or_a_snapshot() {
+    for snapshot_every in [5_000, 20] {
+        let mut cluster = Cluster::new(1);
+        cluster.timings.snapshot_every = snapshot_every;
+        cluster.timings.keep_entries = 5;
+        cluster.start_all().await;
+        cluster.nodes.insert(2, Node::fresh());
+        cluster.start(2).await;
+        let broker_epoch = cluster.bring_up(1).await;
+        cluster.all_images("the registration", |image| image.brokers.len() == 1).await;
+        cluster.kill(2).await;
+        let backup = cluster.nodes[&2].copied();
+        cluster.start(2).await;
+        for _ in 0..100 {
+            let command = Command::AllocateProducerIds { node_id: NodeId(1), broker_epoch };
+            cluster.submit(1, command).await;
+        }
+        let next = cluster.controller(1).metadata().image().next_producer_id;
+        cluster.all_images("all producer ids", |image| image.next_producer_id >= next).await;
+        cluster.kill(2).await;
+        cluster.nodes.insert(2, backup);
+        // The second start shows that the log has no gap.
+        for _ in 0..2 {
+            cluster.start(2).await;
+            cluster.all_images("the ids again", |image| image.next_producer_id >= next).await;
+            cluster.kill(2).await;
+        }
+        cluster.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn entries_behind_a_gap_are_refused_and_the_node_goes_on() {
+    let mut cluster = Cluster::new(3);
+    cluster.start_all().await;
+    let follower = cluster.controller(cluster.follower().await);
+    let vote = follower.raft.metrics().borrow().vote;
+    let log_id = crate::controller::raft::types::log_id(vote.leader_id.term, 1_000);
+    let entries = vec![openraft::Entry { log_id, payload: openraft::EntryPayload::Blank }];
+    let rpc = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
+    let response = follower.respond(PeerRequest::AppendEntries(rpc)).await;
+    assert!(format!("{response:?}").contains("entry 1000 was sent where 0 is due"), "{response:?}");
+    cluster.bring_up(1).await;
+    cluster.all_images("the registration", |image| image.brokers.len() == 1).await;
+    drop(follower);
     cluster.stop().await;
 }
 

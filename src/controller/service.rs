@@ -17,6 +17,7 @@ use crate::controller::peer::message::{
 };
 use crate::controller::peer::presence::{PeerSession, Taken};
 use crate::controller::peer::{Build, Kind, PeerService, Welcome, serve_peer};
+use crate::controller::raft::appending::append_entries;
 use crate::controller::raft::types::{MemberNode, Metrics};
 use crate::net::transport::{BoxStream, HostPort};
 use crate::types::{DirectoryId, ErrorCode};
@@ -177,7 +178,7 @@ impl Controller {
             PeerRequest::Ping => PeerResponse::Pong,
             PeerRequest::AppendEntries(rpc) => {
                 let _led = self.contacts.led();
-                PeerResponse::AppendEntries(raft.append_entries(rpc).await)
+                PeerResponse::AppendEntries(append_entries(raft, rpc).await)
             }
             PeerRequest::Vote(rpc) => PeerResponse::Vote(membership::vote(raft, rpc).await),
             PeerRequest::InstallSnapshot(rpc) => {

@@ -70,6 +70,13 @@ pub enum LogStoreError {
         /// The first entry in the log.
         log_start: u64,
     },
+    /// An attempt to append behind a gap.
+    #[error("entry {first} was to be appended to a log that ends at {log_end}")]
+    Gap {
+        /// The first entry to be appended.
+        first: u64,
+        log_end: u64,
+    },
     /// The snapshot that replaces the purged entries was not stored.
     #[error("entries up to {upto} are not forgotten: the snapshot of them was not stored")]
     Uncovered {
@@ -257,10 +264,12 @@ impl LogStore {
         let now = self.clock.wall();
         let Some((first, last)) = entries.first().zip(entries.last()) else { return Ok(()) };
         let (begin, last_id) = (first.log_id.index, last.log_id);
-        if self.log.log_start_offset() == self.log.log_end_offset()
-            && index(self.log.log_end_offset()) != begin
-        {
-            // An empty log continues at the index that the leader sends, as after a snapshot.
+        let log_end = index(self.log.log_end_offset());
+        if log_end != begin {
+            // A log with a gap would never open again. Only openraft's tests begin a new log elsewhere than at 0.
+            if log_end > 0 {
+                return Err(LogStoreError::Gap { first: begin, log_end });
+            }
             self.start_at(offset(begin)).await?;
         }
         let mut rest = &entries[..];

@@ -9,10 +9,12 @@
 //! - [`state_machine`]: applies committed entries to the image; [`snapshot`]: its snapshots
 //! - [`stored`]: the on-disk data, as versioned messages
 //! - [`network`]: requests to the other members; [`contacts`]: when they last answered
+//! - `appending`: checks a leader's entries before openraft gets them
 //! - [`lease`]: tells when a leader is cut off
 //! - [`founding`]: a group that begins with a snapshot
 //! - [`unsafe_recovery`]: makes a survivor of a lost majority the only voter
 
+pub(crate) mod appending;
 pub mod contacts;
 pub mod entry;
 pub mod founding;

@@ -288,3 +288,14 @@ async fn rule_quorum_what_is_committed_is_not_truncated() {
     store.truncate(log_id(1, 3)).await.unwrap();
     assert_eq!(store.get_log_state().await.unwrap().last_log_id, Some(log_id(1, 2)));
 }
+
+#[tokio::test]
+async fn rule_quorum_nothing_is_appended_behind_a_gap() {
+    let node = Node::fresh();
+    let (mut store, _) = open(&node).await;
+    append(&mut store, &mut Account::default(), 1, 0..5).await.unwrap();
+    let error = store.blocking_append([entry(1, 6)]).await.unwrap_err().to_string();
+    assert!(error.contains("entry 6 was to be appended to a log that ends at 5"), "{error}");
+    let (mut store, _) = open(&node.killed()).await;
+    assert_eq!(ids(&mut store).await.len(), 5);
+}
