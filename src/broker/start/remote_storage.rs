@@ -14,7 +14,7 @@ use crate::broker::start::seams::Seams;
 use crate::broker::start::start_error::StartError;
 use crate::broker::tiering::cache::ChunkCache;
 use crate::broker::tiering::metadata_client::RemoteMetadataClient;
-use crate::broker::tiering::{RemoteServices, Tiering, TieringParts, deleted_topics, follower};
+use crate::broker::tiering::{RemoteServices, Tiering, TieringParts, follower};
 use crate::coordinator::remote_coordinator::RemoteCoordinator;
 use crate::coordinator::shard::{ShardOptions, ShardSeams};
 use crate::metadata::{Image, MetadataSource};
@@ -84,14 +84,9 @@ impl RemoteParts<'_> {
             offload: Arc::clone(&seams.offload),
         });
         tasks.spawn(cache.run());
-        tasks.spawn(Arc::clone(&tiering).run());
+        tasks.spawn(Arc::clone(&tiering).run(Arc::clone(&coordinator)));
         let leaders = connections("remote-follower");
         tasks.spawn(follower::run(Arc::clone(replicas), Arc::clone(bucket), leaders, live.clone()));
-        tasks.spawn(deleted_topics::run(
-            Arc::clone(&coordinator),
-            Arc::clone(bucket),
-            live.clone(),
-        ));
         RemoteServices { coordinator, tiering: Some(tiering) }
     }
 }

@@ -1,13 +1,15 @@
 //! Records on their way into a store and back, for all who read them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use bytes::Bytes;
 
 use super::configs::set;
 use super::coordinators::coordinates_transactions;
 use super::deleting::delete;
 use super::sleeper_queue::{Job, Queue, TOPIC, until};
-use super::world::{Node, seams};
+use super::world::{Node, seams, topic_id};
 use crate::broker::Seams;
 use crate::controller::test_network::{NodeNetwork, Switch};
 use crate::log::Log;
@@ -57,8 +59,12 @@ fn seams_of(host: &str, switch: &Arc<Switch>, store: &MemoryStore) -> Seams {
 
 impl World {
     async fn start() -> World {
+        World::start_with(SETTINGS).await
+    }
+
+    async fn start_with(settings: &str) -> World {
         let (store, switch) = (MemoryStore::default(), Arc::default());
-        let queue = Queue::start_with(seams_of("1", &switch, &store), SETTINGS).await;
+        let queue = Queue::start_with(seams_of("1", &switch, &store), settings).await;
         queue.set_for_topic("remote.storage.enable", "true").await;
         queue.set_for_topic("local.retention.bytes", "0").await;
         let is_claimed = || {
@@ -89,6 +95,17 @@ impl World {
         self.queue.set_for_topic("local.retention.bytes", "-2").await;
         let keeps = || self.log().config().remote.local_retention_bytes.is_none();
         until("the new retention", async || keeps().then_some(())).await;
+    }
+
+    /// The objects with records, by their whole keys.
+    fn segments(&self) -> BTreeMap<String, Bytes> {
+        self.store.objects().into_iter().filter(|(key, _)| key.ends_with(".segment")).collect()
+    }
+
+    async fn delete_topic(&self) {
+        let topics = vec![DeleteTopicState { name: Some(TOPIC.into()), ..Default::default() }];
+        let request = DeleteTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() };
+        assert_eq!(self.queue.admin.call(&request).await.unwrap().responses[0].error_code, 0);
     }
 
     /// The first offset of each object.
@@ -356,9 +373,7 @@ async fn objects_go_with_their_records_with_tiering_and_with_their_topic() {
     world.until_remote().await;
     assert_eq!((world.objects(), consume(admin, 6, READ_UNCOMMITTED).await), (vec![6], vec![6]));
 
-    let topics = vec![DeleteTopicState { name: Some(TOPIC.into()), ..Default::default() }];
-    let request = DeleteTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() };
-    assert_eq!(admin.call(&request).await.unwrap().responses[0].error_code, 0);
+    world.delete_topic().await;
     world.until_objects(&[]).await;
     world.queue.node.stop().await;
 }
@@ -448,5 +463,24 @@ async fn rule_tiering_follower_deletes_nothing_that_its_own_store_lacks() {
     let end = until("the first object", async || log.tiered_end()).await;
     assert_eq!(end, Offset(2));
     second.stop().await;
+    world.queue.node.stop().await;
+}
+
+#[tokio::test]
+async fn sweep_empties_the_folder_of_a_deleted_topic_and_leaves_that_of_an_unknown_one() {
+    let world = World::start_with(&format!("{SETTINGS}ottla.remote.sweep.interval.ms=10\n")).await;
+    world.upload(&[PLAIN]).await;
+    let (whole, bytes) = world.segments().pop_first().unwrap();
+    let (cluster, key) = whole.split_once('/').unwrap();
+    let key = ObjectKey::parse(key).unwrap();
+    let late = ObjectKey { start_offset: Offset(10), next_offset: Offset(11), ..key };
+    let mut foreign = ObjectKey { start_offset: Offset(20), next_offset: Offset(21), ..key };
+    foreign.partition.topic_id = topic_id(0);
+    for key in [late, foreign] {
+        world.store.tamper(&format!("{cluster}/{key}"), Some(bytes.clone()));
+    }
+    world.upload(&[PLAIN]).await;
+    world.delete_topic().await;
+    world.until_objects(&[20]).await;
     world.queue.node.stop().await;
 }

@@ -1,15 +1,16 @@
 //! Removes the objects of deleted topics. They have no leader any more, so their coordinator's broker does it.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use futures::StreamExt;
 
-use crate::broker::config::LiveConfig;
+use super::context::TieringContext;
+use super::sweep;
 use crate::coordinator::remote::command::{Operation, Response};
 use crate::coordinator::remote_coordinator::RemoteCoordinator;
 use crate::remote_store::{Bucket, StoreError};
 use crate::types::remote::{RemoteSegment, RemoteSegmentId};
-use crate::types::{ErrorCode, TopicIdPartition};
+use crate::types::{ErrorCode, Monotonic, TopicIdPartition};
 
 /// The objects that are removed at the same time.
 const REMOVALS_AT_ONCE: usize = 8;
@@ -22,21 +23,34 @@ enum Failure {
 }
 
 /// Looks for deleted topics once in every `remote.log.manager.task.interval.ms`, until it is dropped.
-pub(crate) async fn run(
-    coordinator: Arc<RemoteCoordinator>,
-    bucket: Arc<Bucket>,
-    live: LiveConfig,
-) {
+pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinator) {
+    let parts = &context.parts;
+    // The deleted partitions whose folders are still to be swept, and when. The coordinator forgets them, and
+    // nothing else proves their deletion.
+    let mut unswept: BTreeMap<TopicIdPartition, Monotonic> = BTreeMap::new();
     let mut is_reported = false;
     loop {
-        tokio::time::sleep(live.current().remote.task_interval).await;
-        let failure = clean_up(&coordinator, &bucket).await;
+        tokio::time::sleep(parts.live.current().remote.task_interval).await;
+        let (deleted, now) = (coordinator.deleted_partitions(), parts.clock.monotonic());
+        for partition in &deleted {
+            unswept.insert(*partition, now.plus(sweep::pause(context, true)));
+        }
+        let due: Vec<TopicIdPartition> =
+            unswept.iter().filter(|(_, at)| **at <= now).map(|(it, _)| *it).collect();
+        let failure = clean_up(coordinator, &parts.bucket, deleted).await;
         if let Some((key, error)) = &failure
             && !is_reported
         {
             tracing::warn!(key, %error, "objects of a deleted topic cannot be removed; it is tried again");
         }
         is_reported = failure.is_some();
+        for partition in due {
+            if let Err(error) = sweep::sweep_deleted(&parts.bucket, partition).await {
+                tracing::debug!(topic_id = %partition.topic_id, %error, "a deleted topic cannot be swept");
+                break;
+            }
+            unswept.remove(&partition);
+        }
     }
 }
 
@@ -44,9 +58,10 @@ pub(crate) async fn run(
 async fn clean_up(
     coordinator: &RemoteCoordinator,
     bucket: &Bucket,
+    deleted: Vec<TopicIdPartition>,
 ) -> Option<(String, StoreError)> {
     let mut kept = None;
-    for partition in coordinator.deleted_partitions() {
+    for partition in deleted {
         let (topic_id, index) = (partition.topic_id, partition.partition);
         match clean_up_partition(coordinator, bucket, partition).await {
             Ok(0) => {}

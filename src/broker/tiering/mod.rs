@@ -6,7 +6,7 @@
 //! - `claim`: a partition in one leader epoch, and its changes at the coordinator
 //! - `inventory`: its objects, and which of them have the log's records (no I/O); `view`: the same for readers
 //! - `copy`: uploads a segment; `expiry`: moves the log start, and deletes objects
-//! - `sweep`: removes objects that the cluster does not know
+//! - `sweep`: removes objects that the store has completed after their deletion
 //! - `context`: what all partitions use
 //!
 //! Reading:
@@ -21,7 +21,7 @@ pub(crate) mod cache;
 mod claim;
 mod context;
 mod copy;
-pub(crate) mod deleted_topics;
+mod deleted_topics;
 mod download;
 mod expiry;
 pub(crate) mod follower;

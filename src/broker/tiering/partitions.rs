@@ -9,9 +9,10 @@ use tokio::task::JoinSet;
 
 use super::cache::ChunkCache;
 use super::context::{TieringContext, TieringParts};
+use super::deleted_topics;
 use super::leader::{Progress, RemoteLeader};
-use super::sweep;
 use super::view::RemoteView;
+use crate::coordinator::remote_coordinator::RemoteCoordinator;
 use crate::metadata::topic_name::REMOTE_LOG_METADATA;
 use crate::remote_store::Bucket;
 use crate::replication::Partition;
@@ -73,12 +74,11 @@ impl Tiering {
     }
 
     /// Runs until the node stops.
-    pub async fn run(self: Arc<Self>) {
-        let sweeping = sweep::sweep_deleted_topics(Arc::clone(&self.context));
+    pub async fn run(self: Arc<Self>, coordinator: Arc<RemoteCoordinator>) {
         tokio::select! {
             biased;
             () = self.follow_roles() => {}
-            () = sweeping => {}
+            () = deleted_topics::run(&self.context, &coordinator) => {}
         }
     }
 
