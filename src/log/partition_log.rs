@@ -73,6 +73,7 @@ impl Starts {
 #[derive(Debug, Default)]
 pub(crate) struct Attached {
     pub(crate) tiered_end: Option<Offset>,
+    pub(crate) seen_end: Option<Offset>,
     pub(crate) reads: Option<Arc<dyn RemoteReads>>,
 }
 

@@ -26,6 +26,7 @@ use crate::protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use crate::protocol::own::describe_remote_logs::{DescribeRemoteLogsRequest, RequestedRemoteLog};
 use crate::protocol::own::search_records::SearchRecordsRequest;
 use crate::record::{BatchBuilder, batches};
 use crate::remote_store::{MemoryStore, StoreCondition};
@@ -119,6 +120,17 @@ impl World {
         until("the objects", async || (self.objects() == starts).then_some(())).await;
     }
 
+    /// Produces a batch that becomes an object, and stays on the disk too.
+    async fn upload_and_keep(&self) {
+        self.queue.set_for_topic("segment.ms", "1000").await;
+        self.queue.produce(&[PLAIN]).await;
+        until("the upload", async || {
+            self.queue.move_clock(1_000);
+            (self.log().tiered_end() == Some(self.log().log_end_offset())).then_some(())
+        })
+        .await;
+    }
+
     /// Starts a second broker, and gives it a replica.
     async fn add_follower(&self, store: &MemoryStore, settings: &str) -> Node {
         let config = format!(
@@ -181,6 +193,20 @@ fn batch_of((id, epoch): (i64, i16)) -> BatchBuilder {
 
 fn log_on(node: &Node) -> Arc<Log> {
     node.server().replicas().unwrap().partition(&TopicPartition::new(TOPIC, 0)).unwrap().log()
+}
+
+/// Waits until the partition, which `node` leads, has a notice with `text`.
+async fn until_notice(node: &Node, host: &str, text: &str) {
+    let address = HostPort::new(host, 9092);
+    let connecting = Connection::connect(&*node.seams.network, &address, ClientOptions::default());
+    let connection = connecting.await.unwrap();
+    let partitions = vec![RequestedRemoteLog { topic: TOPIC.into(), ..Default::default() }];
+    let request = DescribeRemoteLogsRequest { partitions };
+    until(text, async || {
+        let described = connection.call_at(0, &request).await.unwrap().partitions.remove(0);
+        described.notices.iter().any(|it| it.contains(text)).then_some(())
+    })
+    .await;
 }
 
 async fn fetch(connection: &Connection, fetch_offset: i64, isolation_level: i8) -> PartitionData {
@@ -423,14 +449,8 @@ async fn rule_tiering_new_replica_begins_behind_the_first_or_the_last_sound_obje
         let world = World::start().await;
         world.upload(&[PLAIN]).await;
         world.keep_new_records_local().await;
-        world.queue.set_for_topic("segment.ms", "1000").await;
-        for end in [2, 3] {
-            world.queue.produce(&[PLAIN]).await;
-            until("the upload", async || {
-                world.queue.move_clock(1_000);
-                (world.log().tiered_end() == Some(Offset(end))).then_some(())
-            })
-            .await;
+        for _ in 0..2 {
+            world.upload_and_keep().await;
         }
         let (key, bytes) = world.store.objects().pop_first().unwrap();
         if is_first_damaged {
@@ -482,5 +502,20 @@ async fn sweep_empties_the_folder_of_a_deleted_topic_and_leaves_that_of_an_unkno
     world.upload(&[PLAIN]).await;
     world.delete_topic().await;
     world.until_objects(&[20]).await;
+    world.queue.node.stop().await;
+}
+
+#[tokio::test]
+async fn rule_tiering_leader_deletes_nothing_that_its_store_lacks_at_that_moment() {
+    let world = World::start().await;
+    world.keep_new_records_local().await;
+    world.upload_and_keep().await;
+    let (key, bytes) = world.segments().pop_first().unwrap();
+    world.store.tamper(&key, None);
+    world.queue.set_for_topic("local.retention.bytes", "0").await;
+    until_notice(&world.queue.node, "1", "Broker 1 keeps its records from offset 0 on").await;
+    assert_eq!(world.log().local_log_start_offset(), Offset(0));
+    world.store.tamper(&key, Some(bytes));
+    world.until_remote().await;
     world.queue.node.stop().await;
 }

@@ -79,12 +79,12 @@ impl Claim {
         self.view.inventory.read().covered_until(self.partition.log().local_log_start_offset())
     }
 
-    /// Lets the log delete what objects have, and shows the state to tools.
-    pub fn publish(&self) -> Result<(), ErrorCode> {
+    /// Shows the state to followers and tools. The log may delete its records below `seen_end`.
+    pub fn publish(&self, seen_end: Option<Offset>) -> Result<(), ErrorCode> {
         let (log, end) = (self.partition.log(), self.tiered_end());
         let tiered_end = log.config().remote.is_enabled.then_some(end);
         self.check_leads()?;
-        log.set_tiered_end(tiered_end);
+        log.set_tiered_ends(tiered_end, seen_end);
         let backlog = tiered_end.map(|end| log.backlog_from(end));
         let pending = backlog.map_or((0, 0), |it| (it.sealed_segments, it.sealed_bytes));
         self.view.summarize(tiered_end, pending);

@@ -10,6 +10,7 @@ use super::claim::{Claim, Setback, id_of, unreachable_coordinator};
 use super::context::TieringContext;
 use super::copy::Copier;
 use super::reader::RemoteReader;
+use super::seen::Lookout;
 use super::view::{RemoteView, Work};
 use super::{expiry, sweep};
 use crate::log::RemoteReads;
@@ -138,7 +139,7 @@ impl<'a> Rounds<'a> {
             false => expiry::give_up_objects(claim).await,
         };
         self.report(Work::Retention, applied)?;
-        claim.publish()
+        claim.publish(None)
     }
 
     async fn use_the_store(&mut self) -> Result<Round, ErrorCode> {
@@ -146,8 +147,8 @@ impl<'a> Rounds<'a> {
         let deleted = self.report(Work::Delete, expiry::delete_doomed(claim).await)?;
         let copied = self.copy().await;
         let copied = self.report(Work::Copy, copied)?;
-        claim.publish()?;
-        self.delete_local_copies().await;
+        claim.publish(None)?;
+        self.delete_local_copies().await?;
         self.sweep_if_due().await;
         let has_failed = deleted.is_none() || copied.is_none();
         self.failures = if has_failed { self.failures.saturating_add(1) } else { 0 };
@@ -175,12 +176,27 @@ impl<'a> Rounds<'a> {
         self.copier.copy_next(claim).await
     }
 
-    /// A disk may fill up sooner than the next round of housekeeping comes.
-    async fn delete_local_copies(&self) {
+    /// Deletes the local segments that local retention lets go, as far as this broker's store has their records.
+    async fn delete_local_copies(&self) -> Result<(), ErrorCode> {
         let Claim { partition, context, view } = self.claim;
-        if let Err(error) = partition.apply_retention(context.parts.clock.wall()).await {
+        let (parts, due) = (&context.parts, partition.past_local_retention());
+        if due.is_empty() {
+            view.report(Work::LocalRetention, None);
+            return Ok(());
+        }
+        let lookout = Lookout {
+            broker: parts.replicas.node_id(),
+            bucket: &parts.bucket,
+            partition: view.partition(),
+        };
+        let objects = view.segments_within(due.clone());
+        let (seen_end, sentence) = lookout.seen_end(&objects, due).await;
+        view.report(Work::LocalRetention, sentence);
+        self.claim.publish(Some(seen_end))?;
+        if let Err(error) = partition.apply_retention(parts.clock.wall()).await {
             tracing::debug!(partition = %view.name(), %error, "local segments cannot be removed");
         }
+        Ok(())
     }
 
     async fn sweep_if_due(&mut self) {

@@ -14,6 +14,7 @@
 //! - `download`: reads an object's footer and sections; `verify`: checks every checksum of an object
 //!
 //! Others:
+//! - `seen`: looks for objects before a replica deletes its own copy
 //! - `follower`: learns what a follower may delete, and begins its log behind an object
 //! - `metadata_client`: reaches the coordinators; `deleted_topics`: removes the objects of deleted topics
 
@@ -30,6 +31,7 @@ mod leader;
 pub(crate) mod metadata_client;
 mod partitions;
 pub(crate) mod reader;
+mod seen;
 mod sweep;
 pub(crate) mod verify;
 pub(crate) mod view;

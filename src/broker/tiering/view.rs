@@ -20,6 +20,8 @@ pub(crate) enum Work {
     Inventory,
     /// The moves of the log start.
     Retention,
+    /// The look for objects before local segments are deleted.
+    LocalRetention,
     /// The calls to the coordinator.
     Metadata,
 }
@@ -86,6 +88,13 @@ impl RemoteView {
     /// At most `most` segments with records from `offset` on.
     pub fn segments_from(&self, offset: Offset, most: usize) -> Vec<Readable> {
         self.inventory.read().starting_at(offset).take(most).cloned().collect()
+    }
+
+    /// The segments with records in `offsets`.
+    pub fn segments_within(&self, offsets: Range<Offset>) -> Vec<Readable> {
+        let inventory = self.inventory.read();
+        let later = inventory.starting_at(offsets.start);
+        later.take_while(|it| it.segment.start_offset < offsets.end).cloned().collect()
     }
 
     /// The first segment with records from `from` on that may have one as new as `timestamp`.

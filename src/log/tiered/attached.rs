@@ -13,13 +13,27 @@ impl Log {
         self.attached.load().lock().tiered_end
     }
 
-    /// Sets the tiered end, at most to the log's end. It may go down. A log without tiering has none.
+    /// The part of the tiered end whose objects this broker has just seen in its store. Local retention stops there.
+    pub(crate) fn seen_end(&self) -> Option<Offset> {
+        let attached = self.attached.load();
+        let attached = attached.lock();
+        attached.tiered_end.min(attached.seen_end)
+    }
+
+    /// Sets the tiered end, at most to the log's end. It may go down. A log without tiering has none. The caller
+    /// has just seen all objects below it.
     pub fn set_tiered_end(&self, end: Option<Offset>) {
+        self.set_tiered_ends(end, end);
+    }
+
+    /// Does the same for a caller that has seen only the objects below `seen_end`.
+    pub(crate) fn set_tiered_ends(&self, end: Option<Offset>, seen_end: Option<Offset>) {
         let attached = self.attached.load();
         let mut attached = attached.lock();
         // A cut, or a switch to no tiering, takes this lock after it has changed what is read here.
         let end = end.filter(|_| self.config.load().remote.is_enabled);
         attached.tiered_end = end.map(|end| end.min(self.log_end_offset()));
+        attached.seen_end = seen_end;
     }
 
     /// Forgets a tiered end beyond the log's new end: other records will be written there.

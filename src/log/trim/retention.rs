@@ -52,17 +52,35 @@ impl Log {
             };
             removed += self.remove_oldest(&trimming, &limits, now, Starts::at)?;
         }
-        if config.remote.is_enabled {
-            let Starts { log, local } = self.starts();
-            let limits = Limits {
-                age: config.remote.local_retention_ms,
-                size_bytes: config.remote.local_retention_bytes,
-                until: self.tiered_end().unwrap_or(local).min(self.high_watermark()).max(local),
-            };
-            removed +=
-                self.remove_oldest(&trimming, &limits, now, |local| Starts { log, local })?;
+        Ok(removed + self.remove_local_copies(&trimming, now)?)
+    }
+
+    /// The offset up to which local retention would remove records, if all objects below the tiered end were seen.
+    pub(crate) fn local_retention_end(&self, now: TimestampMs) -> Offset {
+        let (segments, local) = (self.segments.load_full(), self.local_log_start_offset());
+        let deletable = self.count_deletable(&segments, &self.local_limits(self.tiered_end()), now);
+        segments[..deletable].last().map_or(local, |last| last.next_offset().max(local))
+    }
+
+    fn remove_local_copies(
+        &self,
+        trimming: &Trimming,
+        now: TimestampMs,
+    ) -> Result<usize, StorageError> {
+        if !self.config().remote.is_enabled {
+            return Ok(0);
         }
-        Ok(removed)
+        let (log, limits) = (self.starts().log, self.local_limits(self.seen_end()));
+        self.remove_oldest(trimming, &limits, now, |local| Starts { log, local })
+    }
+
+    fn local_limits(&self, remote_end: Option<Offset>) -> Limits {
+        let (config, local) = (self.config(), self.local_log_start_offset());
+        Limits {
+            age: config.remote.local_retention_ms,
+            size_bytes: config.remote.local_retention_bytes,
+            until: remote_end.unwrap_or(local).min(self.high_watermark()).max(local),
+        }
     }
 
     fn expire_producers(&self, config: &TopicConfig, now: TimestampMs) -> Result<(), StorageError> {

@@ -138,14 +138,30 @@ impl Partition {
 
     /// Lets local retention delete below `end`, which was found out about `compared`. Does nothing if that is out of date.
     pub async fn follow_tiered_end(&self, compared: &FollowedLog, end: Option<Offset>) {
+        self.follow_tiered_ends(compared, end, end).await;
+    }
+
+    /// Does the same, but local retention stops at `seen_end`.
+    pub(crate) async fn follow_tiered_ends(
+        &self,
+        compared: &FollowedLog,
+        end: Option<Offset>,
+        seen_end: Option<Offset>,
+    ) {
         let _changing = self.changing.lock().await;
         let is_same = |now: FollowedLog| {
             (now.leader_epoch, now.cuts) == (compared.leader_epoch, compared.cuts)
                 && Arc::ptr_eq(&now.log, &compared.log)
         };
         if self.followed_log().is_some_and(is_same) && compared.log.config().remote.is_enabled {
-            compared.log.set_tiered_end(end);
+            compared.log.set_tiered_ends(end, seen_end);
         }
+    }
+
+    /// The local records that local retention removes, once their objects are seen in this broker's store.
+    pub(crate) fn past_local_retention(&self) -> Range<Offset> {
+        let log = self.log();
+        log.local_log_start_offset()..log.local_retention_end(self.node.clock.wall())
     }
 
     /// Deletes a follower's records below its tiered end, if local retention lets them go. It seals an idle segment

@@ -50,8 +50,8 @@ pub const BUGS: &[Bug] = &[
         breaks: "rule tiering: local retention does not wait for the object",
         edits: &[(
             "src/log/trim/retention.rs",
-            "self.tiered_end().unwrap_or(local)",
-            "self.tiered_end().map_or(local, |end| if PLANTED { self.high_watermark() } else { end })",
+            "remote_end.unwrap_or(local)",
+            "remote_end.map_or(local, |end| if PLANTED { self.high_watermark() } else { end })",
         )],
     },
     Bug {

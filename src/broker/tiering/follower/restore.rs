@@ -76,6 +76,16 @@ impl<'a> Restorer<'a> {
         if described.local_start_offset != bounds.local_start_offset {
             return Err("the leader's local start has moved".to_owned());
         }
+        // To begin anew deletes the follower's records, and its store has not shown another copy.
+        let log = partition.log();
+        let first = log.local_log_start_offset().max(Offset(described.log_start_offset));
+        if first < log.log_end_offset() && candidates(&described).next().is_some() {
+            return Err(format!(
+                "it keeps its records from offset {first} on, as {} lacks the leader's objects. All brokers \
+                 need the same store. If the objects are lost, `ottla delete-records` gives the records up",
+                self.bucket.url()
+            ));
+        }
         let local_start = Offset(described.local_start_offset);
         tracing::warn!(
             partition = %partition.topic_partition(),

@@ -9,8 +9,10 @@ use futures::stream::{FuturesUnordered, StreamExt};
 
 use super::leaders::{check, describe, is_worth_a_warning, requested};
 use crate::broker::connections::BrokerConnections;
+use crate::broker::tiering::inventory::Readable;
+use crate::broker::tiering::seen::Lookout;
 use crate::protocol::own::describe_remote_logs::DescribedRemoteLog;
-use crate::remote_store::{Bucket, StoreError};
+use crate::remote_store::Bucket;
 use crate::replication::{FollowedLog, Partition, Replicas};
 use crate::types::remote::{RemoteSegment, RemoteSegmentId};
 use crate::types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
@@ -24,15 +26,25 @@ const PARTITIONS_AT_A_TIME: usize = 4;
 /// What earlier rounds have found out about a partition.
 #[derive(Debug, Default)]
 struct Known {
-    /// The tiered end, and the object that reaches it. Each request to the store costs, so it is not looked for again.
-    last: Option<(Offset, RemoteSegmentId)>,
-    has_warned: bool,
+    /// The objects with the local records, up to the tiered end. Each request to the store costs, so they are
+    /// looked for again only when those records are to be deleted.
+    objects: Vec<Readable>,
+    /// The reason why the last round has not found an object.
+    notice: Option<String>,
     /// The rounds in a row in which the leader has not said what it has.
     failures: u32,
 }
 
+impl Known {
+    /// The tiered end, and the object that reaches it.
+    fn last(&self) -> Option<(Offset, RemoteSegmentId)> {
+        self.objects.last().map(|it| (it.until, it.segment.id))
+    }
+}
+
 /// A partition in one round.
 struct Followed {
+    broker: NodeId,
     partition: Arc<Partition>,
     followed: FollowedLog,
     known: Known,
@@ -58,6 +70,7 @@ impl<'a> TieredEnds<'a> {
             let Some(followed) = partition.followed_log() else { continue };
             let known = self.known.remove(&id_of(&partition)).unwrap_or_default();
             by_leader.entry(followed.leader).or_default().push(Followed {
+                broker: replicas.node_id(),
                 partition,
                 followed,
                 known,
@@ -109,8 +122,9 @@ impl Followed {
     fn listed_from(&mut self) -> Offset {
         let (local_start, end) =
             (self.followed.log.local_log_start_offset(), self.followed.log.tiered_end());
-        self.known.last.take_if(|(known, _)| Some(*known) != end || *known <= local_start);
-        self.known.last.map_or(local_start, |(end, _)| end.plus(-1))
+        let is_valid = self.known.last().map(|(known, _)| known) == end;
+        self.known.objects.retain(|it| is_valid && it.until > local_start);
+        self.known.last().map_or(local_start, |(end, _)| end.plus(-1))
     }
 
     /// Counts a round without an answer, and returns their number.
@@ -135,56 +149,50 @@ impl Followed {
         let still_stands = |(end, id): (Offset, RemoteSegmentId)| {
             end <= leaders_end && described.segments.iter().any(|it| it.id == id.0)
         };
-        if !described.is_tiered || self.known.last.is_some_and(|last| !still_stands(last)) {
+        if !described.is_tiered || self.known.last().is_some_and(|last| !still_stands(last)) {
             // Tiering was switched off, maybe only for a moment that this broker has missed.
             self.partition.follow_tiered_end(&self.followed, None).await;
-            return self.known.last.take().is_some() && described.is_tiered;
+            return !std::mem::take(&mut self.known.objects).is_empty() && described.is_tiered;
         }
         let log = Arc::clone(&self.followed.log);
+        let lookout = Lookout { broker: self.broker, bucket, partition: id_of(&self.partition) };
         let limit = log.high_watermark().min(leaders_end);
-        let before = self.known.last.map_or(log.local_log_start_offset(), |(end, _)| end);
+        let before = self.known.last().map_or(log.local_log_start_offset(), |(end, _)| end);
         let listed = described.segments.iter().map(|it| (it.to_segment(), Offset(it.until)));
-        for (segment, end) in steps(listed, &log.epoch_starts(), before..limit) {
-            let was_seen = self.known.last.is_some_and(|(_, id)| id == segment.id);
-            if !was_seen && !self.sees(bucket, &segment).await {
+        let mut notice = None;
+        for (segment, until) in steps(listed, &log.epoch_starts(), before..limit) {
+            if self.known.last().is_some_and(|(_, id)| id == segment.id) {
+                self.known.objects.pop();
+            } else if let Err(sentence) = lookout.see(&segment).await {
+                notice = Some(sentence);
                 break;
             }
-            self.known.last = Some((end, segment.id));
+            self.known.objects.push(Readable { segment: Arc::new(segment), until });
         }
-        let end = self.known.last.map(|(end, _)| end);
-        self.partition.follow_tiered_end(&self.followed, end).await;
+        let end = self.known.last().map(|(end, _)| end);
+        self.partition.follow_tiered_ends(&self.followed, end, None).await;
         let has_risen = end > Some(before) && log.tiered_end() == end;
-        if let Err(error) = self.partition.apply_local_retention().await {
-            tracing::warn!(partition = %self.partition.topic_partition(), %error, "local retention has failed");
+        let notice = self.delete_local_copies(lookout, end).await.or(notice);
+        if let Some(sentence) = notice.as_ref().filter(|_| self.known.notice.is_none()) {
+            tracing::warn!(partition = %self.partition.topic_partition(), "{sentence}");
         }
+        self.known.notice = notice;
         described.has_more_segments && has_risen
     }
 
-    /// True if this broker's store has the object.
-    async fn sees(&mut self, bucket: &Bucket, segment: &RemoteSegment) -> bool {
-        let key = segment.key(id_of(&self.partition));
-        let reason = match bucket.size(&key).await {
-            Ok(size_bytes) if size_bytes == segment.size_bytes() => {
-                self.known.has_warned = false;
-                return true;
-            }
-            Ok(size_bytes) => {
-                format!("it has {size_bytes} bytes instead of {}", segment.size_bytes())
-            }
-            Err(error @ StoreError::NotFound) => {
-                format!("{error}. All brokers need the same store")
-            }
-            Err(error) => error.to_string(),
-        };
-        if !std::mem::replace(&mut self.known.has_warned, true) {
-            tracing::warn!(
-                partition = %self.partition.topic_partition(),
-                "the follower keeps its records from offset {} on, as it does not find the object {key} in {}: {reason}",
-                segment.start_offset,
-                bucket.url()
-            );
+    /// Applies local retention as far as the store still has the records. Returns the reason if an object is not there.
+    async fn delete_local_copies(
+        &self,
+        lookout: Lookout<'_>,
+        end: Option<Offset>,
+    ) -> Option<String> {
+        let due = self.partition.past_local_retention();
+        let (seen_end, notice) = lookout.seen_end(&self.known.objects, due).await;
+        self.partition.follow_tiered_ends(&self.followed, end, Some(seen_end)).await;
+        if let Err(error) = self.partition.apply_local_retention().await {
+            tracing::warn!(partition = %self.partition.topic_partition(), %error, "local retention has failed");
         }
-        false
+        notice
     }
 }
 
