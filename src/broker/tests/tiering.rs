@@ -519,3 +519,17 @@ async fn rule_tiering_leader_deletes_nothing_that_its_store_lacks_at_that_moment
     world.until_remote().await;
     world.queue.node.stop().await;
 }
+
+#[tokio::test]
+async fn initial_task_delay_keeps_expired_records_in_both_tiers() {
+    let settings = SETTINGS.replace("task.delay.ms=0", "task.delay.ms=86400000");
+    let world = World::start_with(&settings).await;
+    world.queue.set_for_topic("retention.ms", "1000").await;
+    // Each upload takes a round of the leader's task, in which the records before it are expired.
+    for _ in 0..3 {
+        world.upload(&[PLAIN]).await;
+        world.queue.move_clock(DAY_MS);
+    }
+    assert_eq!((world.log().log_start_offset(), world.objects()), (Offset(0), vec![0, 1, 2]));
+    world.queue.node.stop().await;
+}

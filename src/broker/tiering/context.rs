@@ -11,7 +11,7 @@ use crate::broker::config::LiveConfig;
 use crate::remote_store::Bucket;
 use crate::replication::{Pace, Replicas};
 use crate::storage::Offload;
-use crate::types::{Clock, Random};
+use crate::types::{Clock, Monotonic, Random};
 
 /// The parts of a broker that tiering needs.
 pub(crate) struct TieringParts {
@@ -30,12 +30,21 @@ pub(super) struct TieringContext {
     /// Each upload holds a permit, and a part in memory.
     pub copies: Semaphore,
     copy_quota: Pace,
+    /// The end of `log.initial.task.delay.ms`.
+    deletes_from: Monotonic,
 }
 
 impl TieringContext {
     pub fn new(parts: TieringParts) -> Self {
         let copies = parts.live.current().remote.copies_at_once.clamp(1, Semaphore::MAX_PERMITS);
-        Self { parts, copies: Semaphore::new(copies), copy_quota: Pace::default() }
+        let deletes_from = parts.clock.monotonic().plus(parts.live.current().initial_task_delay);
+        Self { parts, copies: Semaphore::new(copies), copy_quota: Pace::default(), deletes_from }
+    }
+
+    /// True during `log.initial.task.delay.ms`, in which no record expires and no object is deleted. It gives the
+    /// operator of a restored cluster the time to raise its retention.
+    pub fn is_in_initial_delay(&self) -> bool {
+        self.parts.clock.monotonic() < self.deletes_from
     }
 
     /// Waits until `remote.log.manager.copy.max.bytes.per.second` allows more, and counts `bytes` against it.

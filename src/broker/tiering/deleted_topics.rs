@@ -31,6 +31,9 @@ pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinato
     let mut is_reported = false;
     loop {
         tokio::time::sleep(parts.live.current().remote.task_interval).await;
+        if context.is_in_initial_delay() {
+            continue;
+        }
         let (deleted, now) = (coordinator.deleted_partitions(), parts.clock.monotonic());
         for partition in &deleted {
             unswept.insert(*partition, now.plus(sweep::pause(context, true)));

@@ -29,6 +29,8 @@ pub(super) async fn apply_retention(claim: &Claim) -> Result<(), Setback> {
         bytes: (config.retention_bytes.filter(|_| config.cleanup_delete))
             .map(|limit| limit.saturating_sub(local_bytes)),
     };
+    let retention =
+        if claim.context.is_in_initial_delay() { Retention::default() } else { retention };
     let remote = || log.log_start_offset()..log.local_log_start_offset();
     let log_start = claim.view.inventory.read().log_start(remote(), retention);
     // A new leader's high watermark may lag.
@@ -76,6 +78,9 @@ pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
     let inventory = &claim.view.inventory;
     let doomed: Vec<RemoteSegment> =
         inventory.read().doomed().iter().take(DELETIONS_PER_COMMIT).cloned().collect();
+    if doomed.is_empty() || claim.context.is_in_initial_delay() {
+        return Ok(false);
+    }
     let uncommitted = doomed.iter().filter(|it| it.state != RemoteSegmentState::DeleteStarted);
     let starts: Vec<RemoteChange> =
         uncommitted.map(|it| RemoteChange::StartDelete(it.id)).collect();

@@ -193,7 +193,7 @@ impl<'a> Rounds<'a> {
         let (seen_end, sentence) = lookout.seen_end(&objects, due).await;
         view.report(Work::LocalRetention, sentence);
         self.claim.publish(Some(seen_end))?;
-        if let Err(error) = partition.apply_retention(parts.clock.wall()).await {
+        if let Err(error) = partition.delete_local_copies().await {
             tracing::debug!(partition = %view.name(), %error, "local segments cannot be removed");
         }
         Ok(())
@@ -201,7 +201,7 @@ impl<'a> Rounds<'a> {
 
     async fn sweep_if_due(&mut self) {
         let (claim, context) = (self.claim, &self.claim.context);
-        if context.parts.clock.monotonic() < self.next_sweep {
+        if context.parts.clock.monotonic() < self.next_sweep || context.is_in_initial_delay() {
             return;
         }
         let swept = sweep::sweep_partition(claim).await.inspect_err(|error| {

@@ -55,6 +55,20 @@ impl Log {
         Ok(removed + self.remove_local_copies(&trimming, now)?)
     }
 
+    /// Applies local retention alone, which loses no record. Returns the number of removed segments.
+    pub(crate) async fn delete_local_copies(
+        self: &Arc<Self>,
+        now: TimestampMs,
+    ) -> Result<usize, StorageError> {
+        let log = Arc::clone(self);
+        let delete = move || {
+            let trimming = log.trimming.lock();
+            log.check_open()?;
+            log.remove_local_copies(&trimming, now)
+        };
+        offload(&*self.shared.offload, delete).await?
+    }
+
     /// The offset up to which local retention would remove records, if all objects below the tiered end were seen.
     pub(crate) fn local_retention_end(&self, now: TimestampMs) -> Offset {
         let (segments, local) = (self.segments.load_full(), self.local_log_start_offset());

@@ -175,7 +175,15 @@ impl Partition {
         if log.backlog_from(end).sealed_segments == 0 {
             log.roll_if_idle(now).await?;
         }
-        self.apply_retention(now).await.map(|_| ())
+        self.delete_local_copies().await
+    }
+
+    /// Applies local retention, and not that of the whole log: that waits for `log.initial.task.delay.ms`.
+    pub(crate) async fn delete_local_copies(&self) -> Result<(), StorageError> {
+        if self.log().delete_local_copies(self.node.clock.wall()).await? > 0 {
+            self.log_start_moved();
+        }
+        Ok(())
     }
 
     /// Returns once the log no longer has to begin anew for the leader of that epoch.
