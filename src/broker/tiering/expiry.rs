@@ -20,8 +20,7 @@ const DELETIONS_AT_ONCE: usize = 4;
 pub(super) async fn apply_retention(claim: &Claim) -> Result<(), Setback> {
     let log = claim.partition.log();
     let (config, now) = (log.config(), claim.context.parts.clock.wall());
-    let backlog = log.backlog_from(claim.tiered_end());
-    let local_bytes = backlog.sealed_bytes + backlog.active_bytes;
+    let local_bytes = log.bytes_of_segments_from(claim.tiered_end());
     let retention = Retention {
         older_than: config.deleted_after().map(|age| {
             TimestampMs(now.0.saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX)))

@@ -118,22 +118,38 @@ impl Inventory {
         let deleted = self.gaps(remote.clone()).into_iter().map(|gap| gap.end);
         let mut start =
             deleted.filter(|end| *end <= self.deleted_below).max().unwrap_or(remote.start);
-        // Behind the tiered end, the local log counts.
         let tiered_end = self.covered_until(remote.end);
-        let counted = self.starting_at(start).take_while(|it| it.until <= tiered_end);
-        let size_bytes: u64 = counted.map(|it| it.segment.data_bytes).sum();
-        let mut excess = retention.bytes.map_or(0, |limit| size_bytes.saturating_sub(limit));
+        let excess_end = retention.bytes.and_then(|limit| self.excess_end(tiered_end, limit));
         for Readable { segment, until } in self.starting_at(start) {
             let is_old = retention.older_than.is_some_and(|limit| segment.max_timestamp < limit);
-            let is_excess = excess > 0 && excess >= segment.data_bytes;
+            let is_excess = excess_end.is_some_and(|end| *until <= end);
             let skips_local_records = segment.start_offset > start.max(remote.end);
             if skips_local_records || !(is_old || is_excess) {
                 break;
             }
-            excess = excess.saturating_sub(segment.data_bytes);
             start = *until;
         }
         start
+    }
+
+    /// The end of the last object behind which the log has at least `limit` bytes in objects. Behind `tiered_end`
+    /// the local log counts. An object that overlaps the next, or has dropped records, counts as empty: nobody knows
+    /// how many of its bytes are left.
+    fn excess_end(&self, tiered_end: Offset, limit: u64) -> Option<Offset> {
+        let (mut kept_bytes, mut counted_from) = (0, tiered_end);
+        for Readable { segment, until } in self.readable.iter().rev() {
+            if *until > counted_from {
+                continue;
+            }
+            if kept_bytes >= limit {
+                return Some(*until);
+            }
+            if *until == segment.next_offset {
+                kept_bytes += segment.data_bytes;
+                counted_from = segment.start_offset;
+            }
+        }
+        None
     }
 
     /// Dooms the segments that have nothing from `log_start` on.
@@ -274,5 +290,23 @@ mod tests {
             "the local log has the later object's bytes"
         );
         assert_eq!(start(&[0, 20], Some(99), None), 10, "the local records between are not judged");
+    }
+
+    #[test]
+    fn retention_by_size_counts_no_byte_twice_and_none_that_was_dropped() {
+        let start = |second: Range<i64>, history: &[(i32, i64)], bytes| {
+            let last = history[history.len() - 1].0;
+            let segments = [
+                segment(0..10, &[(0, 0)]),
+                segment(second, &[(0, 10)]),
+                segment(20..30, &[(last, 20)]),
+            ];
+            let retention = Retention { older_than: None, bytes: Some(bytes) };
+            inventory(&segments, history, 0).log_start(Offset(0)..Offset(30), retention).0
+        };
+        assert_eq!(start(10..20, &[(0, 0)], 200), 10);
+        assert_eq!(start(10..29, &[(0, 0)], 200), 0, "the objects overlap");
+        assert_eq!(start(10..29, &[(0, 0)], 100), 10, "the start must not enter the last object");
+        assert_eq!(start(10..29, &[(0, 0), (2, 20)], 200), 0, "an election has dropped records");
     }
 }

@@ -13,6 +13,13 @@ pub struct Backlog {
 }
 
 impl Log {
+    /// The size of the segments that begin at `offset` or later. Unlike the backlog, it has no byte from before it.
+    pub(crate) fn bytes_of_segments_from(&self, offset: Offset) -> u64 {
+        let segments = self.segments.load();
+        let later = segments.iter().filter(|segment| segment.base_offset() >= offset);
+        later.map(|segment| segment.size_bytes()).sum()
+    }
+
     /// Reads no file. Within a segment it counts from the last mark of the index before `offset`.
     pub fn backlog_from(&self, offset: Offset) -> Backlog {
         let bytes_of = |segment: &Segment| match segment.next_offset() > offset {
