@@ -597,7 +597,7 @@ impl Log {
         }
     }
 
-    /// Fails if no record may be appended.
+    /// Fails if the log is closed or poisoned, or its disk is full.
     pub(crate) fn check_writable(&self) -> Result<(), StorageError> {
         self.check_open()?;
         match self.shared.check_writable() {

@@ -76,6 +76,9 @@ pub struct TopicConfig {
     /// No key. True for the metadata log, without which the node could not go on: it may use the
     /// room that is kept for the catalog when the disk is full.
     pub uses_reserve: bool,
+    /// No key. True if other logs wait for this one's records before they delete their own. So it takes records on a full
+    /// disk too, until the room is critical.
+    pub frees_space: bool,
 }
 
 impl Default for TopicConfig {
@@ -153,6 +156,7 @@ impl TopicConfig {
             remote,
             producer_id_expiration: Duration::from_secs(24 * 3600),
             uses_reserve: false,
+            frees_space: false,
         }
     }
 }
@@ -267,6 +271,7 @@ mod tests {
     fn default_topic_config_has_kafkas_defaults() {
         let expected = TopicConfig {
             uses_reserve: false,
+            frees_space: false,
             segment_bytes: 1 << 30,
             segment_ms: Duration::from_secs(7 * 24 * 3600),
             segment_jitter: Duration::ZERO,

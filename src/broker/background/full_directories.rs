@@ -3,6 +3,9 @@
 //! nothing about it. So the broker asks again while the metadata shows an ISR that can do without
 //! such a replica: a follower may have caught up, or a topic may have been placed there. Once there
 //! is room, the replicas fetch and rejoin by themselves.
+//!
+//! The replicas of `__remote_log_metadata` leave with the others, but go on fetching and rejoin at once: without their
+//! commits no segment could be uploaded and deleted. For their own sake the broker asks only if the room is critical.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +44,14 @@ impl Fullness {
         full.collect()
     }
 
-    /// Waits until that has changed since the last `look`. Cancel-safe.
+    /// Returns those of `full` whose room is critical.
+    fn critical(&self, full: &[DirectoryId]) -> Vec<DirectoryId> {
+        let critical = self.0.iter().filter(|(directory, _)| directory.is_room_critical());
+        let ids = critical.map(|(directory, _)| directory.directory_id());
+        ids.filter(|id| full.contains(id)).collect()
+    }
+
+    /// Waits until either has changed since the last `look`. Cancel-safe.
     pub async fn changed(&mut self) {
         let changes = self.0.iter_mut().map(|(_, is_full)| is_full.changed().boxed());
         let changes: Vec<_> = changes.collect();
@@ -90,7 +100,11 @@ impl FullDirectories {
             return None;
         }
         let image = self.metadata.image();
-        let is_any = image.partitions().any(|(_, _, it)| is_dispensable(it, self.node_id, full));
+        let critical = self.fullness.critical(full);
+        let is_any = image.partitions().any(|(topic, _, partition)| {
+            let without_room = if topic.is_remote_metadata() { critical.as_slice() } else { full };
+            is_dispensable(partition, self.node_id, without_room)
+        });
         image.broker(self.node_id).filter(|_| is_any).map(|broker| broker.broker_epoch)
     }
 

@@ -36,7 +36,11 @@ impl ReplicaHost for ThisBroker {
     fn topic_config(&self, image: &Image, topic: &Topic) -> TopicConfig {
         let broker = self.live.at(image);
         let config = TopicConfig::resolve(&topic.configs, &broker.topic_defaults);
-        TopicConfig { producer_id_expiration: broker.producer_id_expiration, ..config }
+        TopicConfig {
+            producer_id_expiration: broker.producer_id_expiration,
+            frees_space: topic.is_remote_metadata(),
+            ..config
+        }
     }
 
     fn replication_rate(&self, side: Side) -> u64 {

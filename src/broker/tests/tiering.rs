@@ -1,6 +1,7 @@
 //! Records on their way into a store and back, for all who read them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -31,6 +32,7 @@ use crate::protocol::own::search_records::SearchRecordsRequest;
 use crate::record::{BatchBuilder, batches};
 use crate::remote_store::{MemoryStore, StoreCondition};
 use crate::replication::share::AcknowledgeType::{Accept, Reject};
+use crate::storage::{Disk, MemoryDisk};
 use crate::types::remote::ObjectKey;
 use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TopicPartition};
 
@@ -64,8 +66,13 @@ impl World {
     }
 
     async fn start_with(settings: &str) -> World {
+        World::start_on(MemoryDisk::new(), settings).await
+    }
+
+    async fn start_on(disk: MemoryDisk, settings: &str) -> World {
         let (store, switch) = (MemoryStore::default(), Arc::default());
-        let queue = Queue::start_with(seams_of("1", &switch, &store), settings).await;
+        let seams = Seams { disk: Arc::new(disk), ..seams_of("1", &switch, &store) };
+        let queue = Queue::start_with(seams, settings).await;
         queue.set_for_topic("remote.storage.enable", "true").await;
         queue.set_for_topic("local.retention.bytes", "0").await;
         let is_claimed = || {
@@ -461,6 +468,26 @@ async fn rule_tiering_new_replica_begins_behind_the_first_or_the_last_sound_obje
         second.stop().await;
         world.queue.node.stop().await;
     }
+}
+
+#[tokio::test]
+async fn disk_that_filled_while_the_store_was_away_is_freed_once_it_is_back() {
+    let disk = MemoryDisk::new();
+    let world = World::start_on(disk.clone(), SETTINGS).await;
+    world.upload(&[PLAIN]).await;
+    world.store.set_condition(StoreCondition::Gone);
+    for _ in 0..3 {
+        world.queue.produce_in(BatchBuilder::new(Offset::ZERO), None, &[("key", 0, 900_000)]).await;
+    }
+    let used = u64::MAX - disk.space(Path::new("/")).unwrap().available_bytes;
+    disk.set_capacity(Some(used + used / 60));
+    for directory in world.queue.node.server().replicas().unwrap().directories() {
+        directory.check_room().unwrap();
+    }
+    assert!(world.log().lacks_room());
+    world.store.set_condition(StoreCondition::Working);
+    world.until_remote().await;
+    world.queue.node.stop().await;
 }
 
 #[tokio::test]

@@ -121,7 +121,7 @@ impl Log {
 
     /// Validates records for [`Log::append_prepared`] to this log.
     pub fn prepare(&self, records: Bytes, origin: AppendOrigin) -> Result<Prepared, AppendError> {
-        self.check_writable()?;
+        self.check_appendable()?;
         let config = self.config.load();
         let at = self.shared.clock.wall();
         let mut batches = validate(records, origin, &config, at)
@@ -175,7 +175,7 @@ impl Log {
         epoch: LeaderEpoch,
     ) -> Result<Appended, (AppendError, usize)> {
         let for_one = |error: AppendError| (error, 1);
-        self.check_writable().map_err(|error| for_one(error.into()))?;
+        self.check_appendable().map_err(|error| for_one(error.into()))?;
         let latest = self.latest_epoch();
         if let Some(current) = latest.filter(|&current| current > epoch) {
             return Err(for_one(AppendError::StaleEpoch { got: epoch, current }));

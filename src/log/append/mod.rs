@@ -58,13 +58,13 @@ impl Log {
         records: Bytes,
         epoch: LeaderEpoch,
     ) -> Result<AppendInfo, AppendError> {
-        self.check_writable()?;
+        self.check_appendable()?;
         let now = self.shared.clock.wall();
         let batches = whole_batches(&records, epoch)?;
         let first = &batches[0].header;
 
         let mut writer = self.writer.lock();
-        self.check_writable()?;
+        self.check_appendable()?;
         let expected = self.log_end_offset();
         let base_offset = first.base_offset;
         if base_offset < expected {
@@ -130,7 +130,7 @@ impl Log {
         let first = &batches[0].header;
         let trimming = self.trimming.lock();
         let mut writer = self.writer.lock();
-        self.check_writable()?;
+        self.check_appendable()?;
         let log_start = self.local_log_start_offset();
         let is_around = first.base_offset < log_start && first.last_offset() >= log_start;
         if !self.is_empty() || !is_around {

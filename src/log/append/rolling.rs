@@ -113,7 +113,7 @@ impl Log {
         let fresh = Segment::open(&self.shared.disk, &self.path, base_offset)
             .map_err(|error| self.poison_unless_full(error))?;
         fresh.cut_file_unsynced().map_err(|error| self.poison_unless_full(error))?;
-        if config.preallocate {
+        if self.shared.preallocates(&config) {
             fresh.allocate(config.segment_bytes);
         }
         let fresh = Arc::new(fresh);

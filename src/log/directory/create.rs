@@ -105,7 +105,7 @@ impl LogDirectory {
             log.set_config(config);
             return Ok(log);
         }
-        self.shared.check_writable()?;
+        self.shared.check_room_for(&config)?;
         let path = self.shared.path.join(log_name(&topic_partition));
         let disk = &*self.shared.disk;
         self.check_case(&topic_partition)?;
@@ -117,7 +117,7 @@ impl LogDirectory {
         disk.create_dir(&path).map_err(StorageError::io("make", &path))?;
         write_partition_metadata(disk, &path, topic_id)?;
         let segment = Arc::new(Segment::open(&self.shared.disk, &path, Offset::ZERO)?);
-        if config.preallocate {
+        if self.shared.preallocates(&config) {
             segment.allocate(config.segment_bytes);
         }
         let mut parts = LogParts::empty(topic_partition.clone(), topic_id, path, config, segment);

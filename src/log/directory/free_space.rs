@@ -22,11 +22,18 @@ pub(super) fn is_exhausted(space: Space) -> bool {
     space.available_bytes < kept_bytes(space.total_bytes) / 4
 }
 
+/// True if the room that is left is for the catalog and the cluster's metadata alone.
+pub(super) fn is_critical(space: Space) -> bool {
+    space.available_bytes < kept_bytes(space.total_bytes) / 8
+}
+
 /// The room in a directory, as its logs see it.
 #[derive(Debug)]
 pub(crate) struct Room {
     /// Read by every append.
     pub(super) is_full: AtomicBool,
+    pub(super) is_critical: AtomicBool,
+    /// Also wakes its receivers when `is_critical` changes.
     pub(super) fullness: watch::Sender<bool>,
     pub(super) seen: Mutex<Seen>,
 }
@@ -52,6 +59,7 @@ impl Room {
         let space = Space { total_bytes: 0, available_bytes: 0 };
         Room {
             is_full: AtomicBool::new(false),
+            is_critical: AtomicBool::new(false),
             fullness: watch::Sender::new(false),
             seen: Mutex::new(Seen { space, refusal: None, has_reserve }),
         }
@@ -59,6 +67,10 @@ impl Room {
 
     pub(crate) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn is_critical(&self) -> bool {
+        self.is_critical.load(Ordering::Acquire)
     }
 }
 

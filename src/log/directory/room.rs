@@ -1,6 +1,8 @@
 //! Watches the room on a data directory's disk. If it runs short, records are refused before the
 //! disk is full, so that the catalog and the cluster's metadata can go on. Others may fill the disk
 //! as well, so a reserve is held besides, which is released when the rest is gone.
+//!
+//! A log whose records free space elsewhere goes on for longer: until the room is critical.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -8,11 +10,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::log::directory::LogDirectory;
-use crate::log::directory::free_space::{RESERVE, RefusedWrite, Seen, is_exhausted, kept_bytes};
+use crate::log::directory::free_space::{
+    RESERVE, RefusedWrite, Seen, is_critical, is_exhausted, kept_bytes,
+};
 use crate::log::error::StorageError;
 use crate::log::partition_log::Log;
 use crate::log::shared::DirectoryShared;
 use crate::storage::{Disk, OpenMode, Space};
+use crate::topic_config::TopicConfig;
 use crate::types::watch;
 
 /// Time for which a refusal by the file system counts although it reports room: quotas and inodes
@@ -65,11 +70,30 @@ impl DirectoryShared {
     pub(crate) fn note_space(&self, space: Space) {
         let mut seen = self.room.seen.lock();
         seen.space = space;
-        if is_exhausted(space) {
-            self.release_reserve(&mut seen);
-        }
+        let has_made_room = is_exhausted(space) && self.release_reserve(&mut seen);
         let is_short = seen.is_short(self.room.is_full(), self.clock.monotonic());
         self.publish_fullness(is_short);
+        let critical = is_critical(space) && !has_made_room;
+        if self.room.is_critical.swap(critical, Ordering::AcqRel) != critical {
+            self.room.fullness.send_replace(is_short);
+        }
+    }
+
+    /// Fails if a log with this configuration may not be created or appended to.
+    pub(crate) fn check_room_for(&self, config: &TopicConfig) -> Result<(), StorageError> {
+        let checked = self.check_writable();
+        if !config.frees_space || !matches!(checked, Err(StorageError::DiskFull(_))) {
+            return checked;
+        }
+        // A replica that catches up could take all the room before the next checkpoint looks.
+        let Ok(space) = self.disk.space(&self.path) else { return checked };
+        self.note_space(space);
+        if self.room.is_critical() { checked } else { Ok(()) }
+    }
+
+    /// True if a new segment is allocated in full. On a full disk that would take the last room.
+    pub(crate) fn preallocates(&self, config: &TopicConfig) -> bool {
+        config.preallocate && !self.room.is_full()
     }
 
     /// Notes that the disk had no room for something, so that everybody knows at once and not only
@@ -149,7 +173,12 @@ impl LogDirectory {
         self.shared.room.is_full()
     }
 
-    /// Tells whether records are refused for lack of room, and when that changes.
+    /// True if even the records that free space are refused ([`TopicConfig::frees_space`]).
+    pub fn is_room_critical(&self) -> bool {
+        self.shared.room.is_critical()
+    }
+
+    /// Tells whether records are refused for lack of room, and when that or [`Self::is_room_critical`] changes.
     pub fn watch_full(&self) -> watch::Receiver<bool> {
         self.shared.room.fullness.subscribe()
     }
@@ -168,7 +197,19 @@ impl LogDirectory {
 impl Log {
     /// True if its directory has no room for more records.
     pub fn lacks_room(&self) -> bool {
-        self.shared.room.is_full() && !self.config.load().uses_reserve
+        let room = &self.shared.room;
+        room.is_full() && {
+            let config = self.config.load();
+            !config.uses_reserve && (!config.frees_space || room.is_critical())
+        }
+    }
+
+    /// Fails if no record may be appended.
+    pub(crate) fn check_appendable(&self) -> Result<(), StorageError> {
+        match self.check_writable() {
+            Err(StorageError::DiskFull(_)) => self.shared.check_room_for(&self.config()),
+            other => other,
+        }
     }
 }
 

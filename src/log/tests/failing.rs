@@ -127,6 +127,34 @@ fn full_disk_allows_deletion_new_leader_epochs_and_metadata_appends() {
 }
 
 #[test]
+fn log_that_frees_space_is_created_and_written_on_a_full_disk_but_leaves_the_last_room() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    let other = world.disk.open(Path::new("/data/other"), OpenMode::Create).unwrap();
+    other.set_len(1_000_000).unwrap();
+    let available = || world.disk.space(Path::new("/")).unwrap().available_bytes;
+    let used = u64::MAX - available();
+    world.disk.set_capacity(Some(used + used / 60));
+    directory.check_room().unwrap();
+
+    let config = TopicConfig {
+        frees_space: true,
+        preallocate: true,
+        segment_bytes: 5_000,
+        ..TopicConfig::default()
+    };
+    let name = TopicPartition::new("objects", 0);
+    let objects = directory.create(&name, TopicId(Uuid::from_u128(9)), config).unwrap();
+    assert_eq!(world.disk.allocated_bytes(objects.active().path()), 0);
+    assert!(log.lacks_room() && !objects.lacks_room());
+    assert!(objects.check_writable().is_err(), "compaction would take all the room");
+    let append = |_: &i32| objects.append_as_leader(batch(1), EPOCH, AppendOrigin::Client).is_ok();
+    assert!((0..1_000).take_while(append).count() > 50);
+    assert!(objects.lacks_room() && directory.is_room_critical());
+    assert!(available() > 2_000, "{} bytes are left for the metadata", available());
+}
+
+#[test]
 fn rule_reigns_an_epoch_without_records_survives_a_crash() {
     let world = World::new();
     let (_directory, log) = one_log(&world);

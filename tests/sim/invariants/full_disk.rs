@@ -35,6 +35,10 @@ impl FullDisk {
                 if partition.isr.len() == 1 || !partition.in_isr(NodeId(machine.id)) {
                     continue;
                 }
+                if topic.is_remote_metadata() && !is_room_critical(machine) {
+                    // It still has room, since uploads need its records.
+                    continue;
+                }
                 let key = (machine.id, (topic.id, index));
                 let since = self.0.get(&key).copied().unwrap_or(now);
                 if now - since > LEAVES_WITHIN {
@@ -63,4 +67,10 @@ fn is_full(machine: &Machine) -> bool {
     let server = machine.server();
     let replicas = server.as_ref().and_then(|server| server.replicas());
     replicas.is_some_and(|it| it.directories().iter().any(|directory| directory.is_full()))
+}
+
+fn is_room_critical(machine: &Machine) -> bool {
+    let server = machine.server();
+    let replicas = server.as_ref().and_then(|server| server.replicas());
+    replicas.is_some_and(|it| it.directories().iter().any(|directory| directory.is_room_critical()))
 }
