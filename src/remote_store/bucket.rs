@@ -11,8 +11,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::paging::{below, join};
 use super::settings::StoreUrl;
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
-use crate::types::Random;
 use crate::types::remote::ObjectKey;
+use crate::types::{DirectoryId, Random};
 
 /// The longest pauses before the second attempt and the later ones. They are short: callers come back with pauses of their own.
 const PAUSES_MS: [u64; 3] = [100, 400, 1600];
@@ -61,6 +61,8 @@ pub struct Bucket {
 impl Bucket {
     /// The size of a part. S3 takes at least 5 MiB, and charges for each.
     pub const PART_BYTES: usize = 16 << 20;
+    /// The folder of the markers, in the cluster's folder.
+    pub const OWNERS: &str = "owners";
 
     pub fn new(store: Arc<dyn ObjectStore>, url: StoreUrl, random: Arc<dyn Random>) -> Bucket {
         Bucket { store, url, folder: OnceLock::new(), random, counts: Mutex::default() }
@@ -174,6 +176,35 @@ impl Bucket {
         let send = || self.store.list(&whole, page.clone());
         let listing = self.request(|counts| &mut counts.lists, TIMEOUT, send).await?;
         Ok(below(top, listing))
+    }
+
+    /// The folder in which a data directory and its copies leave their markers. It has the cluster's id in its name,
+    /// so markers do not count in a folder that was copied for another cluster.
+    pub fn marker_folder(&self, directory: DirectoryId) -> Result<String, StoreError> {
+        Ok(format!("{}/{}.{directory}", Self::OWNERS, self.folder()?))
+    }
+
+    /// Writes a small object. Its key is relative to the cluster's folder.
+    pub async fn write_marker(&self, key: &str, content: Bytes) -> Result<(), StoreError> {
+        let key = join(self.folder()?, key);
+        let puts: Counter = |counts| &mut counts.puts;
+        let upload_id = self.request(puts, TIMEOUT, || self.store.begin_upload(&key)).await?;
+        let writing = async {
+            let send = || self.store.upload_part(&key, &upload_id, 0, content.clone());
+            let tag = self.request(puts, TIMEOUT, send).await?;
+            let send = || self.store.complete_upload(&key, &upload_id, vec![tag.clone()]);
+            self.request(puts, TIMEOUT, send).await
+        };
+        let written = writing.await;
+        if written.is_err() {
+            self.request_removal(|| self.store.abort_upload(&key, &upload_id)).await?;
+        }
+        written
+    }
+
+    pub async fn remove_marker(&self, key: &str) -> Result<(), StoreError> {
+        let key = join(self.folder()?, key);
+        self.request_removal(|| self.store.delete(&key)).await
     }
 
     fn folder(&self) -> Result<&str, StoreError> {

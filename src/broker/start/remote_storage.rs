@@ -82,6 +82,9 @@ impl RemoteParts<'_> {
             clock: Arc::clone(&seams.clock),
             random: Arc::clone(&seams.random),
             offload: Arc::clone(&seams.offload),
+            disk: Arc::clone(&seams.disk),
+            directory: directories.metadata.path().to_owned(),
+            directory_id: directories.metadata.directory_id(),
         });
         tasks.spawn(cache.run());
         tasks.spawn(Arc::clone(&tiering).run(Arc::clone(&coordinator)));

@@ -86,7 +86,8 @@ async fn node_with_tiered_topics_needs_a_store_but_serves_and_warns_while_it_is_
         "ottla_remote_objects{topic=\"t\"} 1",
     ];
     await_samples(&node, &copied).await;
-    let size: usize = store.objects().values().map(bytes::Bytes::len).sum();
+    let segments = store.objects().into_iter().filter(|(key, _)| key.ends_with(".segment"));
+    let size: usize = segments.map(|(_, bytes)| bytes.len()).sum();
     let sizes = [
         format!("ottla_remote_size_bytes{{topic=\"t\"}} {size}"),
         format!("ottla_remote_transferred_bytes_total{{direction=\"up\"}} {size}"),

@@ -366,7 +366,7 @@ async fn rule_tiering_missing_object_is_an_error_and_not_a_deletion() {
     let world = World::start().await;
     world.upload(&[PLAIN]).await;
     world.keep_new_records_local().await;
-    world.store.tamper(world.store.objects().keys().next().unwrap(), None);
+    world.store.tamper(world.segments().keys().next().unwrap(), None);
     let admin = &world.queue.admin;
     assert_eq!(
         fetch(admin, 0, READ_UNCOMMITTED).await.error_code,
@@ -459,7 +459,7 @@ async fn rule_tiering_new_replica_begins_behind_the_first_or_the_last_sound_obje
         for _ in 0..2 {
             world.upload_and_keep().await;
         }
-        let (key, bytes) = world.store.objects().pop_first().unwrap();
+        let (key, bytes) = world.segments().pop_first().unwrap();
         if is_first_damaged {
             world.store.tamper(&key, Some(vec![0; bytes.len()].into()));
         }
@@ -503,7 +503,7 @@ async fn rule_tiering_follower_deletes_nothing_that_its_own_store_lacks() {
     }
     // It gets all objects but the one with offset 2.
     for (key, bytes) in
-        world.store.objects().into_iter().enumerate().filter(|it| it.0 != 2).map(|it| it.1)
+        world.segments().into_iter().enumerate().filter(|it| it.0 != 2).map(|it| it.1)
     {
         own.tamper(&key, Some(bytes));
     }
@@ -558,5 +558,32 @@ async fn initial_task_delay_keeps_expired_records_in_both_tiers() {
         world.queue.move_clock(DAY_MS);
     }
     assert_eq!((world.log().log_start_offset(), world.objects()), (Offset(0), vec![0, 1, 2]));
+    world.queue.node.stop().await;
+}
+
+#[tokio::test]
+async fn broker_deletes_no_object_while_a_copy_of_its_disk_has_a_marker_in_the_store() {
+    let mut world = World::start().await;
+    world.upload(&[PLAIN]).await;
+    let store = world.store.clone();
+    let markers = || -> Vec<String> {
+        store.objects().into_keys().filter(|key| key.contains("/owners/")).collect()
+    };
+    let first = until("the marker", async || markers().pop()).await;
+    world.queue = world.queue.restart().await;
+    let is_replaced = || markers().len() == 1 && !markers().contains(&first);
+    until("the next run's marker", async || is_replaced().then_some(())).await;
+    world.upload(&[PLAIN]).await;
+
+    let of_copy = format!("{first}-of-a-copy");
+    store.tamper(&of_copy, Some(Bytes::new()));
+    assert_eq!(delete(&world.queue.admin, TOPIC, &[(0, 1)]).await, [(1, 0)]);
+    until_notice(&world.queue.node, "1", "a copy of this broker's disk").await;
+    assert_eq!(world.objects(), [0, 1]);
+    store.tamper(&of_copy, None);
+    world.until_objects(&[1]).await;
+
+    world.delete_topic().await;
+    until("an empty store", async || store.objects().is_empty().then_some(())).await;
     world.queue.node.stop().await;
 }

@@ -1,5 +1,6 @@
 //! What all tiered partitions of a broker use: the bucket, the coordinators, and the limits of uploads.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,8 +11,8 @@ use super::metadata_client::RemoteMetadataClient;
 use crate::broker::config::LiveConfig;
 use crate::remote_store::Bucket;
 use crate::replication::{Pace, Replicas};
-use crate::storage::Offload;
-use crate::types::{Clock, Monotonic, Random};
+use crate::storage::{Disk, Offload};
+use crate::types::{Clock, DirectoryId, Monotonic, Random};
 
 /// The parts of a broker that tiering needs.
 pub(crate) struct TieringParts {
@@ -23,6 +24,10 @@ pub(crate) struct TieringParts {
     pub clock: Arc<dyn Clock>,
     pub random: Arc<dyn Random>,
     pub offload: Arc<dyn Offload>,
+    pub disk: Arc<dyn Disk>,
+    /// The directory with the cluster's metadata, and its id.
+    pub directory: PathBuf,
+    pub directory_id: DirectoryId,
 }
 
 pub(super) struct TieringContext {

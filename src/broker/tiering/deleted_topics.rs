@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures::StreamExt;
 
 use super::context::TieringContext;
-use super::sweep;
+use super::{owner, sweep};
 use crate::coordinator::remote::command::{Operation, Response};
 use crate::coordinator::remote_coordinator::RemoteCoordinator;
 use crate::remote_store::{Bucket, StoreError};
@@ -40,15 +40,17 @@ pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinato
         }
         let due: Vec<TopicIdPartition> =
             unswept.iter().filter(|(_, at)| **at <= now).map(|(it, _)| *it).collect();
-        let failure = clean_up(coordinator, &parts.bucket, deleted).await;
-        if let Some((key, error)) = &failure
+        let failure = clean_up(context, coordinator, deleted).await;
+        if let Some(reason) = &failure
             && !is_reported
         {
-            tracing::warn!(key, %error, "objects of a deleted topic cannot be removed; it is tried again");
+            tracing::warn!(
+                "objects of a deleted topic cannot be removed; it is tried again: {reason}"
+            );
         }
         is_reported = failure.is_some();
         for partition in due {
-            if let Err(error) = sweep::sweep_deleted(&parts.bucket, partition).await {
+            if let Err(error) = sweep::sweep_deleted(context, partition).await {
                 tracing::debug!(topic_id = %partition.topic_id, %error, "a deleted topic cannot be swept");
                 break;
             }
@@ -57,13 +59,18 @@ pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinato
     }
 }
 
-/// One round over all deleted partitions. Returns an object that the store has kept, with the reason.
+/// One round over all deleted partitions. Returns the reason if objects stay in the store.
 async fn clean_up(
+    context: &TieringContext,
     coordinator: &RemoteCoordinator,
-    bucket: &Bucket,
     deleted: Vec<TopicIdPartition>,
-) -> Option<(String, StoreError)> {
-    let mut kept = None;
+) -> Option<String> {
+    if !deleted.is_empty()
+        && let Err(reason) = owner::check(context).await
+    {
+        return Some(reason);
+    }
+    let (bucket, mut kept) = (&context.parts.bucket, None);
     for partition in deleted {
         let (topic_id, index) = (partition.topic_id, partition.partition);
         match clean_up_partition(coordinator, bucket, partition).await {
@@ -74,8 +81,12 @@ async fn clean_up(
             Err(Failure::Coordinator(error)) => {
                 tracing::debug!(%topic_id, partition = %index, error = error.name(), "the cleanup of a deleted topic is put off");
             }
-            Err(Failure::Store(key, error)) if concerns_all(&error) => return Some((key, error)),
-            Err(Failure::Store(key, error)) => kept = Some((key, error)),
+            Err(Failure::Store(key, error)) => {
+                kept = Some(format!("{key}: {error}"));
+                if concerns_all(&error) {
+                    break;
+                }
+            }
         }
     }
     kept

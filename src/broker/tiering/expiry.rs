@@ -7,6 +7,7 @@ use futures::future::join_all;
 
 use super::claim::{Claim, Setback};
 use super::inventory::Retention;
+use super::owner;
 use super::view::Work;
 use crate::types::remote::{RemoteChange, RemoteSegment, RemoteSegmentState};
 use crate::types::{ErrorCode, Offset, TimestampMs};
@@ -80,6 +81,10 @@ pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
     if doomed.is_empty() || claim.context.is_in_initial_delay() {
         return Ok(false);
     }
+    owner::check(&claim.context).await.map_err(|reason| {
+        let (name, url) = (claim.view.name(), claim.context.parts.bucket.url());
+        Setback::Failed(format!("Objects of {name} cannot be deleted from {url}: {reason}."))
+    })?;
     let uncommitted = doomed.iter().filter(|it| it.state != RemoteSegmentState::DeleteStarted);
     let starts: Vec<RemoteChange> =
         uncommitted.map(|it| RemoteChange::StartDelete(it.id)).collect();

@@ -14,6 +14,7 @@
 //! - `download`: reads an object's footer and sections; `verify`: checks every checksum of an object
 //!
 //! Others:
+//! - `owner`: holds deletions back while a copy of the cluster uses the same folder
 //! - `seen`: looks for objects before a replica deletes its own copy
 //! - `follower`: learns what a follower may delete, and begins its log behind an object
 //! - `metadata_client`: reaches the coordinators; `deleted_topics`: removes the objects of deleted topics
@@ -29,6 +30,7 @@ pub(crate) mod follower;
 pub(crate) mod inventory;
 mod leader;
 pub(crate) mod metadata_client;
+mod owner;
 mod partitions;
 pub(crate) mod reader;
 mod seen;

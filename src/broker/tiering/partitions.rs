@@ -9,9 +9,9 @@ use tokio::task::JoinSet;
 
 use super::cache::ChunkCache;
 use super::context::{TieringContext, TieringParts};
-use super::deleted_topics;
 use super::leader::{Progress, RemoteLeader};
 use super::view::RemoteView;
+use super::{deleted_topics, owner};
 use crate::coordinator::remote_coordinator::RemoteCoordinator;
 use crate::metadata::topic_name::REMOTE_LOG_METADATA;
 use crate::remote_store::Bucket;
@@ -78,6 +78,7 @@ impl Tiering {
         tokio::select! {
             biased;
             () = self.follow_roles() => {}
+            () = owner::keep_marker(&self.context) => {}
             () = deleted_topics::run(&self.context, &coordinator) => {}
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::claim::Claim;
 use super::context::TieringContext;
-use crate::remote_store::{Bucket, StoreError};
+use super::owner;
 use crate::types::TopicIdPartition;
 use crate::types::remote::ObjectKey;
 
@@ -24,7 +24,7 @@ pub(super) fn pause(context: &TieringContext, is_first: bool) -> Duration {
 
 /// Removes a partition's unknown objects whose records are deleted, or lie in known objects. No upload of this claim
 /// may be under way.
-pub(super) async fn sweep_partition(claim: &Claim) -> Result<(), StoreError> {
+pub(super) async fn sweep_partition(claim: &Claim) -> Result<(), String> {
     let known = claim.view.inventory.read().ids();
     let is_leftover = |key: &ObjectKey| {
         let log_start = claim.partition.log().log_start_offset();
@@ -35,28 +35,31 @@ pub(super) async fn sweep_partition(claim: &Claim) -> Result<(), StoreError> {
             && claim.view.inventory.read().covered_until(needed_from) >= key.next_offset
             && claim.check_leads().is_ok()
     };
-    remove_where(&claim.context.parts.bucket, claim.view.partition(), is_leftover).await
+    remove_where(&claim.context, claim.view.partition(), is_leftover).await
 }
 
 /// Empties the folder of a partition whose deletion this cluster has committed.
 pub(super) async fn sweep_deleted(
-    bucket: &Bucket,
+    context: &TieringContext,
     partition: TopicIdPartition,
-) -> Result<(), StoreError> {
-    remove_where(bucket, partition, |_| true).await
+) -> Result<(), String> {
+    remove_where(context, partition, |_| true).await
 }
 
 async fn remove_where(
-    bucket: &Bucket,
+    context: &TieringContext,
     partition: TopicIdPartition,
     is_leftover: impl Fn(&ObjectKey) -> bool,
-) -> Result<(), StoreError> {
+) -> Result<(), String> {
+    let bucket = &context.parts.bucket;
     let (folder, mut page) = (ObjectKey::partition_folder(partition), None);
     loop {
-        let listing = bucket.list(&folder, page).await?;
+        let listing = bucket.list(&folder, page).await.map_err(|error| error.to_string())?;
         for object in &listing.objects {
             if let Some(key) = ObjectKey::parse(&object.key).filter(&is_leftover) {
-                bucket.remove(&key, None).await?;
+                // The uploads of a copy of this cluster look like leftovers.
+                owner::check(context).await?;
+                bucket.remove(&key, None).await.map_err(|error| error.to_string())?;
                 tracing::info!(%key, "an object that was left behind is removed");
             }
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla::remote_store::{
-    Listing, MemoryStore, ObjectStore, StoreCondition, StoreFault, StoreFaults, StoreFuture,
+    Bucket, Listing, MemoryStore, ObjectStore, StoreCondition, StoreFault, StoreFaults, StoreFuture,
 };
 use ottla::types::Random;
 use ottla::types::remote::ObjectKey;
@@ -48,6 +48,11 @@ pub struct Store {
 /// Reads a key that begins with the cluster's folder.
 fn parse(key: &str) -> Option<ObjectKey> {
     ObjectKey::parse(key.split_once('/')?.1)
+}
+
+/// True for a broker's marker, which stays while topics are tiered.
+fn is_marker(key: &str) -> bool {
+    key.split('/').nth(1) == Some(Bucket::OWNERS)
 }
 
 impl Store {
@@ -107,16 +112,21 @@ impl Store {
         std::mem::take(&mut self.requests.lock())
     }
 
-    /// Returns the objects by their keys below the cluster's folder.
+    /// Returns the objects by their keys below the cluster's folder, without the markers.
     pub fn objects(&self) -> BTreeMap<String, Bytes> {
         let below = |key: String| parse(&key).map_or(key, |key| key.to_string());
-        self.memory.objects().into_iter().map(|(key, bytes)| (below(key), bytes)).collect()
+        let objects = self.memory.objects().into_iter().filter(|(key, _)| !is_marker(key));
+        objects.map(|(key, bytes)| (below(key), bytes)).collect()
     }
 
     /// Returns the key of an open upload that has parts. Nobody can find one without: the answer to its beginning
     /// was lost.
     pub fn open_upload(&self) -> Option<String> {
-        self.memory.uploads().into_iter().find(|upload| upload.parts > 0).map(|upload| upload.key)
+        self.memory
+            .uploads()
+            .into_iter()
+            .find(|upload| upload.parts > 0 && !is_marker(&upload.key))
+            .map(|upload| upload.key)
     }
 }
 
