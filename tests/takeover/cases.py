@@ -109,6 +109,11 @@ def round_trip(shape: Shape, kills: bool, folder: Path) -> None:
     cluster.start_ottla()
     expect(application, "finished", view)
     expect_ordinary(cluster)
+    cluster.stop()
+    before, node = files(cluster), cluster.nodes[0]
+    node.run_kafka("4.4")
+    assert node.process.wait(120) != 0 and "ottla storage to-kafka" in node.output(), node.output()[-2000:]
+    expect_files(cluster, before, "a Kafka on Ottla's directories")
 
 
 def as_if_nothing_had_happened(folder: Path) -> None:

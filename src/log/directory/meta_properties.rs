@@ -1,4 +1,5 @@
-//! `meta.properties` of a data directory and `partition.metadata` of a log, as Kafka writes them.
+//! `meta.properties` of a data directory and `partition.metadata` of a log, as Kafka writes them. The former has
+//! one line more, which keeps Kafka from starting on the directory.
 
 use std::path::Path;
 
@@ -16,6 +17,12 @@ pub const PARTITION_METADATA: &str = "partition.metadata";
 
 /// A key of our own in `meta.properties`.
 const FORMER: &str = "ottla.former.cluster.id";
+
+/// Stands before the last line, `version=1`. Java joins the two, so Kafka finds a version that it does not know,
+/// shows it, and ends. Nothing later would stop it in time: it truncates `__cluster_metadata-0` before it meets a
+/// lock or a port. Every release of Ottla skips a line without `=`.
+const NOT_FOR_KAFKA: &str =
+    "version: this directory is Ottla's, and only `ottla storage to-kafka` makes it Kafka's; \\\n";
 
 /// The owner of a data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,8 +79,40 @@ impl MetaProperties {
         if has_version { Ok(parsed) } else { Err("version is missing".to_owned()) }
     }
 
-    /// Replaces the file.
+    /// Replaces the file by one that Kafka refuses.
     pub fn write(&self, disk: &dyn Disk, directory: &Path) -> Result<(), StorageError> {
+        self.write_with(disk, directory, NOT_FOR_KAFKA)
+    }
+
+    /// Replaces the file by one that Kafka accepts.
+    pub(crate) fn write_for_kafka(
+        &self,
+        disk: &dyn Disk,
+        directory: &Path,
+    ) -> Result<(), StorageError> {
+        self.write_with(disk, directory, "")
+    }
+
+    /// Replaces the file if Kafka would accept it, as it does those of releases up to 0.3.0.
+    pub(crate) fn keep_kafka_out(
+        &self,
+        disk: &dyn Disk,
+        directory: &Path,
+    ) -> Result<(), StorageError> {
+        let path = directory.join(META_PROPERTIES);
+        let content = disk.read(&path).map_err(StorageError::io("read", &path))?;
+        if String::from_utf8_lossy(&content).contains(NOT_FOR_KAFKA) {
+            return Ok(());
+        }
+        self.write(disk, directory)
+    }
+
+    fn write_with(
+        &self,
+        disk: &dyn Disk,
+        directory: &Path,
+        before_version: &str,
+    ) -> Result<(), StorageError> {
         let mut text = String::from("#\n");
         if let Some(cluster_id) = &self.cluster_id {
             text.push_str(&format!("cluster.id={cluster_id}\n"));
@@ -82,7 +121,7 @@ impl MetaProperties {
             text.push_str(&format!("{FORMER}={former}\n"));
         }
         text.push_str(&format!("directory.id={}\n", self.directory_id));
-        text.push_str(&format!("node.id={}\nversion=1\n", self.node_id));
+        text.push_str(&format!("node.id={}\n{before_version}version=1\n", self.node_id));
         let path = directory.join(META_PROPERTIES);
         disk.write_atomic(&path, text.as_bytes()).map_err(StorageError::io("write", &path))
     }

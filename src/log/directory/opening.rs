@@ -58,6 +58,10 @@ pub(crate) fn open(
     // Errors that refuse the whole directory must come before anything in it is changed.
     let read = read_catalog(&path, &environment, meta.directory_id)?;
     markers.begin(previous_run)?;
+    // A node must start on a full disk too. The next start tries again.
+    if !is_new && let Err(error) = meta.keep_kafka_out(disk, &path) {
+        tracing::warn!("{error}; until the next start, Kafka would not refuse this directory");
+    }
 
     let damage = Arc::new(DamageNotes::new(markers, previous_run));
     let OpenCatalog { catalog, stored, is_lost } = match read {

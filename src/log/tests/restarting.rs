@@ -4,7 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendOrigin, LogDirectory, LogEnvironment, OpenError, PreviousRun};
+use crate::log::{
+    AppendOrigin, LogDirectory, LogEnvironment, MetaProperties, OpenError, PreviousRun,
+};
 use crate::storage::{CatalogError, Disk};
 use crate::types::{BrokerEpoch, LeaderEpoch, Offset};
 
@@ -281,6 +283,27 @@ fn rule_unclean_directory_with_catalog_of_another_id_is_refused() {
     world.disk.write_atomic(path, changed.as_bytes()).unwrap();
     let error = world.kill().try_open().expect_err("another's directory");
     assert!(error.to_string().contains("but the catalog is of"), "{error}");
+}
+
+#[test]
+fn kafka_refuses_a_new_directory_and_one_of_an_earlier_release() {
+    let (world, data) = (World::new(), Path::new("/data"));
+    let version_in_java = |world: &World| {
+        let content = world.disk.read(&data.join("meta.properties")).unwrap();
+        let text = String::from_utf8(content).unwrap();
+        let lines = crate::types::properties::read(&text).filter(|line| line.key == "version");
+        lines.last().unwrap().value.ok().unwrap()
+    };
+    drop(world.open());
+    assert!(version_in_java(&world).contains("ottla storage to-kafka"));
+
+    let world = world.kill();
+    let meta = MetaProperties::read(&*world.disk, data).unwrap().unwrap();
+    meta.write_for_kafka(&*world.disk, data).unwrap();
+    assert_eq!(version_in_java(&world), "1");
+    drop(world.open());
+    assert!(version_in_java(&world).contains("ottla storage to-kafka"));
+    assert_eq!(MetaProperties::read(&*world.disk, data).unwrap(), Some(meta));
 }
 
 #[test]

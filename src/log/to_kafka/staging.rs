@@ -156,7 +156,7 @@ impl Staging {
         let folder = Folder::create(&*self.disk, &self.path)?;
         let epoch = broker_epoch.unwrap_or(BrokerEpoch::NONE);
         folder.write(CLEAN_SHUTDOWN, clean_marker(epoch).as_bytes())?;
-        meta.write(&*self.disk, &self.path)
+        meta.write_for_kafka(&*self.disk, &self.path)
     }
 
     /// Makes this snapshot the whole log of Kafka's metadata, durably.

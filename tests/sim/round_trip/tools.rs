@@ -111,7 +111,7 @@ impl Tools {
         let (disk, (config, _)) = (machine.disk(), self.node(machine)?);
         let files = Files::of_kafka(&disk)?;
         Ok(Found {
-            kafka_starts: kafka::logs::would_start(&disk, &files),
+            kafka_starts: kafka::logs::would_start(&files),
             is_barred: to_kafka::refuse_half_way(&config, &disk).is_err(),
             files,
         })

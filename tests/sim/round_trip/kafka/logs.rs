@@ -28,19 +28,20 @@ enum Left {
     Unrolled,
 }
 
-/// True if Kafka would not refuse the directory at first sight.
-pub fn would_start(disk: &MemoryDisk, files: &Files) -> bool {
+/// True if Kafka would not refuse the directory before it opens a log.
+pub fn would_start(files: &Files) -> bool {
     let meta = files.0.get(&Path::new(DATA).join("meta.properties"));
     let meta = String::from_utf8_lossy(meta.map_or(&[][..], |bytes| &bytes[..]));
-    let version = meta.lines().rev().find_map(|line| line.strip_prefix("version="));
-    version == Some("1") && !disk.exists(&Path::new(DATA).join("catalog"))
+    // In Java a backslash joins two lines, and the last value of a key counts.
+    let meta = meta.replace("\\\n", "");
+    meta.lines().rev().find(|line| line.starts_with("version")) == Some("version=1")
 }
 
 /// Loads every partition on the disk, and leaves it in one of several ways. If Kafka `is_killed`, it
 /// leaves no sign of a clean shutdown.
 pub fn run(disk: &MemoryDisk, is_killed: bool, random: &dyn Random) -> Result<(), Failure> {
     let files = Files::of_kafka(disk)?;
-    if !would_start(disk, &files) {
+    if !would_start(&files) {
         return Err("Kafka refuses the directory".into());
     }
     for entry in disk.list(Path::new(DATA))?.iter().filter(|entry| entry.is_dir) {
