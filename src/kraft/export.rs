@@ -329,6 +329,22 @@ impl Export {
     }
 }
 
+/// Returns the level of the oldest Kafka 4 that gets as much of the image as the newest does.
+pub fn lossless_level(image: &Image) -> i16 {
+    let left_behind = |level: i16| {
+        let export = Export::of(image, level, &BTreeMap::new()).ok();
+        export.map(|export| export.left_behind.into_sentences())
+    };
+    let least = left_behind(levels::NEWEST);
+    levels::of_releases().find(|level| left_behind(*level) == least).unwrap_or(levels::NEWEST)
+}
+
+/// Returns the ACL that needs the highest level, and that level, if Kafka lacks the ACL at `level`.
+pub fn acl_above(image: &Image, level: i16) -> Option<(&Acl, i16)> {
+    let acls = image.access.acls.iter().map(|acl| (acl, first_level_with(acl)));
+    acls.filter(|(_, needed)| *needed > level).max_by_key(|(_, needed)| *needed)
+}
+
 fn first_level_with(acl: &Acl) -> i16 {
     if acl.host.contains('/') {
         levels::ADDRESS_RANGES

@@ -51,3 +51,11 @@ pub fn level_of(name: &str) -> Option<i16> {
     let levels = (OLDEST..=NEWEST).zip(NAMES);
     levels.filter(|(_, known)| is_meant(known)).map(|(level, _)| level).max()
 }
+
+/// The last level of each release, from [`DEFAULT_LEVEL`] on.
+pub(super) fn of_releases() -> impl Iterator<Item = i16> {
+    let levels = (OLDEST..=NEWEST).zip(NAMES).filter(|(level, _)| *level >= DEFAULT_LEVEL);
+    let is_last =
+        |(level, name): &(i16, &str)| name.split("-IV").next().and_then(level_of) == Some(*level);
+    levels.filter(is_last).map(|(level, _)| level)
+}

@@ -28,6 +28,7 @@ mod state;
 mod tests;
 
 pub use error::KraftError;
+pub use export::{acl_above, lossless_level};
 pub use files::{METADATA_FOLDER, snapshot_position};
 pub use levels::{DEFAULT_LEVEL, level_name, level_of, share_level, streams_level};
 pub use quorum::{Position, Voter, VoterEndpoint, control_text};

@@ -9,6 +9,7 @@ use crate::broker::takeover::journal::{Journal, Stage, nested_root, remove_nest}
 use crate::broker::takeover::plan::{Plan, Planned, Source};
 use crate::broker::takeover::summary::size;
 use crate::log::takeover::{ImportOptions, Imported, KafkaDirectory, import, survey};
+use crate::log::to_kafka::KAFKAS_LEVEL;
 use crate::log::{LogOwner, MetaProperties};
 use crate::storage::Disk;
 use crate::types::{BrokerEpoch, DirectoryId};
@@ -95,7 +96,15 @@ fn build_root(
     let broker_epoch = clean_epoch(plan, files, config);
     // The broker claims a log once the cluster's metadata places it here.
     let options = ImportOptions { root, meta, owner: LogOwner::nobody(), broker_epoch };
-    Ok(Some(import(files, &options, &seams.log_environment(config))?))
+    let imported = import(files, &options, &seams.log_environment(config))?;
+    if let Source::Brought(brought) = &plan.source
+        && let Some(level) = &brought.level
+        && directory.path == config.metadata_log_dir
+    {
+        let path = options.root.join(KAFKAS_LEVEL);
+        disk.write_atomic(&path, level.as_bytes()).map_err(TakeoverError::io("write", &path))?;
+    }
+    Ok(Some(imported))
 }
 
 /// Returns the epoch under which Kafka closed the directory, if it did. Before 3.7 it did not note that.

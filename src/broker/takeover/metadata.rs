@@ -10,6 +10,7 @@ use crate::broker::takeover::error::TakeoverError;
 use crate::broker::takeover::kafka_files::list;
 use crate::controller::{KafkaMetadata, KafkaPosition, KafkaVoter};
 use crate::kraft::{self, METADATA_FOLDER};
+use crate::log::to_kafka::KAFKAS_LEVEL;
 use crate::metadata::features::METADATA_VERSION;
 use crate::metadata::{ConfigResource, Image, MetadataRecord};
 use crate::net::HostPort;
@@ -67,6 +68,18 @@ pub(super) fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Brought>,
     };
     let level = features.get(METADATA_VERSION).map(|level| kraft::level_name(*level));
     Ok(Some(Brought { metadata, level, notes: left_behind }))
+}
+
+/// Returns Kafka's `metadata.version` at the takeover, if the node knows it. `root` has Ottla's files of the
+/// metadata directory.
+pub(crate) fn kafkas_level(disk: &dyn Disk, directory: &Path, root: &Path) -> Option<i16> {
+    let name = match disk.read(&root.join(KAFKAS_LEVEL)) {
+        Ok(content) => String::from_utf8(content).ok()?,
+        // Release 0.3.0 did not note it, but Kafka's files are still there.
+        Err(_) if directory != root => read(disk, directory).ok()??.level?,
+        Err(_) => return None,
+    };
+    kraft::level_of(name.trim())
 }
 
 /// Returns the users that `kafka-storage.sh format --add-scram` has left in a directory.

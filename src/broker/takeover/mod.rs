@@ -42,6 +42,7 @@ pub use identity::Identity;
 pub(crate) use journal::check_one_history;
 pub use journal::{Stage, nested_root};
 pub use locks::lock_out_kafka;
+pub(crate) use metadata::kafkas_level;
 pub use owner::{Owner, directories, own_root, owner};
 pub use start::{Prepared, prepare};
 pub(crate) use summary::{count, size, some_of};

@@ -190,6 +190,16 @@ fn metadata_is_brought_and_kept_until_the_node_has_joined() {
 }
 
 #[test]
+fn kafkas_metadata_version_is_known_before_and_after_the_finish() {
+    let (disk, home) = (joined(), Path::new("/one"));
+    let (unnoted, root) = (disk.copy(), nested_root(home));
+    unnoted.remove_file(&root.join(crate::log::to_kafka::KAFKAS_LEVEL)).unwrap();
+    assert_eq!(kafkas_level(&unnoted, home, &root), crate::kraft::level_of("3.9"));
+    make_ordinary(&config(), &seams(&disk)).unwrap();
+    assert_eq!(kafkas_level(&disk, home, home), crate::kraft::level_of("3.9"));
+}
+
+#[test]
 fn future_log_counts_only_where_its_move_has_ended() {
     let future = |name: &str| format!("/one/{name}.0123456789abcdef0123456789abcdef-future");
     let disk = kafkas();

@@ -9,9 +9,9 @@ use crate::broker::to_kafka::leaders::choose_leaders;
 use crate::broker::to_kafka::report::{Report, ReportedMetadata};
 use crate::broker::to_kafka::sleepers;
 use crate::kraft::{self, Position, Snapshot, SnapshotOptions, Voter, VoterEndpoint};
-use crate::metadata::features::ELIGIBLE_LEADER_REPLICAS;
+use crate::metadata::features::{ELIGIBLE_LEADER_REPLICAS, NEWEST_METADATA_LEVEL};
 use crate::metadata::{BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord};
-use crate::types::text::first_of;
+use crate::types::text::{first_of, printable};
 use crate::types::{LeaderEpoch, NodeId, Offset, TimestampMs};
 
 /// The distance of the snapshot from the greatest known epoch and offset.
@@ -28,7 +28,7 @@ const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 pub struct Options {
     /// The nodes that are lost for good.
     pub without: Vec<NodeId>,
-    /// Kafka's `metadata.version`; none: one that every Kafka 4 reads.
+    /// Kafka's `metadata.version`; none: the lowest at which nothing is lost, but not below the one that Kafka had.
     pub metadata_level: Option<i16>,
 }
 
@@ -52,6 +52,21 @@ pub(super) struct Agreement {
     pub image: Image,
     pub snapshot: Snapshot,
     pub outcome: Outcome,
+    options: SnapshotOptions,
+    /// Of the reports.
+    checksum: u32,
+}
+
+impl Agreement {
+    /// True if the same reports give the snapshot `id` at some level of `metadata.version`.
+    pub fn gives_at_some_level(&self, id: &str) -> bool {
+        let levels = (1..=NEWEST_METADATA_LEVEL).rev();
+        let snapshots = levels.map(|metadata_level| {
+            let options = SnapshotOptions { metadata_level, ..self.options.clone() };
+            kraft::write_snapshot(&self.image, &options)
+        });
+        snapshots.flatten().any(|snapshot| snapshot_id(&snapshot, self.checksum) == id)
+    }
 }
 
 pub(super) fn agree(reports: &[Report], options: &Options) -> Result<Agreement, ToKafkaError> {
@@ -78,21 +93,52 @@ pub(super) fn agree(reports: &[Report], options: &Options) -> Result<Agreement, 
     let options = SnapshotOptions {
         position,
         timestamp: TimestampMs(written_ms),
-        metadata_level: options.metadata_level.unwrap_or(kraft::DEFAULT_LEVEL),
+        metadata_level: choose_level(&image, &reports, options, &mut notes)?,
         voters: is_dynamic.then(|| voters(&reports, metadata)),
         features: Default::default(),
     };
     let snapshot = kraft::write_snapshot(&image, &options)?;
     notes.extend(snapshot.left_behind.iter().cloned());
+    let checksum = checksum(&reports);
     let outcome = Outcome {
-        id: format!("{:08x}", crc32c::crc32c(&snapshot.bytes[..]) ^ checksum(&reports)),
+        id: snapshot_id(&snapshot, checksum),
         epoch: position.epoch,
         end_offset: position.end,
         topics: image.topics.len(),
         partitions: image.partitions().count(),
         notes,
     };
-    Ok(Agreement { image, snapshot, outcome })
+    Ok(Agreement { image, snapshot, outcome, options, checksum })
+}
+
+fn snapshot_id(snapshot: &Snapshot, reports_checksum: u32) -> String {
+    format!("{:08x}", crc32c::crc32c(&snapshot.bytes[..]) ^ reports_checksum)
+}
+
+/// Returns Kafka's `metadata.version`, and adds a note on it.
+fn choose_level(
+    image: &Image,
+    reports: &[&Report],
+    options: &Options,
+    notes: &mut Vec<String>,
+) -> Result<i16, ToKafkaError> {
+    let before = reports.iter().filter_map(|report| report.kafkas_level).max().unwrap_or(0);
+    let level = options.metadata_level.unwrap_or_else(|| kraft::lossless_level(image).max(before));
+    let name = kraft::level_name(level);
+    // One that allows counts too: with `allow.everyone.if.no.acl.found`, it is what keeps others out.
+    if let Some((acl, needed)) = kraft::acl_above(image, level) {
+        let acl = printable(&acl.to_string()).into_owned();
+        return Err(ToKafkaError::AclNeedsLevel {
+            acl,
+            needed: kraft::level_name(needed),
+            level: name,
+        });
+    }
+    notes.push(format!("Kafka gets metadata.version {name}: no older release starts on it."));
+    if level < before {
+        notes.push(format!("That is lower than the {} that it had.", kraft::level_name(before)));
+    }
+    Ok(level)
 }
 
 /// Checks that no topic is tiered, or still mirrored.
@@ -107,7 +153,9 @@ pub(super) fn check_topics(image: &Image) -> Result<(), ToKafkaError> {
 }
 
 fn checksum(reports: &[&Report]) -> u32 {
-    reports.iter().fold(0, |sum, report| crc32c::crc32c_append(sum, &report.encode()))
+    // Without what release 0.3.0 skips, so that it names the same snapshot by the same id.
+    let known = reports.iter().map(|&report| Report { kafkas_level: None, ..report.clone() });
+    known.fold(0, |sum, report| crc32c::crc32c_append(sum, &report.encode()))
 }
 
 /// Returns the metadata that would win an election among these nodes, and whose it is.

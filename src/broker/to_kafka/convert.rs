@@ -11,6 +11,7 @@ use crate::broker::to_kafka::error::ToKafkaError;
 use crate::broker::to_kafka::prepare::{cancel, prepare};
 use crate::broker::to_kafka::progress::{self, Progress, SNAPSHOT_ID};
 use crate::broker::to_kafka::report::Report;
+use crate::kraft::METADATA_FOLDER;
 use crate::log::MetaProperties;
 use crate::log::to_kafka::{Barrier, Staging, foreign_folders, switch};
 use crate::storage::Disk;
@@ -40,9 +41,13 @@ pub async fn convert_all(
             return Err(error);
         }
     };
+    // All first: Kafka must not start while the nodes have different snapshots.
+    for (config, seams) in nodes {
+        bar_for_other_level(config, &*seams.disk, &agreement)?;
+    }
     let mut outcome = agreement.outcome.clone();
     for (config, seams) in nodes {
-        outcome.notes.extend(convert_one(config, seams, &agreement)?);
+        outcome.notes.extend(convert_one(config, seams, &agreement, options)?);
     }
     Ok(outcome)
 }
@@ -57,7 +62,7 @@ async fn prepare_all(
     }
     let agreement = agree(&reports, options)?;
     for (config, seams) in nodes {
-        refuse_other_snapshot(config, &*seams.disk, &agreement)?;
+        refuse_other_snapshot(config, &*seams.disk, &agreement, options)?;
     }
     Ok(agreement)
 }
@@ -80,28 +85,66 @@ pub async fn convert(
         return Err(ToKafkaError::OwnReportMissing(config.node_id));
     }
     let agreement = agree(reports, options)?;
+    refuse_other_snapshot(config, disk, &agreement, options)?;
+    bar_for_other_level(config, disk, &agreement)?;
     let mut outcome = agreement.outcome.clone();
-    outcome.notes.extend(convert_one(config, seams, &agreement)?);
+    outcome.notes.extend(convert_one(config, seams, &agreement, options)?);
     Ok(outcome)
 }
 
+/// Returns the id of the snapshot that the node has got, if that is not the agreed one.
+fn other_snapshot(
+    config: &BrokerConfig,
+    disk: &dyn Disk,
+    agreement: &Agreement,
+) -> Result<Option<String>, ToKafkaError> {
+    if let Progress::NotBegun | Progress::Prepared = Progress::of(config, disk)? {
+        return Ok(None);
+    }
+    let done = String::from_utf8_lossy(&progress::read(config, disk, SNAPSHOT_ID)?).into_owned();
+    Ok((done != agreement.outcome.id).then_some(done))
+}
+
+/// A node gets another snapshot only from the same reports, and for a release that was named.
 fn refuse_other_snapshot(
     config: &BrokerConfig,
     disk: &dyn Disk,
     agreement: &Agreement,
+    options: &Options,
 ) -> Result<(), ToKafkaError> {
-    if let Progress::Switching | Progress::Converted = Progress::of(config, disk)? {
-        let done = progress::read(config, disk, SNAPSHOT_ID)?;
-        let (done, now) = (String::from_utf8_lossy(&done).into_owned(), &agreement.outcome.id);
-        if done != *now {
-            return Err(ToKafkaError::OtherSnapshot {
-                node: config.node_id,
-                done,
-                now: now.clone(),
-            });
-        }
+    let Some(done) = other_snapshot(config, disk, agreement)? else { return Ok(()) };
+    if options.metadata_level.is_some() && agreement.gives_at_some_level(&done) {
+        return Ok(());
+    }
+    Err(ToKafkaError::OtherSnapshot {
+        node: config.node_id,
+        done,
+        now: agreement.outcome.id.clone(),
+    })
+}
+
+/// Takes a node that was converted for another release back to the last step.
+fn bar_for_other_level(
+    config: &BrokerConfig,
+    disk: &dyn Disk,
+    agreement: &Agreement,
+) -> Result<(), ToKafkaError> {
+    if other_snapshot(config, disk, agreement)?.is_some() {
+        let _lock = progress::lock(config, disk)?;
+        Barrier::Switching.set(disk, &config.metadata_log_dir)?;
     }
     Ok(())
+}
+
+/// The file's name does not depend on the level, so this replaces the snapshot for any other.
+fn replace_snapshot(
+    config: &BrokerConfig,
+    disk: &dyn Disk,
+    agreement: &Agreement,
+) -> Result<(), ToKafkaError> {
+    let name = format!("{METADATA_FOLDER}/{}", agreement.snapshot.file_name);
+    progress::write(config, disk, &name, &agreement.snapshot.bytes)?;
+    Ok(progress::write(config, disk, SNAPSHOT_ID, agreement.outcome.id.as_bytes())?)
 }
 
 /// Does what is left to do on one node. Returns what people still have to do there.
@@ -109,16 +152,18 @@ fn convert_one(
     config: &BrokerConfig,
     seams: &Seams,
     agreement: &Agreement,
+    options: &Options,
 ) -> Result<Vec<String>, ToKafkaError> {
     let disk = &*seams.disk;
     let _lock = progress::lock(config, disk)?;
-    refuse_other_snapshot(config, disk, agreement)?;
+    refuse_other_snapshot(config, disk, agreement, options)?;
     let report = progress::own_report(config, disk)?;
     let paths = takeover::directories(config);
     if paths.len() != report.directories.len() {
         return Err(ToKafkaError::OtherDirectories(config.node_id));
     }
-    match Progress::of(config, disk)? {
+    let found = Progress::of(config, disk)?;
+    match found {
         Progress::NotBegun => return Err(ToKafkaError::NotPrepared(config.node_id)),
         Progress::Prepared => commit(config, seams, &report, agreement)?,
         Progress::Switching | Progress::Converted => {}
@@ -136,6 +181,10 @@ fn convert_one(
                 format!("Move {} elsewhere: Kafka does not start beside it.", folder.display())
             }));
         }
+    }
+    // Whatever its id says: an earlier run may have died between the snapshot and the id.
+    if found == Progress::Switching {
+        replace_snapshot(config, disk, agreement)?;
     }
     Barrier::remove(disk, &config.metadata_log_dir)?;
     Ok(notes)

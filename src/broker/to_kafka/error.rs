@@ -46,9 +46,15 @@ pub enum ToKafkaError {
     OtherDirectories(NodeId),
     #[error(
         "node {node} was converted with the snapshot {done}, and these reports and flags give {now}: \
-         use the same on all nodes"
+         use the same reports on all nodes, and name the release with --release-version"
     )]
     OtherSnapshot { node: NodeId, done: String, now: String },
+    #[error(
+        "Kafka would lose an ACL at metadata.version {level}, since it needs {needed}: {acl}. Choose a \
+         later --release-version. Or start Ottla again, after --cancel on the nodes that are prepared, and \
+         replace such ACLs"
+    )]
+    AclNeedsLevel { acl: String, needed: String, level: String },
     #[error("the report of node {node} cannot be used: {reason}")]
     BadReport { node: NodeId, reason: String },
     #[error("node {0} is named twice: name each node once")]

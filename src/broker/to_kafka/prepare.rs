@@ -149,6 +149,7 @@ async fn open_and_stage(
         has_dynamic_quorum: !config.bootstrap_servers.is_empty(),
         min_insync_replicas: minimum.and_then(|value| value.parse().ok()).unwrap_or(1),
         kafkas_log: (named != first.path()).then(|| kafkas_log(&*seams.disk, named)).flatten(),
+        kafkas_level: takeover::kafkas_level(&*seams.disk, named, first.path()),
         share_states: Vec::new(),
     };
     // Only now is it settled which logs have moved.

@@ -36,6 +36,9 @@ pub struct Report {
     pub(super) min_insync_replicas: i32,
     /// The last epoch and the end of the metadata log that Kafka left here.
     pub(super) kafkas_log: Option<(LeaderEpoch, Offset)>,
+    /// Kafka's `metadata.version` when this node was taken over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) kafkas_level: Option<i16>,
     pub(super) metadata: Option<ReportedMetadata>,
     /// Its replicas of `__share_group_state` that have sleepers, or cannot be read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

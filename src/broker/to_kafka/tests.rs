@@ -20,14 +20,17 @@ use crate::coordinator::share::record::{LooseChange, ShareStateRecord, ShareUpda
 use crate::kraft::{self, KafkaMetadata, Position};
 use crate::log::to_kafka::LogEnd;
 use crate::log::{AppendOrigin, MetaProperties};
-use crate::metadata::features::{MIRROR_VERSION, REMOTE_VERSION};
+use crate::metadata::features::{
+    METADATA_VERSION, MIRROR_VERSION, REMOTE_VERSION, STREAMS_VERSION,
+};
 use crate::metadata::share_settings::{BACKOFF, ORDER};
 use crate::metadata::topic_name::SHARE_GROUP_STATE;
 use crate::metadata::{
-    Cause, ConfigResource, Image, MetadataRecord, Mirror, MirrorRecord, NamePatterns, Partition,
-    SourceConnection,
+    AccessRecord, Cause, ConfigResource, Image, MetadataRecord, Mirror, MirrorRecord, NamePatterns,
+    Partition, SourceConnection,
 };
 use crate::record::BatchBuilder;
+use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use crate::storage::{Disk, InlineOffload, MemoryCatalog, MemoryDisk};
 use crate::topic_config::TopicConfig;
 use crate::types::share::SharePartitionKey;
@@ -101,6 +104,7 @@ fn report(node: i32, image: &Image, (epoch, end): (i32, i64), is_intact: bool) -
         has_dynamic_quorum: false,
         min_insync_replicas: 2,
         kafkas_log: None,
+        kafkas_level: None,
         metadata: Some(ReportedMetadata::of(metadata).unwrap()),
         share_states: Vec::new(),
     }
@@ -115,6 +119,10 @@ fn without(ids: &[i32]) -> Options {
     Options { without: nodes(ids), ..Options::default() }
 }
 
+fn at_level(level: i16) -> Options {
+    Options { metadata_level: Some(level), ..Options::default() }
+}
+
 fn read(name: &str, bytes: &Bytes) -> KafkaMetadata {
     let files = [(name.to_owned(), bytes.len() as u64)];
     kraft::read(&files, |_, at, length| Ok(bytes.slice(at as usize..at as usize + length))).unwrap()
@@ -124,6 +132,36 @@ fn read(name: &str, bytes: &Bytes) -> KafkaMetadata {
 fn kafkas_view(reports: &[Report], options: &Options) -> KafkaMetadata {
     let snapshot = agree(reports, options).unwrap().snapshot;
     read(&snapshot.file_name, &snapshot.bytes)
+}
+
+#[test]
+fn default_level_is_the_lowest_that_loses_nothing_and_no_level_drops_an_acl() {
+    let reports = |image: &Image| [1, 2, 3].map(|node| report(node, image, (5, 10), true));
+    let level =
+        |reports: &[Report]| kafkas_view(reports, &Options::default()).features[METADATA_VERSION];
+    let mut image = image(&[1, 2, 3], &[]);
+    let mut plain = reports(&image);
+    assert_eq!(level(&plain), 25);
+    plain[1].kafkas_level = Some(30);
+    assert_eq!(level(&plain), 30);
+    let notes = agree(&plain, &at_level(25)).unwrap().outcome.notes.join("\n");
+    assert!(notes.contains("lower than the 4.3-IV0 that it had"), "{notes}");
+
+    image.features.insert(STREAMS_VERSION.to_owned(), 1);
+    assert_eq!(level(&reports(&image)), 29);
+    let acl = Acl {
+        resource_type: ResourceType::Topic,
+        pattern_type: PatternType::Literal,
+        name: "orders".to_owned(),
+        principal: "User:shop".to_owned(),
+        host: "10.0.0.0/8".to_owned(),
+        operation: Operation::Read,
+        permission: Permission::Allow,
+    };
+    image.apply(&MetadataRecord::Access(AccessRecord::Acl { acl, is_there: true })).unwrap();
+    assert_eq!(level(&reports(&image)), 33);
+    let refusal = agree(&reports(&image), &at_level(25)).err().unwrap().to_string();
+    assert!(refusal.contains("would lose an ACL at metadata.version 4.0-IV3"), "{refusal}");
 }
 
 #[test]
@@ -451,8 +489,33 @@ async fn conversion_that_loses_power_at_any_step_is_completed_by_the_next() {
         }
         if first.is_ok() {
             assert!(step > 20, "only {step} steps were tried");
-            let other = Options { metadata_level: Some(33), ..Options::default() };
-            let error = convert(&config, &on(&disk), &reports, &other).await.unwrap_err();
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn conversion_is_repeated_for_another_release_whichever_step_loses_power() {
+    let (config, seams, converted) = stopped_node().await;
+    let on = |disk: &MemoryDisk| {
+        [(config.clone(), Seams { disk: Arc::new(disk.clone()), ..seams.clone() })]
+    };
+    convert_all(&on(&converted), &at_level(25)).await.unwrap();
+    for step in 1.. {
+        let disk = converted.copy();
+        disk.fail_from(step);
+        let is_whole = convert_all(&on(&disk), &at_level(33)).await.is_ok();
+        for level in [25, 33] {
+            let disk = disk.crash(step);
+            convert_all(&on(&disk), &at_level(level)).await.unwrap();
+            let folder = Path::new("/one/__cluster_metadata-0");
+            let [file] = &disk.list(folder).unwrap()[..] else { panic!("step {step}") };
+            let kafkas = read(&file.name, &disk.read(&folder.join(&file.name)).unwrap().into());
+            assert_eq!(kafkas.features[METADATA_VERSION], level, "step {step}");
+            assert!(MetaProperties::read(&disk, Path::new("/one")).is_ok(), "step {step}");
+        }
+        if is_whole {
+            let error = convert_all(&on(&disk.crash(step)), &Options::default()).await.unwrap_err();
             assert!(matches!(error, ToKafkaError::OtherSnapshot { .. }), "{error}");
             break;
         }

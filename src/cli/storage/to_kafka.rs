@@ -35,7 +35,7 @@ pub(super) struct ToKafkaArgs {
     /// Go on without this node, which is lost for good; may be given several times
     #[arg(long, value_name = "NODE_ID")]
     without: Vec<i32>,
-    /// The release of Kafka that is to run, such as 4.4; otherwise any from 4.0 on
+    /// The release of Kafka that is to run, such as 4.4; otherwise the oldest that loses nothing, from 4.0 or the one that was taken over on
     #[arg(long, short = 'r', value_name = "RELEASE")]
     release_version: Option<String>,
     /// Stay with Ottla after --write-report; only if no node of the cluster was converted

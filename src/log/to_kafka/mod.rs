@@ -20,4 +20,4 @@ pub use barrier::Barrier;
 pub use error::StageError;
 pub use partition::LogEnd;
 pub use staging::Staging;
-pub use switch::{foreign_folders, switch};
+pub use switch::{KAFKAS_LEVEL, foreign_folders, switch};

@@ -22,9 +22,17 @@ use crate::storage::{DirEntry, Disk};
 
 const MOVING: &str = "to-kafka.moving";
 
+/// The file in a metadata directory with the name of Kafka's `metadata.version` at the takeover.
+pub const KAFKAS_LEVEL: &str = "ottla-kafka-version";
+
 /// Old files and folders of which the staging folder has no new version.
-const OBSOLETE: [&str; 4] =
-    [RESERVE, "ottla-bootstrap.json", "bootstrap.checkpoint", "remote-log-index-cache"];
+const OBSOLETE: [&str; 5] = [
+    KAFKAS_LEVEL,
+    RESERVE,
+    "ottla-bootstrap.json",
+    "bootstrap.checkpoint",
+    "remote-log-index-cache",
+];
 
 /// Does what is left to do in `directory`, durably. `nested_root` is where Ottla's files lie if it was taken
 /// over. A barrier stays.
