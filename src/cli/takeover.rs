@@ -40,6 +40,9 @@ pub struct TakeoverArgs {
     /// Finish although Kafka has run since the takeover; what it has written since is lost
     #[arg(long, conflicts_with_all = ["check", "discard"])]
     force: bool,
+    /// With --discard: say what would be lost, and delete nothing
+    #[arg(long, conflicts_with_all = ["check", "finish"])]
+    dry_run: bool,
 }
 
 pub(super) fn run(args: &TakeoverArgs) -> anyhow::Result<ExitCode> {
@@ -51,12 +54,22 @@ pub(super) fn run(args: &TakeoverArgs) -> anyhow::Result<ExitCode> {
     let lines = match (args.check, args.finish) {
         (true, _) => [takeover::check(&config, &seams)?, check_rights(&config)?].concat(),
         (false, true) => takeover::finish(&config, &seams, args.force)?,
-        (false, false) => takeover::discard(&config, &seams)?,
+        (false, false) => discard(&config, &seams, args.dry_run)?,
     };
     for line in lines {
         writeln!(std::io::stdout(), "{}", one_line(&line))?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn discard(config: &BrokerConfig, seams: &Seams, is_dry_run: bool) -> anyhow::Result<Vec<String>> {
+    let mut losses = takeover::preview_discard(config, seams)?;
+    if is_dry_run {
+        losses.push("Dry run: nothing is deleted.".to_owned());
+        return Ok(losses);
+    }
+    losses.iter().for_each(|line| eprintln!("{}", one_line(line)));
+    Ok(takeover::discard(config, seams)?)
 }
 
 /// Refuses directories of Kafka's that this user may not write. Returns a note for each whose files are another's.

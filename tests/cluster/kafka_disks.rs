@@ -72,6 +72,8 @@ fn kafkas_directory_is_checked_taken_over_and_finished() {
     has(&cluster.node(1).log_output(), "took over Kafka's cluster An5zqlC6RcqAxlD_wR9viA");
     cluster.create_topic("later", 1, 1, &[]);
     has(&locally(&cluster, "takeover --discard"), "stop that first");
+    has(&locally(&cluster, "takeover --finish --dry-run"), "--dry-run");
+    assert!(directory.join("orders-0").exists());
     has(&locally(&cluster, "takeover --finish"), "Deleted Kafka's files");
     assert!(!directory.join("orders-0").exists());
 

@@ -10,10 +10,12 @@ use crate::broker::start::seams::Seams;
 use crate::broker::takeover::error::TakeoverError;
 use crate::broker::takeover::identity::is_sealed;
 use crate::broker::takeover::journal::{Journal, Stage, nest, remove_nest};
-use crate::broker::takeover::locks::lock_out_kafka;
+use crate::broker::takeover::locks::{Locks, lock_out_kafka};
+use crate::broker::takeover::losses;
 use crate::broker::takeover::owner::{Owner, directories, owner};
 use crate::broker::to_kafka::refuse_half_way;
 use crate::log::CATALOG;
+use crate::storage::Disk;
 
 /// Gives a stopped node's directories back to Kafka, as Kafka left them. Returns lines for the user.
 ///
@@ -21,23 +23,9 @@ use crate::log::CATALOG;
 /// The node or Kafka runs, or the takeover is finished.
 pub fn discard(config: &BrokerConfig, seams: &Seams) -> Result<Vec<String>, TakeoverError> {
     let disk = &*seams.disk;
-    refuse_half_way(config, disk).map_err(|error| TakeoverError::Other(error.to_string()))?;
-    let (nested, others): (Vec<PathBuf>, Vec<PathBuf>) =
-        directories(config).into_iter().partition(|path| disk.exists(&nest(path)));
-    let ordinary: Vec<&PathBuf> =
-        others.iter().filter(|path| disk.exists(&path.join(CATALOG))).collect();
-    if ordinary.contains(&&config.metadata_log_dir) {
-        return Err(TakeoverError::Finished(config.metadata_log_dir.clone()));
-    }
+    let Claimed { nested, ordinary, _locks } = claim(config, disk)?;
     if nested.is_empty() {
         return Ok(vec!["There is nothing to discard: no directory was taken over.".to_owned()]);
-    }
-    let _locks = lock_out_kafka(disk, &nested)?;
-    // The journal is not asked: this is also the way on when it is damaged.
-    for path in &nested {
-        if is_sealed(disk, path)? || disk.exists(&path.join(CATALOG)) {
-            return Err(TakeoverError::Finished(path.clone()));
-        }
     }
     nested.iter().try_for_each(|path| Journal::begin(disk, path, Stage::Discarding))?;
     nested.iter().rev().try_for_each(|path| remove_nest(disk, path))?;
@@ -49,6 +37,50 @@ pub fn discard(config: &BrokerConfig, seams: &Seams) -> Result<Vec<String>, Take
     });
     let advice = "Do the same on every other node: a cluster goes back as a whole.".to_owned();
     Ok(given_back.chain(kept).chain((!config.is_alone()).then_some(advice)).collect())
+}
+
+/// Returns lines on what [`discard`] would delete, or its refusal. Changes nothing.
+pub(crate) fn preview_discard(
+    config: &BrokerConfig,
+    seams: &Seams,
+) -> Result<Vec<String>, TakeoverError> {
+    let disk = &*seams.disk;
+    let Claimed { nested, _locks, .. } = claim(config, disk)?;
+    let mut lines: Vec<String> = nested.iter().map(|path| losses::describe(disk, path)).collect();
+    if !lines.is_empty() {
+        lines.push(
+            "All changes of topics, configurations, ACLs, users and committed offsets since the takeover \
+             are lost by a discard. `ottla storage to-kafka` keeps them, and the records."
+                .to_owned(),
+        );
+    }
+    Ok(lines)
+}
+
+/// A node's directories, if they can be given back.
+struct Claimed {
+    nested: Vec<PathBuf>,
+    /// Those that were never Kafka's.
+    ordinary: Vec<PathBuf>,
+    _locks: Locks,
+}
+
+fn claim(config: &BrokerConfig, disk: &dyn Disk) -> Result<Claimed, TakeoverError> {
+    refuse_half_way(config, disk).map_err(|error| TakeoverError::Other(error.to_string()))?;
+    let (nested, mut ordinary): (Vec<PathBuf>, Vec<PathBuf>) =
+        directories(config).into_iter().partition(|path| disk.exists(&nest(path)));
+    ordinary.retain(|path| disk.exists(&path.join(CATALOG)));
+    if ordinary.contains(&config.metadata_log_dir) {
+        return Err(TakeoverError::Finished(config.metadata_log_dir.clone()));
+    }
+    let locks = lock_out_kafka(disk, &nested)?;
+    // The journal is not asked: this is also the way on when it is damaged.
+    for path in &nested {
+        if is_sealed(disk, path)? || disk.exists(&path.join(CATALOG)) {
+            return Err(TakeoverError::Finished(path.clone()));
+        }
+    }
+    Ok(Claimed { nested, ordinary, _locks: locks })
 }
 
 /// Completes a discard that has begun.

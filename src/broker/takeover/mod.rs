@@ -6,7 +6,7 @@
 //!
 //! - `start`: what a start does; `plan`: reads and judges everything before that; `build`: makes
 //!   the nested roots; `summary`: says what comes along
-//! - `check`, `finish`, `discard`: the three commands
+//! - `check`, `finish`, `discard`: the three commands; `losses`: the records that a discard deletes
 //! - `journal`: the file that makes a nested root count; `owner`: whose a directory is
 //! - `identity`: Kafka's `meta.properties`; `metadata`: its metadata; `zookeeper`: what stands in
 //!   for that on a broker from ZooKeeper's time; `choice`: which logs come along
@@ -25,6 +25,7 @@ mod identity;
 mod journal;
 mod kafka_files;
 mod locks;
+mod losses;
 mod metadata;
 mod owner;
 mod plan;
@@ -36,6 +37,7 @@ mod zookeeper;
 
 pub use check::check;
 pub use discard::discard;
+pub(crate) use discard::preview_discard;
 pub use error::TakeoverError;
 pub use finish::{finish, make_ordinary};
 pub use identity::Identity;

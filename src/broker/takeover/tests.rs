@@ -249,6 +249,28 @@ fn second_history_is_refused_until_one_is_chosen() {
 }
 
 #[test]
+fn preview_of_a_discard_names_the_records_that_kafka_lacks_and_changes_nothing() {
+    let disk = joined();
+    let preview = || preview_discard(&config(), &seams(&disk)).unwrap().join("\n");
+    assert!(!preview().contains("deletes up to"), "{}", preview());
+    let (kafkas, ours) = (Path::new("/two"), nested_root(Path::new("/two")));
+    for (log, in_kafka, in_ottla) in [
+        ("grown-0", "old", "old, new"),
+        ("forked-0", "old, Kafka's", "old, ours"),
+        ("same-0", "old, more", "old"),
+    ] {
+        put(&disk, kafkas.join(log).join(SEGMENT), in_kafka);
+        put(&disk, ours.join(log).join(SEGMENT), in_ottla);
+    }
+    put(&disk, ours.join("later-0").join(SEGMENT), "ours");
+    let (before, said) = (all(&disk), preview());
+    for words in ["in 3 logs", "grown-0 (5 bytes)", "forked-0 (9 bytes)", "later-0 (4 bytes)"] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+    assert!(all(&disk) == before);
+}
+
+#[test]
 fn metadata_log_that_has_changed_is_a_second_history_only_if_its_content_has() {
     let disk = joined();
     let folder = "/one/__cluster_metadata-0";

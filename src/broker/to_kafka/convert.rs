@@ -8,7 +8,7 @@ use crate::broker::start::seams::Seams;
 use crate::broker::takeover;
 use crate::broker::to_kafka::agreement::{Agreement, Options, Outcome, agree};
 use crate::broker::to_kafka::error::ToKafkaError;
-use crate::broker::to_kafka::prepare::{cancel, prepare};
+use crate::broker::to_kafka::prepare::{cancel, prepare, trial_report};
 use crate::broker::to_kafka::progress::{self, Progress, SNAPSHOT_ID};
 use crate::broker::to_kafka::report::Report;
 use crate::kraft::METADATA_FOLDER;
@@ -24,6 +24,15 @@ use crate::types::DirectoryId;
 pub async fn convert_all(
     nodes: &[(BrokerConfig, Seams)],
     options: &Options,
+) -> Result<Outcome, ToKafkaError> {
+    convert_all_announced(nodes, options, |_| {}).await
+}
+
+/// As [`convert_all`]. `announce` learns what Kafka will get while the nodes can still stay Ottla's.
+pub(crate) async fn convert_all_announced(
+    nodes: &[(BrokerConfig, Seams)],
+    options: &Options,
+    announce: impl FnOnce(&Outcome),
 ) -> Result<Outcome, ToKafkaError> {
     let mut fresh = Vec::new();
     for (config, seams) in nodes {
@@ -41,6 +50,7 @@ pub async fn convert_all(
             return Err(error);
         }
     };
+    announce(&agreement.outcome);
     // All first: Kafka must not start while the nodes have different snapshots.
     for (config, seams) in nodes {
         bar_for_other_level(config, &*seams.disk, &agreement)?;
@@ -52,6 +62,18 @@ pub async fn convert_all(
     Ok(outcome)
 }
 
+/// Returns what [`convert_all`] would, but for the snapshot's id and position. Prepares and converts no node.
+pub(crate) async fn preview_all(
+    nodes: &[(BrokerConfig, Seams)],
+    options: &Options,
+) -> Result<Outcome, ToKafkaError> {
+    let mut reports = Vec::new();
+    for (config, seams) in nodes {
+        reports.push(trial_report(config, seams).await?);
+    }
+    Ok(agree_for_all(nodes, &reports, options)?.outcome)
+}
+
 async fn prepare_all(
     nodes: &[(BrokerConfig, Seams)],
     options: &Options,
@@ -60,7 +82,15 @@ async fn prepare_all(
     for (config, seams) in nodes {
         reports.push(prepare(config, seams).await?);
     }
-    let agreement = agree(&reports, options)?;
+    agree_for_all(nodes, &reports, options)
+}
+
+fn agree_for_all(
+    nodes: &[(BrokerConfig, Seams)],
+    reports: &[Report],
+    options: &Options,
+) -> Result<Agreement, ToKafkaError> {
+    let agreement = agree(reports, options)?;
     for (config, seams) in nodes {
         refuse_other_snapshot(config, &*seams.disk, &agreement, options)?;
     }
@@ -78,6 +108,29 @@ pub async fn convert(
     options: &Options,
 ) -> Result<Outcome, ToKafkaError> {
     let disk = &*seams.disk;
+    let agreement = agree_for_one(config, disk, reports, options)?;
+    bar_for_other_level(config, disk, &agreement)?;
+    let mut outcome = agreement.outcome.clone();
+    outcome.notes.extend(convert_one(config, seams, &agreement, options)?);
+    Ok(outcome)
+}
+
+/// Returns what [`convert`] would, and changes nothing.
+pub(crate) fn preview(
+    config: &BrokerConfig,
+    seams: &Seams,
+    reports: &[Report],
+    options: &Options,
+) -> Result<Outcome, ToKafkaError> {
+    Ok(agree_for_one(config, &*seams.disk, reports, options)?.outcome)
+}
+
+fn agree_for_one(
+    config: &BrokerConfig,
+    disk: &dyn Disk,
+    reports: &[Report],
+    options: &Options,
+) -> Result<Agreement, ToKafkaError> {
     if Progress::of(config, disk)? == Progress::NotBegun {
         return Err(ToKafkaError::NotPrepared(config.node_id));
     }
@@ -86,10 +139,7 @@ pub async fn convert(
     }
     let agreement = agree(reports, options)?;
     refuse_other_snapshot(config, disk, &agreement, options)?;
-    bar_for_other_level(config, disk, &agreement)?;
-    let mut outcome = agreement.outcome.clone();
-    outcome.notes.extend(convert_one(config, seams, &agreement, options)?);
-    Ok(outcome)
+    Ok(agreement)
 }
 
 /// Returns the id of the snapshot that the node has got, if that is not the agreed one.

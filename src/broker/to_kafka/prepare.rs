@@ -42,6 +42,36 @@ pub async fn prepare(config: &BrokerConfig, seams: &Seams) -> Result<Report, ToK
         return progress::own_report(config, disk);
     }
     let _kafkas_locks = claim(config, seams)?;
+    let (report, opened) = stage_and_close(config, seams).await;
+    if report.is_err() {
+        remove_staging(&opened, seams);
+    }
+    let report = report?;
+    progress::write(config, disk, REPORT, &report.encode())?;
+    // While the directories are still locked.
+    Barrier::Prepared.set(disk, &config.metadata_log_dir)?;
+    Ok(report)
+}
+
+/// Returns what [`prepare`] would, and leaves the node as far as it was.
+pub(super) async fn trial_report(
+    config: &BrokerConfig,
+    seams: &Seams,
+) -> Result<Report, ToKafkaError> {
+    if Progress::of(config, &*seams.disk)? != Progress::NotBegun {
+        return progress::own_report(config, &*seams.disk);
+    }
+    let _kafkas_locks = claim(config, seams)?;
+    let (report, opened) = stage_and_close(config, seams).await;
+    remove_staging(&opened, seams);
+    report
+}
+
+/// The directories stay locked until they are dropped.
+async fn stage_and_close(
+    config: &BrokerConfig,
+    seams: &Seams,
+) -> (Result<Report, ToKafkaError>, Vec<Opened>) {
     let mut opened = Vec::new();
     let mut report = open_and_stage(config, seams, &mut opened).await;
     for (_, directory) in &opened {
@@ -49,17 +79,14 @@ pub async fn prepare(config: &BrokerConfig, seams: &Seams) -> Result<Report, ToK
             report = report.and(Err(error.into()));
         }
     }
-    if report.is_err() {
-        for (_, directory) in &opened {
-            // Where segments had to be copied, it may fill the disk. The next start tries again.
-            let _ = Staging::of(&seams.disk, directory.path()).remove();
-        }
+    (report, opened)
+}
+
+fn remove_staging(opened: &[Opened], seams: &Seams) {
+    for (_, directory) in opened {
+        // Where segments had to be copied, it may fill the disk. The next start tries again.
+        let _ = Staging::of(&seams.disk, directory.path()).remove();
     }
-    let report = report?;
-    progress::write(config, disk, REPORT, &report.encode())?;
-    // While the directories are still locked.
-    Barrier::Prepared.set(disk, &config.metadata_log_dir)?;
-    Ok(report)
 }
 
 /// Takes back [`prepare`], so that Ottla starts on the node again. Returns false if it was not prepared.

@@ -449,6 +449,23 @@ async fn prepared_node_does_not_start_until_that_is_cancelled() {
 }
 
 #[tokio::test]
+async fn dry_run_has_the_notes_of_the_conversion_and_leaves_the_node_to_ottla() {
+    let (config, seams, disk) = stopped_node().await;
+    let (nodes, options) = ([(config, seams.clone())], Options::default());
+    let notes = preview_all(&nodes, &options).await.unwrap().notes;
+    assert!(notes.iter().any(|note| note.contains("metadata.version 4.0-IV3")), "{notes:?}");
+    assert!(!disk.exists(Path::new("/two/to-kafka")));
+    Node::start_on(seams).await.stop().await;
+    let mut announced = Vec::new();
+    let announce = |outcome: &Outcome| {
+        assert!(disk.exists(Path::new("/one/catalog")), "it is too late");
+        announced.clone_from(&outcome.notes);
+    };
+    convert_all_announced(&nodes, &options, announce).await.unwrap();
+    assert_eq!(announced, notes);
+}
+
+#[tokio::test]
 async fn refused_conversion_leaves_the_node_to_ottla() {
     let (config, seams, _) = stopped_node().await;
     let error = convert_all(&[(config, seams.clone())], &without(&[7])).await.unwrap_err();

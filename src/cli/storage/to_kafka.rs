@@ -41,6 +41,9 @@ pub(super) struct ToKafkaArgs {
     /// Stay with Ottla after --write-report; only if no node of the cluster was converted
     #[arg(long, conflicts_with_all = ["write_report", "report", "without", "release_version"])]
     cancel: bool,
+    /// Say what Kafka would get and what would be lost, and convert nothing
+    #[arg(long, conflicts_with_all = ["write_report", "cancel"])]
+    dry_run: bool,
 }
 
 impl ToKafkaArgs {
@@ -58,11 +61,23 @@ impl ToKafkaArgs {
         let mut text = String::new();
         if self.report.is_empty() {
             let nodes: Vec<_> = configs.iter().map(|it| (it.clone(), seams.clone())).collect();
-            text += &describe(&configs, &to_kafka::convert_all(&nodes, &options).await?);
+            if self.dry_run {
+                return Ok(describe_dry_run(&to_kafka::preview_all(&nodes, &options).await?));
+            }
+            let outcome = to_kafka::convert_all_announced(&nodes, &options, announce).await?;
+            text += &describe(&configs, &outcome);
             return Ok(text + "Start Kafka with the same configuration.\n");
         }
         let reports = self.report.iter().map(|path| read_report(path));
         let reports = reports.collect::<anyhow::Result<Vec<_>>>()?;
+        let previews = configs.iter().map(|it| to_kafka::preview(it, &seams, &reports, &options));
+        // It is the same for all nodes.
+        if let Some(outcome) = previews.collect::<Result<Vec<_>, _>>()?.first() {
+            if self.dry_run {
+                return Ok(describe_dry_run(outcome));
+            }
+            announce(outcome);
+        }
         for config in &configs {
             let outcome = to_kafka::convert(config, &seams, &reports, &options).await?;
             text += &describe(std::slice::from_ref(config), &outcome);
@@ -140,12 +155,26 @@ fn describe(configs: &[BrokerConfig], outcome: &Outcome) -> String {
         ids => format!("Nodes {} are", ids.join(", ")),
     };
     let Outcome { id, epoch, end_offset, topics, partitions, notes } = outcome;
-    let mut text = format!(
+    format!(
         "{nodes} Kafka's now. Topics: {topics}, partitions: {partitions}, snapshot: {id} \
-         (epoch {epoch}, offset {end_offset}).\n"
-    );
-    for note in notes {
-        text += &format!("Note: {}\n", one_line(note));
-    }
-    text
+         (epoch {epoch}, offset {end_offset}).\n{}",
+        note_lines(notes)
+    )
+}
+
+fn describe_dry_run(outcome: &Outcome) -> String {
+    let Outcome { topics, partitions, notes, .. } = outcome;
+    format!(
+        "Dry run: nothing is converted. Topics: {topics}, partitions: {partitions}.\n{}",
+        note_lines(notes)
+    )
+}
+
+fn announce(outcome: &Outcome) {
+    eprint!("About to convert for Kafka.\n{}", note_lines(&outcome.notes));
+}
+
+fn note_lines(notes: &[String]) -> String {
+    let lines: Vec<String> = notes.iter().map(|it| format!("Note: {}\n", one_line(it))).collect();
+    lines.concat()
 }
