@@ -177,7 +177,8 @@ impl BrokerConfig {
         topic_defaults::check_retention(&mut review);
         let roles = roles::read(&mut review);
         let node_id = quorum::node_id(&mut review);
-        let listeners = listeners::read(&mut review, roles);
+        let mut listeners = listeners::read(&mut review, roles);
+        security::settle_inter_broker(&mut review, &mut listeners);
         let quorum = quorum::read(&mut review, node_id, roles, &listeners);
         let log_dirs = log_dirs::read(&mut review);
         let metadata_log_dir = match values.explicit("metadata.log.dir") {

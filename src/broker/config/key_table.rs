@@ -188,7 +188,7 @@ pub static KEYS: &[Key] = key_table! {
     "group.streams.task.offset.interval.ms" Int(1, MAX_INT), Some("60000"), ReadOnly,
         "How often members report how far their copies of tasks are, while no task warms up.";
     "inter.broker.listener.name" ANY, None, ReadOnly,
-        "The listener by which brokers reach each other; the default is the first of listeners that is not a controller's.";
+        "The listener by which brokers reach each other; the default is the first of listeners that is not a controller's. If nodes lack the settings to authenticate there, it is the one named as security.inter.broker.protocol, as in Kafka.";
     "leader.imbalance.check.interval.seconds" Long(1, MAX_LONG), Some("30"), ReadOnly,
         "How long a preferred leader must have been back before it leads again.";
     "leader.replication.throttled.rate" Long(0, MAX_LONG), Some("9223372036854775807"), ClusterWide,

@@ -173,6 +173,16 @@ fn inter_broker(
     name
 }
 
+/// Returns the listener by which Kafka's brokers would reach each other, if that is not the first that fits. Without
+/// `inter.broker.listener.name` it is the one with the name of `security.inter.broker.protocol`.
+pub(super) fn kafkas_inter_broker(values: &Values, listeners: &Listeners) -> Option<String> {
+    let protocol = values.explicit(INTER_BROKER_PROTOCOL).and_then(SecurityProtocol::from_name);
+    let name = protocol.unwrap_or(SecurityProtocol::Plaintext).name();
+    let is_there = listeners.all.iter().any(|it| !it.is_controller && it.name == name);
+    let is_other = values.explicit(INTER_BROKER).is_none() && listeners.inter_broker != name;
+    (is_there && is_other).then(|| name.to_owned())
+}
+
 /// Checks that the listeners are those that the node's roles need.
 fn check_roles(review: &mut Review<'_>, all: &[ListenerConfig], controller: &str, roles: Roles) {
     if !review.knows(&[ROLES, CONTROLLER_LISTENERS]) {

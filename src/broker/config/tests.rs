@@ -49,6 +49,24 @@ fn valid_properties_give_their_values_and_kafkas_defaults() {
 }
 
 #[test]
+fn inter_broker_listener_is_kafkas_unless_nodes_can_authenticate_at_the_first() {
+    let file = with("listeners=SASL_PLAINTEXT://a:9094,PLAINTEXT://a:9092,CONTROLLER://:9093")
+        + "\nsasl.enabled.mechanisms=SCRAM-SHA-512\n";
+    let mechanism = "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512";
+    let module = "listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=\
+                  org.apache.kafka.common.security.scram.ScramLoginModule required";
+    for (more, expected) in [
+        (format!("{module};"), "PLAINTEXT"),
+        (format!("{mechanism}\n{module};"), "PLAINTEXT"),
+        (format!("{mechanism}\n{module} username=\"node\" password=\"secret\";"), "SASL_PLAINTEXT"),
+    ] {
+        let config = load(&format!("{file}{more}")).unwrap();
+        assert_eq!(config.listeners.inter_broker, expected, "{more}");
+    }
+    assert!(load(&format!("{file}{module};\ninter.broker.listener.name=SASL_PLAINTEXT")).is_err());
+}
+
+#[test]
 fn each_invalid_config_value_gets_a_one_line_error() {
     for (line, message) in [
         ("num.partition=3", "did you mean num.partitions?"),

@@ -56,8 +56,16 @@ pub(super) fn inter_broker_listener(settings: &Settings<'_>) -> Option<String> {
     let wanted = settings.get("security.inter.broker.protocol");
     let wanted = wanted.and_then(|it| SecurityProtocol::from_name(&it));
     let controller = controller_listener(settings);
-    let mut names = listener_names(settings).into_iter().filter(|name| *name != controller);
-    names.find(|name| wanted.is_none() || protocol(settings, name) == wanted)
+    let mut names = listener_names(settings);
+    names.retain(|name| *name != controller);
+    let first = names.iter().find(|name| wanted.is_none() || protocol(settings, name) == wanted)?;
+    let key = "sasl.mechanism.inter.broker.protocol";
+    let own = settings.get(&format!("listener.name.{}.{key}", first.to_lowercase()));
+    // Without a mechanism nodes cannot authenticate there, so it is Kafka's choice.
+    let is_unusable = protocol(settings, first).is_some_and(|it| it.has_sasl())
+        && own.or_else(|| settings.get(key)).is_none();
+    let kafkas = wanted.unwrap_or(SecurityProtocol::Plaintext).name();
+    Some(names.iter().find(|name| is_unusable && *name == kafkas).unwrap_or(first).clone())
 }
 
 /// Fills in the listeners for clients.

@@ -22,7 +22,7 @@ use listener::Fallback;
 pub use listener::{BearerConfig, KeySource, ListenerSecurity, SaslConfig};
 use lookup::{of_listener, wrong};
 
-use super::listeners::{Listeners, protocol};
+use super::listeners::{Listeners, kafkas_inter_broker, protocol};
 use super::origin::Origin;
 use super::review::Review;
 use crate::net::secure::ClientSecurity;
@@ -67,6 +67,23 @@ pub struct AccessConfig {
     pub super_users: BTreeSet<String>,
     /// `allow.everyone.if.no.acl.found`
     pub allows_without_rules: bool,
+}
+
+/// Chooses the inter-broker listener as Kafka does, unless the settings suffice for the first one. Releases up to
+/// 0.3.0 take that, and their nodes expect the others there.
+pub(super) fn settle_inter_broker(review: &mut Review<'_>, listeners: &mut Listeners) {
+    let Some(kafkas) = kafkas_inter_broker(review.values, listeners) else { return };
+    let mut trial = Review::new(review.values, Vec::new());
+    read(&mut trial, listeners);
+    if trial.finish().is_err() {
+        listeners.inter_broker = kafkas;
+        return;
+    }
+    review.remark(format!(
+        "brokers reach each other at the listener {}, and Kafka's would at {kafkas}; choose one with \
+         inter.broker.listener.name",
+        listeners.inter_broker
+    ));
 }
 
 pub(super) fn read(review: &mut Review<'_>, listeners: &Listeners) -> SecurityConfig {
