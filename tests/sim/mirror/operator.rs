@@ -41,7 +41,7 @@ struct Operator {
 pub async fn run(around: Surroundings, scene: Arc<Scene>) -> turmoil::Result {
     let (plan, random, client) = (scene.plan, around.random(NAME), around.client(NAME));
     let mut operator = Operator { around, scene, random, client, is_forced: plan.is_forced };
-    operator.start().await;
+    operator.start(vec!["*".to_owned()]).await;
     tokio::time::sleep(plan.promotion_at.saturating_sub(operator.around.trace.now())).await;
     operator.scene.until(|scene| scene.progress.lock().divergence.is_none()).await;
     if plan.awaits_log_starts {
@@ -59,13 +59,21 @@ pub async fn run(around: Surroundings, scene: Arc<Scene>) -> turmoil::Result {
     }
     operator.scene.operator.lock().has_promoted = true;
     operator.scene.source.lock().abandoned_at = Some(operator.around.trace.now() + LINGER);
+    operator.include_groups().await;
     operator.verify_all().await?;
     operator.scene.operator.lock().has_verified = true;
+    if operator.is_forced {
+        // A former driver's request may come late.
+        loop {
+            tokio::time::sleep(LINGER).await;
+            operator.include_groups().await;
+        }
+    }
     Ok(())
 }
 
 impl Operator {
-    async fn start(&self) {
+    async fn start(&self, topics: Vec<String>) {
         let addresses =
             BROKERS.map(|broker| format!("{}:{}", source::MACHINE, source::port(broker)));
         // A run is too short for the usual timeouts.
@@ -77,12 +85,24 @@ impl Operator {
         let start = MirrorStart {
             bootstrap_servers: addresses.join(","),
             properties: timeouts.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
-            topics: vec!["*".to_owned()],
+            topics,
             groups: vec!["*".to_owned()],
             ..MirrorStart::default()
         };
         while self.command("start", self.cluster().start_mirror(&start)).await.is_none() {}
         self.around.trace.note(NAME, "has started the mirror");
+    }
+
+    /// Has offsets copied again, if a forced promotion has ended that.
+    async fn include_groups(&self) {
+        if !self.is_forced {
+            return;
+        }
+        let status = self.command("status", self.cluster().mirror_status()).await;
+        let sources = status.unwrap_or_default().sources;
+        if sources.iter().any(|source| !source.excluded_groups.is_empty()) {
+            self.start(Vec::new()).await;
+        }
     }
 
     /// Waits until the clients' topic begins where the source's did when the wait began.

@@ -63,6 +63,7 @@ struct Failure {
 /// One pass through the groups.
 struct Pass<'a> {
     source: &'a SourceView,
+    cluster_id: &'a str,
     limits: Limits,
     /// True at a promotion: only stable offsets will do, and all are sent.
     is_last: bool,
@@ -73,6 +74,11 @@ struct Pass<'a> {
 /// True if a group may have committed offsets, and the mirror wants them.
 pub(super) fn is_copied(mirror: &Mirror, group: &AnyGroup) -> bool {
     !is_share_group(group) && mirror.groups.matches(&group.group_id)
+}
+
+fn is_being_forced(image: &Image, source: &str) -> bool {
+    let mut topics = image.mirrors.topics_of(source);
+    topics.any(|(_, it)| matches!(it.phase, MirrorPhase::Sealing { is_forced: true, .. }))
 }
 
 pub(super) fn is_share_group(group: &AnyGroup) -> bool {
@@ -91,7 +97,8 @@ impl MirrorDriver {
         groups: &mut Groups,
         last_for: Option<(&BTreeSet<TopicName>, &MirrorStatus)>,
     ) -> Result<(), String> {
-        if mirror.groups.included.is_empty() {
+        if mirror.groups.included.is_subset(&mirror.groups.excluded) {
+            *groups = Groups::default();
             return Ok(());
         }
         let image = self.metadata.image();
@@ -114,6 +121,7 @@ impl MirrorDriver {
         let version = i64::try_from(image.version()).unwrap_or(i64::MAX);
         let pass = Pass {
             source,
+            cluster_id: &mirror.cluster_id,
             limits,
             is_last: last_for.is_some(),
             version,
@@ -133,8 +141,21 @@ impl MirrorDriver {
     ) -> Result<(), String> {
         let ids = BTreeSet::from_iter(ids.to_vec());
         let found = pass.source.cluster.positions_of(&ids, pass.is_last);
+        let found = within("the offsets of its groups", found).await?;
+        // Only now: the offsets may be those of a transaction that was aborted here meanwhile.
+        let image = self.metadata.image();
+        if is_being_forced(&image, pass.cluster_id) {
+            return match pass.is_last {
+                true => Err("a forced promotion is under way".to_owned()),
+                false => Ok(()),
+            };
+        }
+        let Some(mirror) = image.mirrors.sources.get(pass.cluster_id) else { return Ok(()) };
         let mut due = BTreeMap::new();
-        for (id, found) in within("the offsets of its groups", found).await? {
+        for (id, found) in found {
+            if !mirror.groups.matches(&id) {
+                continue;
+            }
             let Some(group) = groups.0.get_mut(&id) else { continue };
             match found.and_then(|found| group.plan(found, &pass.limits, pass.now, pass.is_last)) {
                 Ok(positions) if positions.is_empty() => group.failure = None,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::broker::mirror::driver::groups::Groups;
 use crate::broker::mirror::driver::parts::{DECISION_WAIT, MirrorDriver, invalid};
 use crate::broker::mirror::driver::readiness::{Lacks, SourceState};
 use crate::broker::mirror::driver::sealing::FORCED_PATIENCE;
@@ -171,6 +172,12 @@ impl MirrorDriver {
                     let moved =
                         self.look_again(&view, candidates, &state, request.validate_only).await;
                     verdict.add(moved.err(), false);
+                } else if verdict.missing.is_empty() && !request.validate_only {
+                    // The last offsets that are known to stand for nothing that is left behind.
+                    let mut groups = Groups::default();
+                    let source = (&view, *mirror, &state.listing);
+                    let copied = self.copy_groups(source, &mut groups, None);
+                    let _ = tokio::time::timeout(FORCED_PATIENCE, copied).await;
                 }
             }
         }
@@ -331,6 +338,20 @@ fn judge_groups(source: &SourceStatus, is_forced: bool, verdict: &mut Verdict) {
         ids(|state, is_active| !is_active && state == GroupState::InUseHere),
         "; if that was only a trial, delete them here and wait until they are copied",
     ));
+    let patterns = &source.group_patterns;
+    if patterns.iter().all(|it| source.excluded_groups.contains(it)) {
+        verdict.warnings.extend(sentence(
+            "no offsets are copied, because these groups are excluded, as they are after --now",
+            patterns,
+            "; 'ottla mirror start --group' includes them again",
+        ));
+    } else if is_forced {
+        verdict.warnings.push(
+            "--now ends the copying of all groups' offsets, unless it promotes only topics that are \
+             halted or gone at the source"
+                .to_owned(),
+        );
+    }
     let given_up = source
         .last_resumption
         .as_ref()

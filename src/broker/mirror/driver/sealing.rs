@@ -1,7 +1,9 @@
 //! The driver completes a promotion: it collects the ends from the leaders, copies the groups' offsets once
-//! more, looks whether the source has moved, and has the controller store the ends.
+//! more, looks whether the source has moved, and has the controller store the ends. A forced promotion ends
+//! the copying of offsets instead.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
@@ -13,7 +15,7 @@ use crate::broker::mirror::driver::source_view::{SourceView, topics_from};
 use crate::broker::mirror::driver::words::sentence;
 use crate::client::mirrors::MirrorStatus;
 use crate::controller::machine::{AlterMirrors, SealedEnd};
-use crate::metadata::{Image, MirrorPhase, MirroredTopic, Topic};
+use crate::metadata::{Image, Mirror, MirrorPhase, MirroredTopic, NamePatterns, Topic};
 use crate::types::TopicName;
 
 /// The longest that topics stay sealed, unless they are forced.
@@ -119,16 +121,13 @@ impl MirrorDriver {
             return check(&lacks);
         }
         let ends = sealed_ends(&topics, &status, seal)?;
-        let names: BTreeSet<TopicName> =
-            topics.iter().map(|(topic, _)| topic.name.clone()).collect();
         if seal.is_forced {
-            // Offsets go on being copied afterwards, if the source comes back.
-            let _ = tokio::time::timeout(
-                FORCED_PATIENCE,
-                self.copy_last_offsets(source, (&names, &status)),
-            )
-            .await;
+            if !are_cut_off(source, &topics, &status).await {
+                self.exclude_groups(&source.cluster_id, seal).await?;
+            }
         } else {
+            let names: BTreeSet<TopicName> =
+                topics.iter().map(|(topic, _)| topic.name.clone()).collect();
             self.copy_last_offsets(source, (&names, &status)).await?;
             let view = source.view.as_ref().map_err(Clone::clone)?;
             let state = view.state(&source.cluster_id, &topics).await?;
@@ -136,6 +135,26 @@ impl MirrorDriver {
         }
         let promoted = self.submit(AlterMirrors::Promote { seal: seal.id, ends }, None).await;
         promoted.map_err(|refusal| Obstacle::Passing(refusal.message))
+    }
+
+    /// Ends the copying of offsets. What groups commit at the source from now on may stand for results that
+    /// were aborted here, or left behind: here they would skip the inputs.
+    async fn exclude_groups(&self, source: &str, seal: Seal) -> Result<(), String> {
+        let image = self.metadata.image();
+        let is_due = |it: &&Arc<Mirror>| {
+            !it.groups.included.is_subset(&it.groups.excluded)
+                && seals(&image, source).contains(&seal)
+        };
+        let Some(known) = image.mirrors.sources.get(source).filter(is_due) else { return Ok(()) };
+        // In the same words, so that `start --group` takes each back.
+        let excluded = known.groups.included.clone();
+        let mirror = Mirror {
+            topics: NamePatterns::default(),
+            groups: NamePatterns { included: BTreeSet::new(), excluded },
+            ..Mirror::clone(known)
+        };
+        let change = AlterMirrors::Start { mirror, topics: Vec::new(), validate_only: false };
+        self.submit(change, None).await.map_err(|refusal| refusal.message)
     }
 
     async fn copy_last_offsets(
@@ -168,6 +187,25 @@ impl MirrorDriver {
             tokio::time::sleep(PAUSE).await;
         }
     }
+}
+
+/// True if each of `topics` is halted, or gone at the source. Force is the only way to keep such a topic, and
+/// the move of the others goes on.
+async fn are_cut_off(
+    source: &Followed,
+    topics: &[(&Topic, &MirroredTopic)],
+    status: &MirrorStatus,
+) -> bool {
+    let listing = match &source.view {
+        Ok(view) => tokio::time::timeout(FORCED_PATIENCE, view.list(&source.cluster_id)).await.ok(),
+        Err(_) => None,
+    };
+    let listing = listing.and_then(Result::ok);
+    topics.iter().all(|(topic, mirrored)| {
+        let led = status.topics.get(&topic.name);
+        led.is_some_and(|it| it.partitions.values().any(|partition| partition.is_halted))
+            || listing.as_ref().is_some_and(|it| it.original_of(mirrored).is_none())
+    })
 }
 
 /// The ends that the present leaders report for this seal.
