@@ -249,6 +249,8 @@ fn secured_source_names_missing_rights_and_its_password_stays_hidden() {
     allow("--topic orders --operation Read --operation DescribeConfigs");
     allow("--cluster --operation Describe --operation DescribeConfigs");
     printed += &expect(&new, &start, 0, &["Mirroring 1 topic", "WARN", "DESCRIBE"]);
+    await_status(&new, 2, &["group billing", "DESCRIBE"]);
+    allow("--group billing --operation Describe");
 
     set_password("second-secret");
     sign_in_with("second-secret");

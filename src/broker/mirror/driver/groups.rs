@@ -13,7 +13,7 @@ use crate::client::ClientFailure;
 use crate::client::groups::listing::AnyGroup;
 use crate::client::groups::positions::{PerPartition, Position, Positions};
 use crate::client::mirrors::{GroupState, MirrorStatus, PartitionStatus};
-use crate::metadata::{Image, Mirror, MirrorPhase};
+use crate::metadata::{Image, Mirror, MirrorPhase, NamePatterns};
 use crate::protocol::own::describe_mirrors::DescribedMirroredGroup;
 use crate::types::{ErrorCode, Monotonic, Offset, TopicId, TopicName, TopicPartition};
 
@@ -25,16 +25,28 @@ const PASSING: Duration = Duration::from_secs(10);
 const GROUPS_PER_STEP: usize = 500;
 /// The longest wait for the coordinators here.
 const PATIENCE: Duration = Duration::from_secs(20);
+/// The longest wait for the list of the groups here. The next round tries again.
+const LIST_PATIENCE: Duration = Duration::from_secs(1);
 
 /// How far offsets may go in each mirrored partition. None while that is not known.
 type Limits = BTreeMap<TopicPartition, (TopicId, Option<Offset>)>;
 
 /// What the driver remembers of a source's groups.
 #[derive(Debug, Default)]
-pub(super) struct Groups(BTreeMap<String, Group>);
+pub(super) struct Groups {
+    by_id: BTreeMap<String, Group>,
+    /// The patterns for which the groups of this cluster were looked through.
+    recalled_for: Option<NamePatterns>,
+}
 
 #[derive(Debug, Default)]
 struct Group {
+    /// True if the source's last list has it.
+    is_listed: bool,
+    /// True if it is known only from this cluster. The source may never have had it.
+    is_guessed: bool,
+    /// True if the source neither lists it nor has offsets of it.
+    is_gone: bool,
     is_active_at_source: bool,
     /// The number of mirrored partitions in which it has offsets.
     partitions: usize,
@@ -76,6 +88,12 @@ pub(super) fn is_copied(mirror: &Mirror, group: &AnyGroup) -> bool {
     !is_share_group(group) && mirror.groups.matches(&group.group_id)
 }
 
+/// The groups that the mirror's patterns name without a `*`.
+pub(super) fn named_in_full(mirror: &Mirror) -> Vec<&String> {
+    let patterns = &mirror.groups;
+    patterns.included.iter().filter(|id| !id.contains('*') && patterns.matches(id)).collect()
+}
+
 fn is_being_forced(image: &Image, source: &str) -> bool {
     let mut topics = image.mirrors.topics_of(source);
     topics.any(|(_, it)| matches!(it.phase, MirrorPhase::Sealing { is_forced: true, .. }))
@@ -103,7 +121,8 @@ impl MirrorDriver {
         }
         let image = self.metadata.image();
         let listed = source.groups().await?;
-        let ids = groups.take_listed(mirror, listed, last_for.is_some());
+        self.recall_groups(mirror, groups).await;
+        let ids = groups.take_listed(mirror, listed);
         if ids.is_empty() {
             return Ok(());
         }
@@ -133,6 +152,23 @@ impl MirrorDriver {
         Ok(())
     }
 
+    /// Adds the groups that an earlier driver may have copied: the source may list them no longer.
+    async fn recall_groups(&self, mirror: &Mirror, groups: &mut Groups) {
+        if groups.recalled_for.as_ref() == Some(&mirror.groups) {
+            return;
+        }
+        let Ok(own) = self.own_cluster() else { return };
+        let Ok(Ok(here)) = tokio::time::timeout(LIST_PATIENCE, own.list_all_groups()).await else {
+            return;
+        };
+        // One that has had members here gets no offsets anyway.
+        for group in here.into_iter().filter(|it| it.protocol.is_empty()) {
+            let guessed = Group { is_guessed: true, ..Group::default() };
+            groups.by_id.entry(group.group_id).or_insert(guessed);
+        }
+        groups.recalled_for = Some(mirror.groups.clone());
+    }
+
     async fn copy_some(
         &self,
         pass: &Pass<'_>,
@@ -156,14 +192,14 @@ impl MirrorDriver {
             if !mirror.groups.matches(&id) {
                 continue;
             }
-            let Some(group) = groups.0.get_mut(&id) else { continue };
+            let Some(group) = groups.by_id.get_mut(&id) else { continue };
             match found.and_then(|found| group.plan(found, &pass.limits, pass.now, pass.is_last)) {
                 Ok(positions) if positions.is_empty() => group.failure = None,
                 Ok(positions) => {
                     due.insert(id, positions);
                 }
-                Err(failure) if failure.code() == Some(ErrorCode::GroupIdNotFound) => {
-                    *group = Group::default()
+                Err(failure) if group.is_unknown_at_source(&failure) => {
+                    *group = Group { is_gone: true, ..Group::default() }
                 }
                 Err(failure) => {
                     group.fail("the source does not tell its offsets", &failure, pass.now)
@@ -178,7 +214,8 @@ impl MirrorDriver {
         for (id, outcomes) in
             committed.map_err(|failure| format!("offsets cannot be committed here: {failure}"))?
         {
-            let (Some(group), Some(positions)) = (groups.0.get_mut(&id), due.remove(&id)) else {
+            let (Some(group), Some(positions)) = (groups.by_id.get_mut(&id), due.remove(&id))
+            else {
                 continue;
             };
             match outcomes
@@ -196,28 +233,32 @@ impl MirrorDriver {
 
 impl Groups {
     /// Notes the source's groups, and returns those to copy. A list lacks the groups whose coordinator is
-    /// changing, so with `keeps_unlisted` those of earlier lists are asked for too.
-    fn take_listed(
-        &mut self,
-        mirror: &Mirror,
-        listed: Vec<AnyGroup>,
-        keeps_unlisted: bool,
-    ) -> Vec<String> {
-        let mut earlier = std::mem::take(&mut self.0);
-        for listed in listed.into_iter().filter(|group| is_copied(mirror, group)) {
-            let mut group = earlier.remove(&listed.group_id).unwrap_or_default();
-            group.is_active_at_source = !matches!(listed.state.as_str(), "" | "Empty" | "Dead");
-            self.0.insert(listed.group_id, group);
+    /// changing, and some services list only those with members. So a group that is named in full is always
+    /// copied, and one that was listed for as long as it has offsets.
+    fn take_listed(&mut self, mirror: &Mirror, listed: Vec<AnyGroup>) -> Vec<String> {
+        self.by_id.retain(|id, group| !group.is_gone && mirror.groups.matches(id));
+        for group in self.by_id.values_mut() {
+            (group.is_listed, group.is_active_at_source) = (false, false);
         }
-        earlier.retain(|id, _| keeps_unlisted && mirror.groups.matches(id));
-        self.0.append(&mut earlier);
-        self.0.keys().cloned().collect()
+        for id in named_in_full(mirror) {
+            self.by_id.entry(id.clone()).or_default().is_guessed = false;
+        }
+        for listed in listed {
+            if !is_copied(mirror, &listed) {
+                self.by_id.remove(&listed.group_id);
+                continue;
+            }
+            let group = self.by_id.entry(listed.group_id).or_default();
+            (group.is_listed, group.is_guessed) = (true, false);
+            group.is_active_at_source = !matches!(listed.state.as_str(), "" | "Empty" | "Dead");
+        }
+        self.by_id.keys().cloned().collect()
     }
 
     /// Says which groups the last pass has failed for, if it has for any.
     pub fn failures(&self) -> Option<String> {
         let failed = self
-            .0
+            .by_id
             .iter()
             .filter_map(|(id, group)| Some(format!("{id} ({})", group.failure.as_ref()?.reason)));
         sentence("the offsets of groups are not copied", failed, "")
@@ -225,7 +266,7 @@ impl Groups {
 
     /// The groups that have offsets in mirrored topics, or may have.
     pub fn describe(&self, now: Monotonic) -> Vec<DescribedMirroredGroup> {
-        let described = self.0.iter().filter_map(|(id, group)| {
+        let described = self.by_id.iter().filter_map(|(id, group)| {
             let state = group.state(now);
             (group.partitions > 0 || state == GroupState::Failed).then(|| DescribedMirroredGroup {
                 group_id: id.into(),
@@ -240,6 +281,12 @@ impl Groups {
 }
 
 impl Group {
+    /// A user who may describe only some groups is refused for all others, whether they exist or not.
+    fn is_unknown_at_source(&self, failure: &ClientFailure) -> bool {
+        failure.code() == Some(ErrorCode::GroupIdNotFound)
+            || (self.is_guessed && failure.code() == Some(ErrorCode::GroupAuthorizationFailed))
+    }
+
     /// Returns the positions to send, from those `found` at the source. `is_last`: only some topics are
     /// looked at, and all their positions are sent.
     fn plan(
@@ -252,6 +299,7 @@ impl Group {
         let (mut due, mut partitions, mut is_behind) = (Positions::new(), 0, false);
         if !is_last {
             self.sent.retain(|partition, _| found.contains_key(partition));
+            self.is_gone = !self.is_listed && found.is_empty();
         }
         for (partition, position) in found {
             let Some(&(topic_id, limit)) = limits.get(&partition) else { continue };
@@ -419,5 +467,36 @@ mod tests {
                 (round(&mut group, step, answer), group.state(at(step.0)), group.partitions);
             assert_eq!(outcome, (sent, state, 1), "{step:?}");
         }
+    }
+
+    #[test]
+    fn unlisted_group_is_copied_if_it_is_named_and_else_while_it_has_offsets() {
+        let mirror = Mirror {
+            cluster_id: "old".to_owned(),
+            connection: crate::metadata::SourceConnection {
+                bootstrap_servers: String::new(),
+                properties: BTreeMap::new(),
+                files: BTreeMap::new(),
+            },
+            topics: NamePatterns::default(),
+            groups: NamePatterns {
+                included: ["b*", "named", "unwanted"].map(str::to_owned).into(),
+                excluded: ["unwanted".to_owned()].into(),
+            },
+            replication_factor: None,
+        };
+        let listed = AnyGroup {
+            group_id: "billing".to_owned(),
+            group_type: String::new(),
+            protocol: String::new(),
+            state: "Stable".to_owned(),
+        };
+        let mut groups = Groups::default();
+        assert_eq!(groups.take_listed(&mirror, vec![listed]), ["billing", "named"]);
+        assert_eq!(groups.take_listed(&mirror, Vec::new()), ["billing", "named"]);
+        for group in groups.by_id.values_mut() {
+            group.plan(PerPartition::new(), &Limits::new(), at(0), false).unwrap();
+        }
+        assert_eq!(groups.take_listed(&mirror, Vec::new()), ["named"]);
     }
 }

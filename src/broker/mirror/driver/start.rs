@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::broker::mirror::driver::groups::is_copied;
+use crate::broker::mirror::driver::groups::{is_copied, named_in_full};
 use crate::broker::mirror::driver::parts::{DECISION_WAIT, MirrorDriver, invalid};
 use crate::broker::mirror::driver::source_view::{Listing, SourceView, within};
 use crate::broker::mirror::driver::topics::{Matching, TopicFindings, is_internal};
@@ -244,6 +244,11 @@ async fn survey_groups(
             .warnings
             .push(format!("no group of the source matches {}", list(&mirror.groups.included)));
     }
+    survey.warnings.extend(sentence(
+        "groups that the source does not list",
+        named_in_full(mirror).into_iter().filter(|id| listed.iter().all(|it| it.group_id != **id)),
+        "; their offsets are copied if it has any",
+    ));
     if survey.groups.is_empty() {
         return Ok(None);
     }
