@@ -62,6 +62,11 @@ pub fn is_internal(name: &str) -> bool {
     matches!(name, CONSUMER_OFFSETS | GROUP_HISTORY | TRANSACTION_STATE | SHARE_GROUP_STATE)
 }
 
+/// True for the names that brokers need for their own topics. No other cluster's records may come into those.
+pub fn is_reserved(name: &str) -> bool {
+    is_internal(name) || matches!(name, CLUSTER_METADATA | REMOTE_LOG_METADATA)
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]

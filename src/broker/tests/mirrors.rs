@@ -206,6 +206,22 @@ async fn new_topics_partitions_and_settings_follow_the_source() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn topic_with_two_underscores_is_mirrored_unless_it_is_internal() {
+    let (here, source) = pair().await;
+    for name in ["__connect", "__amazon_msk_canary"] {
+        source.create(name).await;
+    }
+    source.produce("__connect").await.unwrap();
+    source.commit("group", "__connect", 1).await;
+    let started = here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
+    assert_eq!(Vec::from_iter(started.topics.iter().map(|it| it.name.as_str())), ["__connect"]);
+    let named = "internal topics: __amazon_msk_canary".to_owned();
+    assert!(started.not_taken_along.contains(&named), "{started:?}");
+    here.caught_up("__connect", 1).await;
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn start_that_cannot_work_is_refused_with_a_sentence_and_stores_nothing() {
     let (here, source) = pair().await;
     for (side, name) in [(&source, "a"), (&source, "both"), (&here, "both"), (&here, "ours")] {

@@ -2,16 +2,21 @@
 
 use crate::broker::config::BrokerConfig;
 use crate::broker::mirror::driver::groups::is_share_group;
-use crate::broker::mirror::driver::source_view::{SourceView, within};
+use crate::broker::mirror::driver::source_view::{Listing, SourceView, within};
 use crate::broker::mirror::driver::words::sentence;
 use crate::broker::takeover::count;
 use crate::client::configs::{DescribedConfig, Resource, ResourceType};
 use crate::client::{ClientFailure, Cluster};
+use crate::metadata::topic_name;
 use crate::security::acl::AclFilter;
 
 /// Returns a sentence for each kind of thing. What the source does not tell is left out: most of these
 /// questions are younger than Fetch 4, and a source without an authorizer refuses the one for ACLs.
-pub(super) async fn of_cluster(source: &SourceView, here: &BrokerConfig) -> Vec<String> {
+pub(super) async fn of_cluster(
+    source: &SourceView,
+    listing: &Listing,
+    here: &BrokerConfig,
+) -> Vec<String> {
     let (cluster, every_acl) = (&source.cluster, AclFilter::default());
     let (acls, users, quotas, transactions, groups, settings) = tokio::join!(
         biased;
@@ -26,7 +31,11 @@ pub(super) async fn of_cluster(source: &SourceView, here: &BrokerConfig) -> Vec<
         (number > 0).then(|| format!("{}: {rest}", count(number, noun)))
     };
     let share_groups = groups.unwrap_or_default().into_iter().filter(is_share_group);
+    // Every cluster has its own of Kafka's, and the other sentences say what they hold.
+    let internal =
+        listing.topics.keys().filter(|it| listing.is_internal(it) && !topic_name::is_internal(it));
     let sentences = [
+        sentence("internal topics", internal, ""),
         counted(acls.map_or(0, |all| all.len()), "ACL", "add them here with 'ottla acls'"),
         counted(
             users.map_or(0, |all| all.len()),

@@ -228,7 +228,7 @@ mod tests {
             is_writable: false,
         };
         let mut original =
-            SourceTopic { id: Some(topic_id(7)), partitions: 1, replication_factor: 1 };
+            SourceTopic { id: Some(topic_id(7)), partitions: 1, ..SourceTopic::default() };
         let mut ends = Ends { last_stable: ten, end: ten };
         change(&mut here, &mut original, &mut ends);
         let topic = TopicStatus {

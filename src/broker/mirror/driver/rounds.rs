@@ -172,9 +172,9 @@ impl MirrorDriver {
     async fn take_stock(&self, source: &Followed) {
         let (Ok(view), id) = (&source.view, &source.cluster_id) else { return };
         loop {
-            if view.list(id).await.is_ok() {
+            if let Ok(listing) = view.list(id).await {
                 let config = self.live.current();
-                let left = left_behind::of_cluster(view, &config).await;
+                let left = left_behind::of_cluster(view, &listing, &config).await;
                 self.note(id, |findings| findings.others_left = left);
             }
             tokio::time::sleep(LEFT_BEHIND_INTERVAL).await;

@@ -10,7 +10,7 @@ use crate::client::configs::ResourceType;
 use crate::client::groups::listing::AnyGroup;
 use crate::client::log_offsets::LogPoint;
 use crate::client::{ClientFailure, Cluster};
-use crate::metadata::{Image, MirroredTopic, Topic};
+use crate::metadata::{Image, MirroredTopic, Topic, topic_name};
 use crate::net::client::ClientError;
 use crate::protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
@@ -22,6 +22,8 @@ use crate::types::{Offset, TopicId, TopicName, TopicPartition};
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The most topics in one request for settings. Each takes 2 KB of the response.
 const TOPICS_PER_REQUEST: usize = 100;
+/// The beginning of the names of the topics to which Amazon MSK writes its health checks, without a pause.
+const MSK_CANARY: &str = "__amazon_msk_canary";
 
 /// A source, as a client sees it.
 pub(super) struct SourceView {
@@ -42,6 +44,7 @@ pub(super) struct SourceTopic {
     /// Zero while the source cannot tell.
     pub partitions: i32,
     pub replication_factor: usize,
+    pub is_marked_internal: bool,
 }
 
 /// Where a partition of the source ends.
@@ -55,6 +58,14 @@ pub(super) struct Ends {
 pub(super) type SettingsByTopic = BTreeMap<TopicName, Result<SourceSettings, ClientFailure>>;
 
 impl Listing {
+    /// True for the topics in which brokers keep their own state. Applications begin names with `__` too.
+    pub fn is_internal(&self, name: &str) -> bool {
+        let is_marked = self.topics.get(name).is_some_and(|it| it.is_marked_internal);
+        topic_name::is_reserved(name)
+            || name.starts_with(MSK_CANARY)
+            || (is_marked && name.starts_with("__"))
+    }
+
     /// The topic that `mirrored` is a copy of, unless that was deleted.
     pub fn original_of(&self, mirrored: &MirroredTopic) -> Option<&SourceTopic> {
         let topic = self.topics.get(&mirrored.source_topic)?;
@@ -165,6 +176,7 @@ fn source_topic(topic: &MetadataResponseTopic) -> SourceTopic {
             .map(|it| it.replica_nodes.len())
             .min()
             .unwrap_or(0),
+        is_marked_internal: topic.is_internal,
     }
 }
 

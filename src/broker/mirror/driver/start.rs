@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::broker::mirror::driver::groups::{is_copied, named_in_full};
 use crate::broker::mirror::driver::parts::{DECISION_WAIT, MirrorDriver, invalid};
 use crate::broker::mirror::driver::source_view::{Listing, SourceView, within};
-use crate::broker::mirror::driver::topics::{Matching, TopicFindings, is_internal};
+use crate::broker::mirror::driver::topics::{Matching, TopicFindings};
 use crate::broker::mirror::driver::words::{list, sentence};
 use crate::broker::mirror::driver::{left_behind, rights};
 use crate::controller::machine::{AlterMirrors, ControllerRefusal, NewMirroredTopic};
@@ -83,7 +83,7 @@ impl MirrorDriver {
             matching.new.iter().chain(&matching.mirrored).cloned().collect();
         // A topic that the user may not see is refused only if it is asked for by name.
         let written_out =
-            added.iter().filter(|it| topic_name::validate(it).is_ok() && !is_internal(it));
+            added.iter().filter(|it| topic_name::validate(it).is_ok() && !listing.is_internal(it));
         names.extend(written_out.map(|name| TopicName::new(name)));
         let rights = rights::on_cluster_and_topics(source, &names).await?;
         let (mut survey, mut findings) = (Survey::default(), TopicFindings::default());
@@ -110,7 +110,7 @@ impl MirrorDriver {
         survey.warnings.extend(fewer_replicas(listing, &matching.new, self.factor_of(mirror)));
         survey.not_taken_along = findings.left.sentences();
         let config = self.live.current();
-        survey.not_taken_along.extend(left_behind::of_cluster(source, &config).await);
+        survey.not_taken_along.extend(left_behind::of_cluster(source, listing, &config).await);
         Ok(survey)
     }
 }
@@ -193,14 +193,18 @@ fn judge_patterns(
     let matches_nothing = |pattern: &&String| {
         let alone =
             NamePatterns { included: [(*pattern).clone()].into(), excluded: BTreeSet::new() };
-        !listing.topics.keys().chain(hidden).any(|name| !is_internal(name) && alone.matches(name))
+        !listing
+            .topics
+            .keys()
+            .chain(hidden)
+            .any(|name| !listing.is_internal(name) && alone.matches(name))
     };
     let (internal, others): (Vec<&String>, Vec<&String>) =
-        added.iter().filter(matches_nothing).partition(|pattern| is_internal(pattern));
+        added.iter().filter(matches_nothing).partition(|pattern| listing.is_internal(pattern));
     let (wild, names): (Vec<&String>, Vec<&String>) =
         others.into_iter().partition(|it| it.contains('*'));
     let mut faults = Vec::from_iter(sentence(
-        "topics whose names begin with __ hold the state of the source's brokers, and are never mirrored",
+        "internal topics hold the state of the source's brokers, and are never mirrored",
         internal,
         "",
     ));

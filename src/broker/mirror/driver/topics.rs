@@ -28,15 +28,11 @@ pub(super) struct TopicFindings {
     pub left: SettingsLeft,
 }
 
-/// True for the topics in which brokers keep their own state.
-pub(super) fn is_internal(name: &str) -> bool {
-    name.starts_with("__")
-}
-
 impl Matching {
     pub fn of(image: &Image, mirror: &Mirror, listing: &Listing) -> Self {
         let mut matching = Self::default();
-        let is_wanted = |name: &&TopicName| !is_internal(name) && mirror.topics.matches(name);
+        let is_wanted =
+            |name: &&TopicName| !listing.is_internal(name) && mirror.topics.matches(name);
         for name in listing.topics.keys().filter(is_wanted) {
             let source = image.topic(name).map(|topic| image.mirrors.topics.get(&topic.id));
             let list = match source {

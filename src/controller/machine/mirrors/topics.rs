@@ -11,7 +11,9 @@ use crate::controller::machine::{
     AlterConfigs, ConfigChange, ConfigOperation, ControllerRefusal, Decision, NewPartitions,
     NewTopic, Reply, Situation, alter_configs,
 };
-use crate::metadata::{ConfigResource, Image, MetadataRecord, Mirror, MirrorPhase, MirrorRecord};
+use crate::metadata::{
+    ConfigResource, Image, MetadataRecord, Mirror, MirrorPhase, MirrorRecord, topic_name,
+};
 use crate::types::text::{first_of, printable};
 use crate::types::{ErrorCode, TopicId, TopicName};
 
@@ -71,8 +73,8 @@ fn check_names_are_free(
 }
 
 fn check(topic: &NewMirroredTopic) -> Result<(), ControllerRefusal> {
-    let (code, why) = if topic.name.starts_with("__") {
-        (ErrorCode::InvalidTopicException, "Names that begin with __ are a cluster's own.")
+    let (code, why) = if topic_name::is_reserved(&topic.name) {
+        (ErrorCode::InvalidTopicException, "Topics of that name are a cluster's own.")
     } else if topic.partitions < 1 {
         (ErrorCode::InvalidPartitions, "It has no partitions.")
     } else if size_bytes(topic) > MAX_GROUP_BYTES {
