@@ -653,6 +653,8 @@ pub(super) async fn open_store(
     log: Arc<Log>,
     environment: &Environment,
 ) -> Result<(LogStore, StateMachine), StartError> {
+    // The entries and snapshots have users' credentials and mirrors' passwords. Older releases left them open.
+    environment.disk.make_private(log.path());
     let snapshots = SnapshotDirectory::new(
         Arc::clone(&environment.disk),
         Arc::clone(&environment.offload),

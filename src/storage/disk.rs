@@ -112,6 +112,13 @@ pub trait Disk: Send + Sync + Debug {
         let _ = files;
     }
 
+    /// Leaves a file or directory to its owner alone, if everybody has access to it. A mode that keeps
+    /// others out already is somebody's choice, and stays. Some file systems have no permissions, so a
+    /// failure is only logged.
+    fn make_private(&self, path: &Path) {
+        let _ = path;
+    }
+
     /// Copies the first `size_bytes` of a file into a new one, and syncs its content. A file at `to` loses
     /// its name and keeps its content.
     fn copy_file(&self, from: &Path, to: &Path, size_bytes: u64) -> io::Result<()> {
@@ -143,6 +150,14 @@ pub trait Disk: Send + Sync + Debug {
     /// the new content; after this returns, it has the new one.
     fn write_atomic(&self, path: &Path, content: &[u8]) -> io::Result<()> {
         self.write_atomic_with(path, &|_| Ok(content.to_vec()))
+    }
+
+    /// Like [`Disk::write_atomic`], for secrets: see [`Disk::make_private`].
+    fn write_private(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        self.write_atomic_with(path, &|temporary| {
+            self.make_private(temporary);
+            Ok(content.to_vec())
+        })
     }
 
     /// Like [`Disk::write_atomic`], for a content that depends on the file that holds it: `content`

@@ -1,8 +1,8 @@
 //! The file system of the machine.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, IoSlice, Read};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
@@ -134,6 +134,16 @@ impl Disk for FileDisk {
     /// Follows a symbolic link: a second name of that would not count among those of the file.
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
         Ok(linkat(CWD, from, CWD, to, AtFlags::SYMLINK_FOLLOW)?)
+    }
+
+    fn make_private(&self, path: &Path) {
+        // A device, such as /dev/null, belongs to everybody.
+        let found = fs::metadata(path).ok().filter(|it| it.is_file() || it.is_dir());
+        if let Some(mode) = found.map(|it| it.mode()).filter(|mode| mode & 0o007 != 0)
+            && let Err(error) = fs::set_permissions(path, Permissions::from_mode(mode & 0o7700))
+        {
+            tracing::warn!(path = %path.display(), %error, "other users can read secrets: run 'chmod o-rwx' on this path");
+        }
     }
 
     /// On Linux the kernel copies, and file systems that can share blocks only do that.
@@ -272,5 +282,25 @@ impl OpenFile {
             at += part.len() as u64;
         }
         Ok(at - position)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn secrets_are_closed_to_others_and_a_mode_that_was_chosen_stays() {
+        let folder = tempfile::tempdir().unwrap();
+        let mode = |path: &Path| fs::metadata(path).unwrap().mode() & 0o777;
+        for (before, after) in [(0o755, 0o700), (0o750, 0o750)] {
+            fs::set_permissions(folder.path(), Permissions::from_mode(before)).unwrap();
+            FileDisk.make_private(folder.path());
+            assert_eq!(mode(folder.path()), after);
+        }
+        let file = folder.path().join("secret");
+        FileDisk.write_private(&file, b"password").unwrap();
+        assert_eq!(mode(&file) & 0o007, 0);
     }
 }

@@ -65,6 +65,12 @@ impl Disk for MountedDisks {
         self.of(path).is_ok_and(|disk| disk.exists(path))
     }
 
+    fn make_private(&self, path: &Path) {
+        if let Ok(disk) = self.of(path) {
+            disk.make_private(path);
+        }
+    }
+
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.of(path)?.sync_dir(path)
     }

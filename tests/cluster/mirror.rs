@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -258,8 +259,12 @@ fn secured_source_names_missing_rights_and_its_password_stays_hidden() {
     // The brokers have the trust store's content, also after a restart.
     fs::remove_file(folder.path().join("trust.pem")).unwrap();
     new.terminate(1);
+    // As release 0.3.0 left it.
+    let metadata = new.node(1).directory.join("__cluster_metadata-0");
+    fs::set_permissions(&metadata, fs::Permissions::from_mode(0o755)).unwrap();
     new.spawn(1);
     new.await_brokers(1);
+    assert_eq!(fs::metadata(&metadata).unwrap().permissions().mode() & 0o777, 0o700);
     produce(&old, "orders", "b\n").unwrap();
     assert_eq!(records(&new, "orders", 2), "0:a 1:b");
     printed += &expect(&new, "mirror status --wait --timeout 60", 0, &["Groups: billing "]);

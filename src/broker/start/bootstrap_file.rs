@@ -91,6 +91,8 @@ impl BootstrapFile {
         if !disk.exists(&path) {
             return Ok(None);
         }
+        // Older releases left it open.
+        disk.make_private(&path);
         let shown = path.display();
         let content = disk.read(&path).map_err(|error| {
             format!("cannot read {shown}: {error}; format as the user who runs the node")
@@ -113,7 +115,7 @@ impl BootstrapFile {
     pub fn write(&self, disk: &dyn Disk, directory: &Path) -> Result<(), String> {
         let path = directory.join(BOOTSTRAP_FILE);
         let content = serde_json::to_vec_pretty(self).map_err(io::Error::from);
-        let written = content.and_then(|content| disk.write_atomic(&path, &content));
+        let written = content.and_then(|content| disk.write_private(&path, &content));
         written.map_err(|error| format!("cannot write {}: {error}", path.display()))
     }
 

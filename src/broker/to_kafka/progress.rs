@@ -84,7 +84,7 @@ pub(super) fn write(
     content: &[u8],
 ) -> Result<(), StorageError> {
     let path = config.metadata_log_dir.join(name);
-    disk.write_atomic(&path, content).map_err(StorageError::io("write", &path))
+    disk.write_private(&path, content).map_err(StorageError::io("write", &path))
 }
 
 /// Returns the report of a node that was prepared.

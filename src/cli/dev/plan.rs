@@ -280,6 +280,8 @@ impl Plan {
         for broker in &self.brokers {
             std::fs::write(&broker.properties_file, self.properties(broker))
                 .with_context(|| format!("cannot write {}", broker.properties_file.display()))?;
+            // The user's settings may have passwords.
+            FileDisk.make_private(&broker.properties_file);
         }
         Ok(())
     }

@@ -127,7 +127,8 @@ async fn write_report(
     let [config] = configs else { bail!("--write-report is for one node: give --config once") };
     let (node, shown) = (config.node_id, path.display());
     let report = to_kafka::prepare(config, seams).await?;
-    // It has the metadata, with the users' salted keys.
+    // It has the metadata, with the users' salted keys. A file that exists would keep its mode.
+    seams.disk.make_private(path);
     let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path);
     file.and_then(|mut file| file.write_all(&report.encode())).with_context(|| {
         format!("node {node} is prepared, but {shown} cannot be written: run this again with another file")

@@ -167,6 +167,8 @@ impl Staging {
             self.disk.remove_dir_all(&path).map_err(StorageError::io("remove", &path))?;
         }
         let folder = Folder::create(&*self.disk, &path)?;
+        // It has the users' credentials.
+        self.disk.make_private(&path);
         folder.write(name, content)?;
         folder.sync()?;
         self.disk.sync_dir(&self.path).map_err(StorageError::io("sync", &self.path))

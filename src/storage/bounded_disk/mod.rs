@@ -156,6 +156,10 @@ impl Disk for BoundedDisk {
         self.files.disk.exists(path)
     }
 
+    fn make_private(&self, path: &Path) {
+        self.files.disk.make_private(path);
+    }
+
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.files.with_room(|| self.files.disk.sync_dir(path))
     }
