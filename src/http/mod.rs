@@ -4,8 +4,8 @@
 //! - `threads`: where all of this runs; `memory`: what all clients may take together
 //! - [`node`]: [`Node`], the routes' access to the node that serves them, and its client
 //! - `recent`: caches brokers' answers for a moment
-//! - `routes`: all paths together; `guard`: protection against other sites; `users`: who may do what; `session`: people sign
-//!   in
+//! - `routes`: all paths together; `guard`: protection against other sites; `users`: who may do what; `rights`: the
+//!   same for what a path does not name; `session`: people sign in
 //! - `encrypted`: connections with TLS; `certificate`: what they show
 //! - `api`: one file per resource; `error`, `extract`: its errors and its parameters
 //! - `registry`: the API of the schema registry; `rest`: the API of Confluent's REST Proxy; `queues`:
@@ -36,6 +36,7 @@ mod queues;
 mod recent;
 mod registry;
 mod rest;
+mod rights;
 mod routes;
 pub mod server;
 mod session;

@@ -1,7 +1,8 @@
 //! Who may do what over HTTP, where access is restricted: the same users as on the Kafka listeners.
 //!
 //! The console shows the whole cluster, so reading takes Describe on the cluster, and changing Alter.
-//! Records take the rights on their topic besides. Programs need only what they use.
+//! An ACL that denies the change wins. Records take the rights on their topic besides. Programs need
+//! only what they use.
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use crate::http::connection::Peer;
 use crate::http::error::ApiError;
 use crate::http::health::is_about_health;
 use crate::http::registry::purpose::{Purpose, purpose};
+use crate::http::rights::UserRights;
 use crate::http::{assets, programs, session};
 use crate::protocol::own::SCHEMAS;
 use crate::security::acl::{Acl, Operation, ResourceType};
@@ -60,48 +62,84 @@ pub(super) async fn admit(
             return response;
         }
     };
-    let Some(needs) = needs(&method, &path) else {
+    let Some(parts) = parts(&path) else {
         let error = ApiError::invalid("the path is no valid UTF-8");
         return programs::refusal(&method, &path, error);
     };
-    for (operation, resource_type, name) in needs {
-        if !rights.may(operation, resource_type, &name) {
-            let message = format!(
-                "that takes the right {} on the {} {name}",
-                operation.title(),
-                resource_type.title()
-            );
-            let error = ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message);
-            return programs::refusal(&method, &path, error);
-        }
+    if let Err(error) = check(&UserRights(Some(rights.clone())), &method, &path, &parts) {
+        return programs::refusal(&method, &path, error);
     }
     request.extensions_mut().insert(rights);
     next.run(request).await
 }
 
-/// Returns the rights that a request takes; none if its path cannot be read.
-fn needs(method: &Method, path: &str) -> Option<Vec<Need>> {
-    let parts: Option<Vec<String>> = path
-        .split('/')
+/// Returns the decoded parts of a path; none if it cannot be read.
+fn parts(path: &str) -> Option<Vec<String>> {
+    path.split('/')
         .filter(|part| !part.is_empty())
         .map(|part| Some(percent_decode_str(part).decode_utf8().ok()?.into_owned()))
-        .collect();
-    let parts = parts?;
+        .collect()
+}
+
+fn check(
+    rights: &UserRights,
+    method: &Method,
+    path: &str,
+    parts: &[String],
+) -> Result<(), ApiError> {
+    for (operation, resource_type, name) in needs(method, path, parts) {
+        rights.require(operation, resource_type, &name)?;
+    }
+    match granted_by_alter(method, parts) {
+        Some((operation, resource_type, name)) => {
+            rights.require_not_denied(operation, resource_type, &name)
+        }
+        None => Ok(()),
+    }
+}
+
+/// Returns the right that a Kafka client needs for a change, where the console takes Alter on the cluster
+/// in its place.
+fn granted_by_alter(method: &Method, parts: &[String]) -> Option<Need> {
+    use Operation::{Alter, AlterConfigs, Delete, Read, Write};
+    use ResourceType::{Cluster, Group, Topic};
+    let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
+    let (operation, resource_type, name) = match parts[..] {
+        _ if method.is_safe() => return None,
+        ["api", "v1", "topics", name] | ["api", "v1", "topics", name, "purge"] => {
+            (Delete, Topic, name)
+        }
+        ["api", "v1", "topics", name, "messages"] | ["api", "v1", "copies", name] => {
+            (Write, Topic, name)
+        }
+        ["api", "v1", "topics", name, "configs"] => (AlterConfigs, Topic, name),
+        ["api", "v1", "topics", name, ..] => (Alter, Topic, name),
+        ["api", "v1", "groups", id] => (Delete, Group, id),
+        ["api", "v1", "groups" | "queues", id, ..] => (Read, Group, id),
+        // The brokers' retention deletes records too.
+        ["api", "v1", "brokers", .., "configs"] => (AlterConfigs, Cluster, Acl::CLUSTER),
+        _ => return None,
+    };
+    Some((operation, resource_type, name.to_owned()))
+}
+
+/// Returns the rights that a request takes. `parts` are those of its path.
+fn needs(method: &Method, path: &str, parts: &[String]) -> Vec<Need> {
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let topic = |operation, name: &str| (operation, ResourceType::Topic, name.to_owned());
     let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER.to_owned());
     let reads = method.is_safe();
     if let Some(purpose) = purpose(method, path) {
         let operation = if purpose == Purpose::Read { Operation::Read } else { Operation::Write };
-        return Some(vec![topic(operation, SCHEMAS)]);
+        return vec![topic(operation, SCHEMAS)];
     }
-    Some(match parts[..] {
+    match parts[..] {
         // Records that programs produce.
         ["topics", name] | ["topics", name, "partitions", _] if !reads => {
             vec![topic(Operation::Write, name)]
         }
         ["v3", "clusters", _, "topics", name, "records"] => vec![topic(Operation::Write, name)],
-        // An instance may read any topic, and says which only later.
+        // An instance says only later which topics it reads. Its routes check each of them.
         ["consumers", group, ..] => vec![
             (Operation::Read, ResourceType::Group, group.to_owned()),
             topic(Operation::Read, Acl::ANY),
@@ -118,7 +156,7 @@ fn needs(method: &Method, path: &str) -> Option<Vec<Need>> {
         ["api", "v1", "session"] => Vec::new(),
         _ if reads => vec![cluster(Operation::Describe)],
         _ => vec![cluster(Operation::Alter)],
-    })
+    }
 }
 
 #[cfg(test)]
@@ -146,10 +184,10 @@ mod tests {
             (Method::POST, "/subjects/s/versions", "Write _schemas"),
             (Method::POST, "/anything", "Alter kafka-cluster"),
         ] {
-            let needs = needs(&method, path).unwrap();
+            let needs = needs(&method, path, &parts(path).unwrap());
             let needs = needs.iter().map(|(right, _, name)| format!("{} {name}", right.title()));
             assert_eq!(needs.collect::<Vec<_>>().join(", "), expected, "{method} {path}");
         }
-        assert!(needs(&Method::GET, "/topics/%ff").is_none());
+        assert!(parts("/topics/%ff").is_none());
     }
 }

@@ -144,19 +144,33 @@ impl Rights {
 
     /// As [`Rights::may`], for lists that leave out what a client may not see: nothing is refused.
     pub fn sees(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        let access_request = AccessRequest {
+        self.is_super
+            || match self.ruling(operation, resource_type, name) {
+                Ruling::Allowed(_) => true,
+                Ruling::Denied(_) | Ruling::NotAllowed => false,
+                Ruling::NoRules => self.authority.config.allows_without_rules,
+            }
+    }
+
+    /// True if a rule denies it, as opposed to none allowing it.
+    pub fn is_denied(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        !self.is_super && matches!(self.ruling(operation, resource_type, name), Ruling::Denied(_))
+    }
+
+    fn ruling(&self, operation: Operation, resource_type: ResourceType, name: &str) -> Ruling<'_> {
+        self.arranged.rules.rule(&AccessRequest {
             principal: &self.principal,
             host: &self.host,
             operation,
             resource_type,
             name,
-        };
-        self.is_super
-            || match self.arranged.rules.rule(&access_request) {
-                Ruling::Allowed(_) => true,
-                Ruling::Denied(_) | Ruling::NotAllowed => false,
-                Ruling::NoRules => self.authority.config.allows_without_rules,
-            }
+        })
+    }
+
+    /// What the same client may do by the rules of this moment.
+    pub fn current(&self) -> Rights {
+        let image = self.authority.metadata.image();
+        Rights { arranged: self.authority.arranged(&image.access), image, ..self.clone() }
     }
 
     /// True if the client may do it with some resource of that type.

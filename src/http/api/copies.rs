@@ -20,8 +20,10 @@ use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
+use crate::http::rights::UserRights;
 use crate::metadata::Topic;
 use crate::metadata::topic_name::CONSUMER_OFFSETS;
+use crate::security::acl::{Operation, ResourceType};
 use crate::types::{ErrorCode, NodeId, Offset, PartitionId, TopicName};
 
 /// The longest wait for leaders to report the remaining offsets of a copy that this node does not
@@ -105,11 +107,16 @@ enum CopyState {
 )]
 pub(super) async fn create(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Body(wanted): Body<NewCopy>,
 ) -> Result<(StatusCode, Json<CopyMade>), ApiError> {
+    rights.require_not_denied(Operation::DescribeConfigs, ResourceType::Topic, &wanted.from)?;
+    rights.require_not_denied(Operation::Create, ResourceType::Topic, &wanted.to)?;
     let source = node.known_topic(&wanted.from)?;
     let spans = match wanted.records {
         true => {
+            rights.require_read(&wanted.from)?;
+            rights.require_not_denied(Operation::Write, ResourceType::Topic, &wanted.to)?;
             node.copies.check_room()?;
             Some(spans(&node, &source).await?)
         }

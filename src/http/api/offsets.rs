@@ -15,6 +15,8 @@ use crate::http::api::topic::topic_partitions;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
+use crate::http::rights::UserRights;
+use crate::security::acl::{Operation, ResourceType};
 use crate::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 /// The new position of a group.
@@ -81,6 +83,7 @@ struct ResetOffset {
 pub(super) async fn reset(
     State(node): State<Arc<Node>>,
     Named(id): Named<String>,
+    rights: UserRights,
     Body(reset): Body<Reset>,
 ) -> Result<Json<ResetOffsets>, ApiError> {
     let cluster = node.cluster()?;
@@ -95,6 +98,13 @@ pub(super) async fn reset(
         committed.retain(|partition, _| !internal.contains(partition.topic.as_str()));
     }
     let partitions = scope(&node, &reset, &committed)?;
+    for partition in &partitions {
+        rights.require_not_denied(
+            Operation::Read,
+            ResourceType::Topic,
+            partition.topic.as_str(),
+        )?;
+    }
     let after = plan(&cluster, &partitions, &committed, reset.to).await?;
     if !reset.dry_run {
         match &streams {

@@ -14,6 +14,8 @@ use crate::http::api::cluster::count;
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
+use crate::http::rights::UserRights;
+use crate::security::acl::{Operation, ResourceType};
 
 /// All topics.
 #[derive(Debug, Serialize, ToSchema)]
@@ -103,8 +105,10 @@ pub(super) struct Made {
 )]
 pub(super) async fn create(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Body(wanted): Body<NewTopicBody>,
 ) -> Result<(StatusCode, Json<Made>), ApiError> {
+    rights.require_not_denied(Operation::Create, ResourceType::Topic, &wanted.name)?;
     let topic = NewTopic {
         name: wanted.name,
         partitions: wanted.partitions,

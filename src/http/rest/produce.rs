@@ -16,6 +16,7 @@ use crate::http::rest::extract::{InPath, read, whole};
 use crate::http::rest::media::{Format, V2};
 use crate::http::rest::schemas::{Finder, SchemaSelector};
 use crate::http::rest::writers::{Outcome, Written};
+use crate::http::rights::UserRights;
 use crate::types::PartitionId;
 
 /// The most records in a request. A short one takes many times its text in memory.
@@ -113,9 +114,10 @@ impl From<Outcome> for ProducedRecord {
 pub(super) async fn to_topic(
     State(node): State<Arc<Node>>,
     InPath(topic): InPath<String>,
+    rights: UserRights,
     request: Request,
 ) -> Result<V2<Produced>, RestError> {
-    produce(&node, &topic, None, request).await
+    produce(&node, &topic, None, &rights, request).await
 }
 
 /// Produces records to a partition.
@@ -129,10 +131,11 @@ pub(super) async fn to_topic(
 pub(super) async fn to_partition(
     State(node): State<Arc<Node>>,
     InPath((topic, partition)): InPath<(String, i32)>,
+    rights: UserRights,
     request: Request,
 ) -> Result<V2<Produced>, RestError> {
     node.partition(&topic, partition)?;
-    produce(&node, &topic, Some(partition), request).await
+    produce(&node, &topic, Some(partition), &rights, request).await
 }
 
 impl Node {
@@ -141,8 +144,15 @@ impl Node {
         &self,
         topic: &str,
         records: Vec<ProducerRecord>,
+        rights: &UserRights,
     ) -> Result<Vec<Outcome>, RestError> {
         let known = self.image().topic(topic).map(|topic| topic.id);
+        if known.is_none() && !rights.may_create_topic(topic) {
+            let message = format!(
+                "topic '{topic}' does not exist, and to create it takes the right Create on it"
+            );
+            return Err(RestError::new(40_401, message));
+        }
         self.writers.write(self.cluster()?, &self.writing, (topic, known), records).await
     }
 }
@@ -151,6 +161,7 @@ async fn produce(
     node: &Node,
     topic: &str,
     partition: Option<i32>,
+    rights: &UserRights,
     request: Request,
 ) -> Result<V2<Produced>, RestError> {
     let format = Format::of_request(request.headers())?;
@@ -160,7 +171,7 @@ async fn produce(
     if records.is_empty() {
         return Err(RestError::invalid("the request has no records"));
     }
-    let mut finder = Finder::new(Arc::clone(&node.schemas), topic);
+    let mut finder = Finder::new(Arc::clone(&node.schemas), topic, rights.clone());
     let key = encoding(&mut finder, "key", format, key_schema_id, key_schema).await?;
     let value = encoding(&mut finder, "value", format, value_schema_id, value_schema).await?;
     let (mut sound, mut refused) = (Vec::new(), Vec::new());
@@ -170,7 +181,7 @@ async fn produce(
     }
     let outcomes = match sound.is_empty() {
         true => Vec::new(),
-        false => node.write_records(topic, sound).await?,
+        false => node.write_records(topic, sound, rights).await?,
     };
     let mut outcomes = outcomes.into_iter();
     let outcomes = refused.into_iter().filter_map(|refused| match refused {

@@ -7,12 +7,15 @@ use bytes::Bytes;
 
 use crate::broker::schemas::Schemas;
 use crate::http::rest::error::RestError;
+use crate::http::rights::UserRights;
+use crate::protocol::own::SCHEMAS;
 use crate::schema::reader::Reader;
 use crate::schema::registry::{
     Change, ChangeResponse, NewSchema, Registry, RegistryError, SchemaVersion, Version,
 };
 use crate::schema::subject_strategy::SubjectStrategy;
 use crate::schema::{Parsed, Rules, SchemaType, framing};
+use crate::security::acl::{Operation, ResourceType};
 
 /// The most schemas that are kept for the records of one request.
 const MAX_KEPT: usize = 16;
@@ -51,12 +54,13 @@ impl Registered {
 pub(super) struct Finder {
     schemas: Arc<Schemas>,
     topic: String,
+    rights: UserRights,
     kept: Vec<(&'static str, SchemaSelector, Arc<Registered>)>,
 }
 
 impl Finder {
-    pub fn new(schemas: Arc<Schemas>, topic: &str) -> Finder {
-        Finder { schemas, topic: topic.to_owned(), kept: Vec::new() }
+    pub fn new(schemas: Arc<Schemas>, topic: &str, rights: UserRights) -> Finder {
+        Finder { schemas, topic: topic.to_owned(), rights, kept: Vec::new() }
     }
 
     /// Finds the schema for a part of the records, `key` or `value`.
@@ -118,6 +122,7 @@ impl Finder {
         if let Ok(known) = self.schemas.view().lookup(&subject, &schema, false, false) {
             return Ok(known);
         }
+        self.rights.require(Operation::Write, ResourceType::Topic, SCHEMAS)?;
         let change = Change::Register { subject, schema, normalize: false, force: false };
         match self.schemas.change(change).await? {
             ChangeResponse::Schema(registered) => Ok(registered),

@@ -22,6 +22,7 @@ use crate::http::rest::objects::Objects;
 use crate::http::rest::record::{Described, Kind, convert};
 use crate::http::rest::schemas::Finder;
 use crate::http::rest::writers::Outcome;
+use crate::http::rights::UserRights;
 use crate::types::TimestampMs;
 
 /// The response to a record.
@@ -58,6 +59,7 @@ struct Produced<'a> {
 pub(super) async fn produce(
     State(node): State<Arc<Node>>,
     InPath((cluster_id, topic)): InPath<(String, String)>,
+    rights: UserRights,
     request: Request,
 ) -> Result<Response, RestError> {
     if !is_json(request.headers()) {
@@ -65,8 +67,8 @@ pub(super) async fn produce(
     }
     node.check_cluster(&cluster_id)?;
     let body = Upload::in_parts(request.into_body(), Arc::clone(&node.memory));
-    let finder = Finder::new(Arc::clone(&node.schemas), &topic);
-    let target = Target { node, cluster_id, topic, finder };
+    let finder = Finder::new(Arc::clone(&node.schemas), &topic, rights.clone());
+    let target = Target { node, cluster_id, topic, finder, rights };
     let mut producing = Producing { target, body, objects: Objects::default(), has_ended: false };
     let first = producing.responses().await;
     let first = first.ok_or_else(|| RestError::new(42_206, "the request has no records"))?;
@@ -140,6 +142,7 @@ struct Target {
     cluster_id: String,
     topic: String,
     finder: Finder,
+    rights: UserRights,
 }
 
 impl Target {
@@ -157,7 +160,7 @@ impl Target {
         let count = records.len();
         let outcomes = match count {
             0 => Vec::new(),
-            _ => match self.node.write_records(&self.topic, records).await {
+            _ => match self.node.write_records(&self.topic, records, &self.rights).await {
                 Ok(outcomes) => outcomes,
                 Err(error) => vec![Err(error); count],
             },

@@ -39,6 +39,15 @@ impl Served {
     /// Makes a user with the password `secret`, who may do these things.
     pub(super) async fn with_user(&self, name: &str, rights: &[(Operation, ResourceType, &str)]) {
         self.with_password(name, "secret").await;
+        self.with_acls(name, Permission::Allow, rights).await;
+    }
+
+    async fn with_acls(
+        &self,
+        name: &str,
+        permission: Permission,
+        rights: &[(Operation, ResourceType, &str)],
+    ) {
         let connection = self.broker.connect().await;
         let creations = rights.iter().map(|(operation, resource_type, resource)| AclCreation {
             resource_type: resource_type.code(),
@@ -47,7 +56,7 @@ impl Served {
             principal: format!("User:{name}").into(),
             host: Acl::ANY.into(),
             operation: operation.code(),
-            permission_type: Permission::Allow.code(),
+            permission_type: permission.code(),
         });
         let request = CreateAclsRequest { creations: creations.collect() };
         let response = connection.call(&request).await.unwrap();
@@ -105,6 +114,117 @@ async fn http_requests_are_authorized_by_acls() {
     }
     let challenge = String::from_utf8(served.exchange("GET /metrics", "", "").await).unwrap();
     assert!(challenge.to_lowercase().contains("www-authenticate: basic"), "{challenge}");
+    served.stop().await;
+}
+
+/// The user, the request, its body, the status, and a part of the response.
+type Step<'a> = (&'a str, &'a str, &'a str, u16, &'a str);
+
+async fn talk_as_users(served: &Served, dialogue: &[Step<'_>]) {
+    for (user, request, body, status, says) in dialogue {
+        let kind = match request {
+            _ if request.contains(" /api/") => "application/json",
+            _ if body.contains("value_schema") => "application/vnd.kafka.avro.v2+json",
+            _ if request.contains(" /topics/") => "application/vnd.kafka.json.v2+json",
+            _ => "application/vnd.kafka.v2+json",
+        };
+        let signed_in = signed_in(user, "secret");
+        let headers = format!("{signed_in}X-Ottla-Console: 1\r\nContent-Type: {kind}\r\n");
+        let (found, response) = served.send(request, &headers, body).await;
+        assert!(
+            found == *status && response.contains(says),
+            "{user}: {request}: {found} {response}"
+        );
+    }
+}
+
+/// Starts a node whose topics `pay` and `news` have a record each. The user `root` may do everything.
+async fn with_records() -> Served {
+    let served = Served::start_with(&format!("offsets.topic.num.partitions=1\n{RESTRICTED}")).await;
+    let all = |resource_type, name| (Operation::All, resource_type, name);
+    let cluster = all(ResourceType::Cluster, Acl::CLUSTER);
+    let (topics, groups) = (all(ResourceType::Topic, Acl::ANY), all(ResourceType::Group, Acl::ANY));
+    served.with_user("root", &[cluster, topics, groups]).await;
+    let dialogue = [
+        ("root", "POST /api/v1/topics", r#"{"name": "pay", "partitions": 1}"#, 201, ""),
+        ("root", "POST /api/v1/topics", r#"{"name": "news", "partitions": 1}"#, 201, ""),
+        ("root", "POST /topics/pay", r#"{"records": [{"value": "salary"}]}"#, 200, ""),
+        ("root", "POST /topics/news", r#"{"records": [{"value": "weather"}]}"#, 200, ""),
+    ];
+    talk_as_users(&served, &dialogue).await;
+    served
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn consumer_instance_gives_no_record_of_a_denied_topic() {
+    let served = with_records().await;
+    let reads = |resource_type, name| (Operation::Read, resource_type, name);
+    let (group, topics) = (reads(ResourceType::Group, "g"), reads(ResourceType::Topic, Acl::ANY));
+    served.with_user("ada", &[group, topics]).await;
+    served.with_acls("ada", Permission::Deny, &[reads(ResourceType::Topic, "pay")]).await;
+    let new = r#"{"name": "i", "format": "json", "auto.offset.reset": "earliest"}"#;
+    let pay = r#"{"partitions": [{"topic": "pay", "partition": 0}]}"#;
+    let offsets = r#"{"offsets": [{"topic": "pay", "partition": 0, "offset": 0}]}"#;
+    let subscribe = "POST /consumers/g/instances/i/subscription";
+    let assign = "POST /consumers/g/instances/i/assignments";
+    let read = "GET /consumers/g/instances/i/records?timeout=30000";
+    let denied = "right Read on the Topic pay";
+    let dialogue = [
+        ("ada", "POST /consumers/g", new, 200, ""),
+        ("ada", subscribe, r#"{"topics": ["news", "pay"]}"#, 403, denied),
+        ("ada", assign, pay, 403, denied),
+        ("ada", "POST /consumers/g/instances/i/offsets", offsets, 403, denied),
+        // The instance is another user's.
+        ("root", assign, pay, 204, ""),
+        ("ada", read, "", 403, denied),
+        ("ada", "POST /consumers/g/instances/i/positions/end", pay, 403, denied),
+        ("root", read, "", 200, "salary"),
+        ("ada", "DELETE /consumers/g/instances/i/subscription", "", 204, ""),
+        ("ada", subscribe, r#"{"topic_pattern": "news|pay"}"#, 204, ""),
+        ("ada", read, "", 200, "weather"),
+        ("ada", "GET /consumers/g/instances/i/subscription", "", 200, r#"["news"]"#),
+    ];
+    talk_as_users(&served, &dialogue).await;
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
+    let served = with_records().await;
+    served.with_user("ops", &[(Operation::Alter, ResourceType::Cluster, Acl::CLUSTER)]).await;
+    let denied = [
+        (Operation::All, ResourceType::Topic, "pay"),
+        (Operation::All, ResourceType::Group, "hr"),
+        (Operation::AlterConfigs, ResourceType::Cluster, Acl::CLUSTER),
+    ];
+    served.with_acls("ops", Permission::Deny, &denied).await;
+    let writes = |name| (Operation::Write, ResourceType::Topic, name);
+    served.with_user("bob", &[writes("news"), writes("absent")]).await;
+    let copy = |from| format!(r#"{{"from": "{from}", "to": "copy", "records": true}}"#);
+    let reset = |topic| format!(r#"{{"topic": "{topic}", "to": "latest"}}"#);
+    let (copy_pay, copy_news) = (copy("pay"), copy("news"));
+    let (reset_pay, reset_news) = (reset("pay"), reset("news"));
+    let with_schema = r#"{"value_schema": "\"string\"", "records": [{"value": "x"}]}"#;
+    let dialogue = [
+        ("ops", "POST /api/v1/topics/pay/messages", "{}", 403, "Write on the Topic pay"),
+        ("ops", "POST /api/v1/topics/pay/purge", "{}", 403, "Delete on the Topic pay"),
+        ("ops", "DELETE /api/v1/topics/pay", "", 403, "Delete on the Topic pay"),
+        ("ops", "PATCH /api/v1/topics/pay/configs", "{}", 403, "on the Topic pay"),
+        ("ops", "POST /api/v1/topics/pay/partitions", "{}", 403, "Alter on the Topic pay"),
+        ("ops", "POST /api/v1/topics", r#"{"name": "pay"}"#, 403, "Create on the Topic pay"),
+        ("ops", "PATCH /api/v1/brokers/configs", "{}", 403, "on the Cluster"),
+        ("ops", "POST /api/v1/copies", copy_pay.as_str(), 403, "on the Topic pay"),
+        ("ops", "POST /api/v1/copies", copy_news.as_str(), 403, "Read on the Topic news"),
+        ("ops", "POST /api/v1/groups/g/offsets", reset_pay.as_str(), 403, "Read on the Topic pay"),
+        ("ops", "POST /api/v1/groups/hr/offsets", reset_news.as_str(), 403, "Read on the Group hr"),
+        ("ops", "POST /api/v1/queues/hr/sleepers", "{}", 403, "Read on the Group hr"),
+        ("ops", "DELETE /api/v1/groups/hr", "", 403, "Delete on the Group hr"),
+        ("bob", "POST /topics/news", with_schema, 403, "Write on the Topic _schemas"),
+        ("bob", "POST /topics/absent", r#"{"records": [{"value": 1}]}"#, 404, "right Create"),
+        ("ops", "POST /api/v1/groups/g/offsets", reset_news.as_str(), 200, ""),
+        ("ops", "DELETE /api/v1/topics/news", "", 204, ""),
+    ];
+    talk_as_users(&served, &dialogue).await;
     served.stop().await;
 }
 

@@ -3,16 +3,13 @@
 //! A search tells what is in records, and the path does not name their topics. So the user's rights on
 //! them are checked here.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::broker::security::Rights;
 use crate::client::shares::sleepers::{
     AlteredSleepers, SleeperAction, SleeperChange, SleeperChoice,
 };
@@ -21,9 +18,10 @@ use crate::http::api::search_params::{Case, SearchPlace, search_in};
 use crate::http::error::{ApiError, ErrorDetail, Refused};
 use crate::http::extract::{Body, Named};
 use crate::http::node::Node;
+use crate::http::rights::UserRights;
 use crate::record::SearchQuery;
-use crate::security::acl::Operation;
-use crate::types::{PartitionId, TimestampMs, TopicName, TopicPartition};
+use crate::security::acl::{Operation, ResourceType};
+use crate::types::{PartitionId, TimestampMs, TopicName};
 
 /// What to do, and to which sleepers: say one of `offset`, `search` and `all`.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -154,7 +152,7 @@ impl SleeperSearch {
 )]
 pub(in crate::http::api) async fn change(
     State(node): State<Arc<Node>>,
-    rights: Option<Extension<Rights>>,
+    rights: UserRights,
     Named(id): Named<String>,
     Body(wanted): Body<NewSleeperChange>,
 ) -> Result<Json<ChangedSleepers>, ApiError> {
@@ -162,9 +160,16 @@ pub(in crate::http::api) async fn change(
     let topic = wanted.topic.as_deref().map(TopicName::new);
     let named = wanted.partition.map(|partition| vec![PartitionId(partition)]);
     let partitions = cluster.share_partitions(&id, topic.as_ref(), named.as_deref()).await?;
+    for partition in &partitions {
+        rights.require_not_denied(
+            Operation::Read,
+            ResourceType::Topic,
+            partition.topic.as_str(),
+        )?;
+    }
     let _reservation = match wanted.search.is_some() {
         true => {
-            check_reading(rights, &partitions)?;
+            partitions.iter().try_for_each(|it| rights.require_read(it.topic.as_str()))?;
             Some(node.memory.scan().await?)
         }
         false => None,
@@ -180,19 +185,6 @@ pub(in crate::http::api) async fn change(
         is_complete: altered.iter().all(|it| it.failure.is_none()),
         partitions: altered.into_iter().filter_map(of_partition).collect(),
     }))
-}
-
-fn check_reading(
-    rights: Option<Extension<Rights>>,
-    partitions: &BTreeSet<TopicPartition>,
-) -> Result<(), ApiError> {
-    let Some(Extension(rights)) = rights else { return Ok(()) };
-    let mut topics = partitions.iter().map(|it| it.topic.as_str());
-    let Some(topic) = topics.find(|topic| !rights.topic(Operation::Read, topic)) else {
-        return Ok(());
-    };
-    let message = format!("a search takes the right Read on the Topic {topic}");
-    Err(ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message))
 }
 
 fn of_partition(one: AlteredSleepers) -> Option<ChangedSleepersOfPartition> {

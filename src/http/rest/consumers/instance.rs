@@ -25,7 +25,9 @@ use crate::http::rest::consumers::source::Source;
 use crate::http::rest::embedded::Decoder;
 use crate::http::rest::error::RestError;
 use crate::http::rest::schemas::SchemaReader;
+use crate::http::rights::UserRights;
 use crate::metadata::topic_name::is_internal;
+use crate::security::acl::Operation;
 use crate::types::{Monotonic, TopicName, TopicPartition, watch};
 
 /// The time without a request after which an instance ends (`consumer.instance.timeout.ms`).
@@ -69,12 +71,13 @@ pub(super) struct Instance {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Subscribed {
     Topics(BTreeSet<String>),
-    /// A regular expression for the whole name. Internal topics never match.
+    /// A regular expression for the whole name. Internal topics never match, nor do those that the user
+    /// may not read.
     Pattern(String),
 }
 
 impl Subscribed {
-    fn subscription(&self) -> Result<Subscription, RestError> {
+    fn subscription(&self, rights: UserRights) -> Result<Subscription, RestError> {
         match self {
             Subscribed::Topics(topics) => {
                 let size_bytes: usize = topics.iter().map(|it| size_of_val(it) + it.len()).sum();
@@ -83,6 +86,7 @@ impl Subscribed {
                         "these are too many topics: use a topic_pattern",
                     ));
                 }
+                topics.iter().try_for_each(|topic| rights.require_read(topic))?;
                 Ok(Subscription::Topics(topics.iter().map(|it| TopicName::new(it)).collect()))
             }
             Subscribed::Pattern(pattern) if pattern.len() > MAX_PATTERN_BYTES => {
@@ -100,7 +104,9 @@ impl Subscribed {
                     .or_else(|_| builder.unicode(true).build())
                     .map_err(|error| RestError::invalid(format!("topic_pattern: {error}")))?;
                 Ok(Subscription::Matching(Arc::new(move |topic: &TopicName| {
-                    pattern.is_match(topic.as_str().as_bytes()) && !is_internal(topic.as_str())
+                    pattern.is_match(topic.as_str().as_bytes())
+                        && !is_internal(topic.as_str())
+                        && rights.sees_topic(Operation::Read, topic.as_str())
                 })))
             }
         }
@@ -329,8 +335,12 @@ impl Instance {
     }
 
     /// Joins the group to read topics.
-    pub async fn subscribe(&mut self, request: Subscribed) -> Result<(), RestError> {
-        let subscription = request.subscription()?;
+    pub async fn subscribe(
+        &mut self,
+        request: Subscribed,
+        rights: UserRights,
+    ) -> Result<(), RestError> {
+        let subscription = request.subscription(rights)?;
         if matches!(self.source, Source::Assigned(_)) {
             return Err(exclusive());
         }
@@ -398,8 +408,13 @@ impl Instance {
     }
 
     /// Commits offsets, or if there are none all that it has returned.
-    pub async fn commit(&mut self, offsets: Option<Offsets>) -> Result<(), RestError> {
+    pub async fn commit(
+        &mut self,
+        offsets: Option<Offsets>,
+        rights: UserRights,
+    ) -> Result<(), RestError> {
         let offsets = offsets.unwrap_or_else(|| self.positions());
+        offsets.keys().try_for_each(|it| rights.require_read(it.topic.as_str()))?;
         if offsets.is_empty() {
             return Ok(());
         }

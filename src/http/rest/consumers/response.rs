@@ -16,6 +16,7 @@ use crate::http::rest::consumers::settings::Settings;
 use crate::http::rest::consumers::source::Source;
 use crate::http::rest::embedded::{Decoder, Shown};
 use crate::http::rest::error::RestError;
+use crate::http::rights::UserRights;
 use crate::schema::framing::{KEY_HEADER, VALUE_HEADER};
 use crate::types::{LeaderEpoch, Monotonic, TopicPartition};
 
@@ -36,6 +37,7 @@ pub(super) struct ReadRequest {
     /// The longest wait, if the client has given one.
     pub patience: Option<Duration>,
     pub max_bytes: Option<usize>,
+    pub rights: UserRights,
     pub reply: oneshot::Sender<Result<Records, RestError>>,
 }
 
@@ -63,6 +65,7 @@ pub(super) struct Response {
     quiet: Option<Monotonic>,
     min_bytes: Option<usize>,
     max_bytes: usize,
+    rights: UserRights,
     /// A JSON list without its end.
     json: Vec<u8>,
     memory: Arc<Memory>,
@@ -96,6 +99,7 @@ impl Response {
             quiet: None,
             min_bytes: settings.min_bytes,
             max_bytes: request.max_bytes.unwrap_or(MAX_BYTES).min(MAX_BYTES),
+            rights: request.rights,
             json: vec![b'['],
             memory: Arc::clone(memory),
             reservation: memory.responses.charge(0),
@@ -160,6 +164,12 @@ impl Response {
         record: &ConsumedRecord,
         decoder: &mut Decoder,
     ) -> Result<(), RestError> {
+        let topic_partition =
+            TopicPartition { topic: record.topic.clone(), partition: record.partition };
+        // Another user may have subscribed, and the ACLs may have changed since.
+        if !self.firsts.contains_key(&topic_partition) {
+            self.rights.require_read(record.topic.as_str())?;
+        }
         let row = Row {
             topic: record.topic.as_str(),
             key: shown(decoder, record, ("key", KEY_HEADER), record.key.as_ref()).await?,
@@ -174,8 +184,6 @@ impl Response {
         }
         self.json.extend(row);
         self.reservation.resize(self.json.len());
-        let topic_partition =
-            TopicPartition { topic: record.topic.clone(), partition: record.partition };
         let first = Committed { offset: record.offset, leader_epoch: LeaderEpoch::NONE };
         self.firsts.entry(topic_partition).or_insert(first);
         Ok(())

@@ -23,6 +23,8 @@ use crate::http::rest::consumers::settings::NewInstance;
 use crate::http::rest::error::RestError;
 use crate::http::rest::extract::{InPath, InQuery, RestBody};
 use crate::http::rest::media::V2;
+use crate::http::rights::UserRights;
+use crate::security::acl::Operation;
 use crate::types::random::SystemRandom;
 use crate::types::{LeaderEpoch, Random, TopicPartition};
 
@@ -93,11 +95,12 @@ pub(super) async fn delete(
 pub(super) async fn subscribe(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
+    rights: UserRights,
     RestBody(request): RestBody<NewSubscription>,
 ) -> Result<StatusCode, RestError> {
     let request = request.read()?;
     let instance = node.instances.find(&group, &name)?;
-    instance.ask(|instance| Box::pin(instance.subscribe(request))).await?;
+    instance.ask(|instance| Box::pin(instance.subscribe(request, rights))).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -158,10 +161,12 @@ pub(super) async fn unsubscribe(
 pub(super) async fn assign(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
+    rights: UserRights,
     RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
     let instance = node.instances.find(&group, &name)?;
     for request in &request.partitions {
+        rights.require_read(&request.topic)?;
         node.partition(&request.topic, request.partition)?;
     }
     let partitions = request.topic_partitions();
@@ -207,6 +212,7 @@ pub(super) async fn records(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
     InQuery(params): InQuery<RecordParams>,
+    rights: UserRights,
     headers: HeaderMap,
 ) -> Result<Response, RestError> {
     let instance = node.instances.find(&group, &name)?;
@@ -217,6 +223,7 @@ pub(super) async fn records(
     let request = |reply| ReadRequest {
         patience: patience.map(|ms| Duration::from_millis(ms).min(MAX_PATIENCE)),
         max_bytes: max_bytes.filter(|max| *max > 0),
+        rights,
         reply,
     };
     let Records { json, delivery } = instance.read(request).await?;
@@ -235,11 +242,12 @@ pub(super) async fn records(
 pub(super) async fn commit(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
+    rights: UserRights,
     RestBody(handled): RestBody<Option<Handled>>,
 ) -> Result<V2<[(); 0]>, RestError> {
     let offsets = handled.map(|handled| handled.positions()).transpose()?;
     let instance = node.instances.find(&group, &name)?;
-    instance.ask(|instance| Box::pin(instance.commit(offsets))).await?;
+    instance.ask(|instance| Box::pin(instance.commit(offsets, rights))).await?;
     Ok(V2([]))
 }
 
@@ -259,10 +267,12 @@ pub(super) struct CommittedOffsets {
 pub(super) async fn committed(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
+    rights: UserRights,
     RestBody(requested): RestBody<Option<PartitionNames>>,
 ) -> Result<V2<CommittedOffsets>, RestError> {
     node.instances.find(&group, &name)?.ask(|_| Box::pin(async { Ok(()) })).await?;
     let mut committed = node.cluster()?.committed_offsets(&group).await?;
+    committed.retain(|it, _| rights.sees_topic(Operation::Describe, it.topic.as_str()));
     if let Some(requested) = requested.map(|requested| requested.topic_partitions()) {
         committed.retain(|partition, _| requested.contains(partition));
     }
@@ -286,13 +296,14 @@ pub(super) async fn committed(
 pub(super) async fn seek(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
+    rights: UserRights,
     RestBody(request): RestBody<NewPositions>,
 ) -> Result<StatusCode, RestError> {
     let mut positions = request.offsets()?;
     for (partition, time) in request.times()? {
         positions.extend(node.find(BTreeSet::from([partition]), LogPoint::At(time)).await?);
     }
-    node.move_instance(&group, &name, positions).await
+    node.move_instance(&group, &name, positions, &rights).await
 }
 
 /// Goes on at the first record of partitions.
@@ -306,10 +317,11 @@ pub(super) async fn seek(
 pub(super) async fn seek_to_beginning(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
+    rights: UserRights,
     RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
     let positions = node.find(request.topic_partitions(), LogPoint::Start).await?;
-    node.move_instance(&group, &name, positions).await
+    node.move_instance(&group, &name, positions, &rights).await
 }
 
 /// Goes on after the last record of partitions.
@@ -323,10 +335,11 @@ pub(super) async fn seek_to_beginning(
 pub(super) async fn seek_to_end(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
+    rights: UserRights,
     RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
     let positions = node.find(request.topic_partitions(), LogPoint::End).await?;
-    node.move_instance(&group, &name, positions).await
+    node.move_instance(&group, &name, positions, &rights).await
 }
 
 impl Node {
@@ -352,7 +365,10 @@ impl Node {
         group: &str,
         name: &str,
         to: Offsets,
+        rights: &UserRights,
     ) -> Result<StatusCode, RestError> {
+        // Positions get committed.
+        to.keys().try_for_each(|it| rights.require_read(it.topic.as_str()))?;
         let instance = self.instances.find(group, name)?;
         instance.ask(|instance| Box::pin(instance.seek(to))).await?;
         Ok(StatusCode::NO_CONTENT)
