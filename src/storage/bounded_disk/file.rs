@@ -167,7 +167,7 @@ impl BoundedFile {
 
     /// Closes the file, unless it is in use or something could be lost.
     pub(super) fn try_close(&self) -> Result<(), Kept> {
-        let Some(mut slot) = self.slot.try_write() else { return Err(Kept::InUse) };
+        let Some(slot) = self.slot.try_write() else { return Err(Kept::InUse) };
         if slot.file.is_none() {
             return Err(Kept::NotOpen);
         }
@@ -180,11 +180,16 @@ impl BoundedFile {
         if !self.is_synced() && self.changes.load(Ordering::Acquire) != UNCHANGED {
             return Err(Kept::Unsynced);
         }
-        let file = slot.file.take();
+        self.close(slot);
+        Ok(())
+    }
+
+    /// Closes the file if it is open. That may take long, so the slot is unlocked first.
+    pub(super) fn close(&self, mut slot: RwLockWriteGuard<'_, FileSlot>) {
+        let Some(file) = slot.file.take() else { return };
         drop(slot);
         drop(file);
         self.files.open_files.remove();
-        Ok(())
     }
 
     fn sync(&self, file: &dyn DiskFile) -> io::Result<()> {

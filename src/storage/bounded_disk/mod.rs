@@ -4,7 +4,7 @@
 //! - A handle stays on the file that it opened, whatever happens to the file's name. A rename or
 //!   removal first waits for other changes of these names. It then finds the handles of the files,
 //!   and gives them the new name, or opens the files before their last name goes. Only the removal
-//!   of a whole directory loses its closed files.
+//!   of a whole directory closes its files for good, so that no handle keeps their space.
 //! - Only synced files are closed, because the system reports a failed write only to open handles.
 //!   If all files are being written, the least recently used one is synced so that it can be
 //!   closed.
@@ -147,7 +147,9 @@ impl Disk for BoundedDisk {
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
         let change = self.files.names.change(&[path]);
         for file in change.files_under(path) {
-            change.forget(&file, &mut file.slot());
+            let mut slot = file.slot();
+            change.forget(&file, &mut slot);
+            file.close(slot);
         }
         self.files.with_room(|| self.files.disk.remove_dir_all(path))
     }

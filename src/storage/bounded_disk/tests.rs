@@ -63,6 +63,21 @@ fn busy_file_stays_open_and_a_lower_limit_closes_others() {
     assert_eq!(disk.open_files(), 1);
 }
 
+#[test]
+fn handles_keep_no_file_of_a_removed_directory_open() {
+    let disk = bounded(&MemoryDisk::new(), 10);
+    let (directory, renamed) = (Path::new("/log"), Path::new("/log-delete"));
+    disk.create_dir(directory).unwrap();
+    let held = disk.open(&directory.join("0.log"), OpenMode::Create).unwrap();
+    append(&*held, b"unsynced").unwrap();
+    disk.rename(directory, renamed).unwrap();
+    disk.remove_dir_all(renamed).unwrap();
+    assert_eq!(held.size_bytes().unwrap_err().kind(), io::ErrorKind::NotFound);
+    assert_eq!(disk.open_files(), 0);
+    drop(held);
+    assert_eq!(disk.open_files(), 0, "it is counted once");
+}
+
 /// A closed file is on the device: a power failure loses nothing of it.
 #[test]
 fn files_are_synced_before_they_are_closed() {
