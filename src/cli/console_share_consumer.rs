@@ -189,7 +189,8 @@ impl ConsoleShareConsumerArgs {
         count: &mut usize,
     ) -> anyhow::Result<()> {
         let (mut acknowledgements, mut failure) = (Vec::new(), None);
-        for delivery in deliveries {
+        let mut deliveries = deliveries.into_iter();
+        for delivery in deliveries.by_ref() {
             *count += 1;
             let (partition, offset) = (delivery.partition(), delivery.record.offset);
             let printed = printer.print(delivery.record, Some(delivery.delivery_count)).await?;
@@ -209,6 +210,8 @@ impl ConsoleShareConsumerArgs {
             };
             acknowledgements.push((partition, offset, acknowledgement));
         }
+        let unprinted = deliveries.map(|it| (it.partition(), it.record.offset)).collect();
+        consumer.release_undelivered(unprinted).await;
         printer.flush()?;
         for (partition, outcome) in consumer.commit(acknowledgements).await {
             if let Err(failure) = outcome {

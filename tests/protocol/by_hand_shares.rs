@@ -130,6 +130,7 @@ fn share_acknowledge_v2_matches_bytes_written_by_hand() {
         member_id: Some("m".into()),
         share_session_epoch: 7,
         is_renew_ack: true,
+        is_undelivered: false,
         topics: vec![ShareAcknowledgeTopic { topic_id: topic_id(), partitions: vec![partition] }],
     };
     #[rustfmt::skip]

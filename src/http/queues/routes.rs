@@ -128,8 +128,7 @@ pub(super) async fn fetch(
         records.push(row);
     }
     let rest: Vec<Receipt> = fetched.map(|(receipt, _)| receipt).collect();
-    // If this fails, their locks expire.
-    session.settle(&user, &rest, Acknowledgement::Release).await;
+    session.release_undelivered(&user, &rest).await;
 
     let fetched = Fetched {
         lock_ms: (!records.is_empty()).then(|| session.lock_duration().as_millis()),

@@ -28,8 +28,8 @@ const JOINING: Duration = Duration::from_secs(5);
 const MIN_WAIT: Duration = Duration::from_millis(100);
 /// The shortest wait after joining: the leaders first have to load the partitions' state.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
-/// How long records that did not fit into a response wait for the next fetch. To release them counts as a
-/// failed delivery.
+/// How long records that did not fit into a response wait for the next fetch, before other members may
+/// have them.
 const LEFT_OVER: Duration = Duration::from_secs(2);
 /// The time between two looks at what has expired or got lost.
 const TIDYING: Duration = Duration::from_millis(250);
@@ -213,6 +213,20 @@ impl Session {
         outcomes
     }
 
+    /// Releases records that were fetched for `user`, and that no response has brought there.
+    pub async fn release_undelivered(&self, user: &str, receipts: &[Receipt]) {
+        let (now, mut records) = (self.now(), Vec::new());
+        self.state.lock().change_receipts(|all| {
+            for receipt in receipts {
+                if all.check(receipt, user, now).is_ok() {
+                    all.remove(receipt);
+                    records.push((self.partition(receipt), receipt.offset));
+                }
+            }
+        });
+        self.consumer.release_undelivered(records).await;
+    }
+
     /// Returns the failures, each with the number that stands beside its receipt.
     async fn commit(
         &self,
@@ -245,8 +259,7 @@ impl Session {
             while !self.is_over() {
                 tokio::time::sleep(TIDYING).await;
                 for Unconfirmed { user, receipts, .. } in self.tidy() {
-                    // If this fails, their locks expire.
-                    self.settle(&user, &receipts, Acknowledgement::Release).await;
+                    self.release_undelivered(&user, &receipts).await;
                 }
             }
         };
@@ -286,6 +299,8 @@ impl Session {
         }
         if now.since(state.last_fetched) >= LEFT_OVER {
             self.consumer.release_memory();
+        } else {
+            self.consumer.release_stale();
         }
         lost
     }

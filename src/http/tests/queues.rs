@@ -128,6 +128,34 @@ async fn record_comes_again_when_its_lock_ends_and_its_old_receipt_is_stale() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn record_that_did_not_fit_into_a_response_counts_no_delivery() {
+    let served = Served::start_with(SMALL).await;
+    let worker = Worker(&served, JSON.to_owned());
+    worker.with_queue(&[], &[]).await;
+    // One fetch from the leader then brings more than a response takes.
+    let compressed = json!({"set": {"compression.type": "zstd"}});
+    assert_eq!(served.ask("PATCH /api/v1/topics/t/configs", Some(compressed)).await.0, 200);
+    for _ in 0..6 {
+        let job = json!({"value": {"text": "x".repeat(900_000)}});
+        assert_eq!(served.ask("POST /api/v1/topics/t/messages", Some(job)).await.0, 200);
+    }
+    let mut all = Vec::new();
+    let working = async {
+        while all.len() < 6 {
+            let records = worker.fetch("max_records=9").await;
+            assert_eq!(worker.settle("acknowledge", &records).await.0, 200);
+            all.extend(deliveries(&records));
+            while !served.ask("GET /api/v1/queues/g", None).await.1.contains(r#""holders":[]"#) {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, working).await.expect("waited for all jobs");
+    assert_eq!(all, [0, 1, 2, 3, 4, 5].map(|offset| (offset, 1)));
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn record_in_another_format_is_handed_out_in_base64() {
     let served = Served::start_with(SMALL).await;
     let worker = Worker(&served, JSON.to_owned());

@@ -17,6 +17,9 @@ message! {
         /// True if locks are renewed (KIP-1222).
         is_renew_ack: bool [2..];
         topics: Vec<ShareAcknowledgeTopic> [0..];
+        /// Ottla's: true if the released records have reached no worker, so that their acquisition does not
+        /// count as a delivery.
+        is_undelivered: bool [0.., tag 10_000];
     }
 
     /// One topic's acknowledgements.

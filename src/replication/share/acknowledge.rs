@@ -16,6 +16,9 @@ pub enum AcknowledgeType {
     Reject = 3,
     /// The member needs more time (KIP-1222).
     Renew = 4,
+    /// A release of a record that has reached no worker. It counts as no delivery, and brings no back-off.
+    /// Kafka has no number for it: a flag of the request tells it from other releases.
+    Undelivered,
 }
 
 impl AcknowledgeType {
@@ -66,6 +69,10 @@ impl ShareWindow {
                 AcknowledgeType::Release => {
                     self.totals.released += records;
                     self.release(offsets, rules);
+                }
+                AcknowledgeType::Undelivered => {
+                    self.totals.released += records;
+                    self.undo_acquisition(offsets);
                 }
                 AcknowledgeType::Reject => {
                     self.totals.rejected += records;
@@ -168,6 +175,14 @@ impl ShareWindow {
         self.change(offsets, |run| {
             run.state = state.clone();
             true
+        });
+    }
+
+    /// An acquisition is not stored, so there is nothing to store now either.
+    fn undo_acquisition(&mut self, offsets: Range<Offset>) {
+        self.change(offsets, |run| {
+            (run.state, run.delivery_count) = (State::Available, run.delivery_count - 1);
+            false
         });
     }
 

@@ -13,6 +13,8 @@
 //! at once: a gap of compaction, a marker, an aborted record, or one that retention has removed. So is a
 //! record that leaves the window as a sleeper, because of a delay, a back-off or the order of its key.
 //!
+//! A release of records that have reached no worker makes them Available, as if they were never acquired.
+//!
 //! A change takes effect at once, and is never undone. The shell has it stored, and confirms an
 //! acknowledgement only after that. An acquisition is not stored: a new leader delivers such records again.
 //!

@@ -171,6 +171,10 @@ impl Sleepers {
                 self.totals.released += 1;
                 self.release(offset, rules, now.wall);
             }
+            AcknowledgeType::Undelivered => {
+                self.totals.released += 1;
+                self.change(offset, |_, phase| *phase = Phase::Awake);
+            }
             AcknowledgeType::Reject => {
                 self.totals.rejected += 1;
                 self.give_up(offset, DeathCause::Rejected, rules);

@@ -260,7 +260,7 @@ impl Model {
                             self.locks
                                 .insert(offset, (member, queue.now.plus(RULES.lock_duration)));
                         }
-                        Release => {}
+                        Release | AcknowledgeType::Undelivered => {}
                     }
                 }
             }

@@ -22,6 +22,8 @@ pub(super) struct Acknowledging<'a> {
     pub settings: &'a ShareSettings,
     /// True if the request says that it renews locks.
     pub may_renew: bool,
+    /// True if the request says that the records which it releases have reached no worker.
+    pub is_undelivered: bool,
 }
 
 /// Acknowledgements that are applied or refused, but not stored yet. None stands for an empty list.
@@ -48,10 +50,15 @@ impl Acknowledging<'_> {
         id: TopicIdPartition,
         batches: &[&AcknowledgementBatch],
     ) -> Result<Option<Stored>, ShareError> {
-        let acknowledgements = parse(batches, self.may_renew)
+        let mut acknowledgements = parse(batches, self.may_renew)
             .map_err(|message| ShareError::new(ErrorCode::InvalidRequest, message))?;
         if acknowledgements.is_empty() {
             return Ok(None);
+        }
+        for acknowledgement in &mut acknowledgements {
+            if self.is_undelivered && acknowledgement.kind == AcknowledgeType::Release {
+                acknowledgement.kind = AcknowledgeType::Undelivered;
+            }
         }
         let ShareSession { group, member, .. } = self.session;
         let key = key_of(group, id);

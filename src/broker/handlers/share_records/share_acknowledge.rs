@@ -1,4 +1,6 @@
 //! ShareAcknowledge (key 79), versions 1-2. It also ends the wait of the session's last ShareFetch.
+//!
+//! Unlike in Kafka, a tagged field lets a member release records without a delivery being counted.
 
 use std::sync::Arc;
 
@@ -64,6 +66,7 @@ impl ShareAcknowledge {
             session: &session,
             settings: &settings,
             may_renew: request.is_renew_ack,
+            is_undelivered: request.is_undelivered,
         };
         let unconfirmed =
             acknowledging.apply(requested, |id| check_access(rights.as_ref(), &image, id));

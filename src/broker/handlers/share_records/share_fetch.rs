@@ -78,6 +78,7 @@ impl ShareFetchHandler {
             session: &session,
             settings: &settings,
             may_renew: request.is_renew_ack,
+            is_undelivered: false,
         };
         let unconfirmed =
             acknowledging.apply(requested.filter(|it| !it.1.is_empty()), check_access);

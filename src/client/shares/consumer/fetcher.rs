@@ -43,6 +43,8 @@ pub(super) struct Arrival {
     pub(super) origin: Origin,
     pub(super) session: Arc<Session>,
     pub(super) locked_until: Monotonic,
+    /// From then on, a worker would have too little of the lock's time.
+    pub(super) stale_at: Monotonic,
 }
 
 /// Whom a job waits for. Each has one job at a time.
@@ -402,7 +404,8 @@ fn report(
 ) -> Report {
     let options = &member.options.consumer;
     let duration = leaders.lock().note_lock_duration(response.acquisition_lock_timeout_ms);
-    let locked_until = member.cluster.clock().monotonic().plus(duration);
+    let now = member.cluster.clock().monotonic();
+    let (locked_until, stale_at) = (now.plus(duration), now.plus(duration / 4));
     // All records are slices of one frame, and keep all of it in memory.
     let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     let size_bytes = partitions.filter_map(|it| it.records.as_ref()).map(|it| it.held.len()).sum();
@@ -424,6 +427,7 @@ fn report(
                     origin: Origin { leader: target.leader, id },
                     session: Arc::clone(&target.session),
                     locked_until,
+                    stale_at,
                 });
             }
         }

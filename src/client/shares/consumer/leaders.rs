@@ -11,7 +11,7 @@ use crate::client::error::ClientFailure;
 use crate::client::shares::consumer::held::{
     self, Acknowledgement, Acknowledgements, Held, Locks, Origin,
 };
-use crate::client::shares::consumer::session::{self, Batches, Session};
+use crate::client::shares::consumer::session::{self, AcknowledgeFlags, Batches, Session};
 use crate::protocol::messages::share_acknowledge::ShareAcknowledgeResponse;
 use crate::types::{Clock, NodeId, TopicIdPartition, TopicPartition};
 
@@ -61,6 +61,7 @@ pub(super) async fn commit(
     leaders: &Mutex<Leaders>,
     clock: &dyn Clock,
     all: BTreeMap<TopicPartition, Acknowledgements>,
+    is_undelivered: bool,
 ) -> Outcomes {
     let mut outcomes = Outcomes::new();
     let mut by_leader: BTreeMap<NodeId, (Option<Arc<Session>>, Vec<Part>)> = BTreeMap::new();
@@ -77,7 +78,7 @@ pub(super) async fn commit(
         }
     }
     let calls = by_leader.into_values().map(|(session, parts)| async move {
-        let response = send(session.as_ref(), &parts).await;
+        let response = send(session.as_ref(), &parts, is_undelivered).await;
         let mut leaders = leaders.lock();
         let duration_ms = response.as_ref().map_or(0, |it| it.acquisition_lock_timeout_ms);
         let until = clock.monotonic().plus(leaders.note_lock_duration(duration_ms));
@@ -102,13 +103,15 @@ pub(super) async fn commit(
 async fn send(
     session: Option<&Arc<Session>>,
     parts: &[Part],
+    is_undelivered: bool,
 ) -> Result<ShareAcknowledgeResponse, ClientFailure> {
-    let renews = parts
+    let is_renew_ack = parts
         .iter()
         .any(|part| part.acknowledgements.values().any(|it| *it == Acknowledgement::Renew));
     let batches: Batches =
         parts.iter().map(|part| (part.origin.id, held::batches(&part.acknowledgements))).collect();
-    session.ok_or_else(session::over)?.acknowledge(batches, renews)?.await
+    let flags = AcknowledgeFlags { is_renew_ack, is_undelivered };
+    session.ok_or_else(session::over)?.acknowledge(batches, flags)?.await
 }
 
 fn outcome_of(

@@ -33,6 +33,7 @@ use held::{Acknowledgements, Locks};
 use leaders::Leaders;
 pub use leaders::Outcomes;
 use membership::Membership;
+use session::AcknowledgeFlags;
 pub use settings::{AcquireMode, ShareOptions};
 
 /// The longest time for releasing records, and again for leaving the group.
@@ -145,21 +146,37 @@ impl ShareConsumer {
         for (partition, offset, acknowledgement) in acknowledgements {
             all.entry(partition).or_default().insert(offset, acknowledgement);
         }
-        leaders::commit(&self.leaders, &**self.member.cluster.clock(), all)
+        leaders::commit(&self.leaders, &**self.member.cluster.clock(), all, false)
     }
 
-    /// Releases the records that were acquired but not returned, unless a poll is under way.
+    /// Releases records that a poll has returned, and that have reached no worker. Ottla counts no delivery
+    /// for them. If that fails, their locks expire.
+    pub async fn release_undelivered(&self, records: Vec<(TopicPartition, Offset)>) {
+        let mut all: BTreeMap<TopicPartition, Acknowledgements> = BTreeMap::new();
+        for (partition, offset) in records {
+            all.entry(partition).or_default().insert(offset, Acknowledgement::Release);
+        }
+        leaders::commit(&self.leaders, &**self.member.cluster.clock(), all, true).await;
+    }
+
+    /// Releases the records that were acquired but not returned, unless a poll is under way. Ottla counts no
+    /// delivery for them.
     pub fn release_memory(&self) {
         let Ok(mut fetcher) = self.fetcher.try_lock() else { return };
-        fetcher.collect_finished();
-        for mut arrival in fetcher.arrivals.drain(..) {
-            arrival.records.release();
-            send_unsent(&mut arrival);
-        }
+        release_arrivals(&mut fetcher, |_| true);
+    }
+
+    /// Does the same with those that have waited for a quarter of their lock's time. If the lock expired, that
+    /// would count as a delivery.
+    pub fn release_stale(&self) {
+        let Ok(mut fetcher) = self.fetcher.try_lock() else { return };
+        release_arrivals(&mut fetcher, |it| it.stale_at <= self.now());
     }
 
     /// Releases the records that it holds, and leaves the group.
     pub async fn close(&self) {
+        // The end of a session counts a delivery for all that it has acquired.
+        self.release_memory();
         let sessions = {
             let mut leaders = self.leaders.lock();
             if leaders.is_closed {
@@ -182,8 +199,17 @@ impl ShareConsumer {
         let memory = self.member.options.consumer.memory.as_ref();
         let turn = match memory {
             Some(memory) if !is_in_batch => {
-                let turn = memory.pressure.during(memory.unpacking.reserve(1)).await;
-                Some((turn, memory.unpacked.reserve(1).await))
+                let reserving = async {
+                    let turn = memory.pressure.during(memory.unpacking.reserve(1)).await;
+                    (turn, memory.unpacked.reserve(1).await)
+                };
+                let patience = fetcher.arrivals.front().map(|it| it.stale_at.since(self.now()));
+                let reserved = tokio::time::timeout(patience.unwrap_or_default(), reserving).await;
+                if reserved.is_err() {
+                    release_arrivals(fetcher, |_| true);
+                    return Vec::new();
+                }
+                reserved.ok()
             }
             _ => None,
         };
@@ -226,10 +252,23 @@ impl ShareConsumer {
     }
 }
 
-/// Acknowledges gaps and what is given up. If that fails, their locks expire and they come again.
+fn release_arrivals(fetcher: &mut ShareFetcher, is_chosen: impl Fn(&Arrival) -> bool) {
+    fetcher.collect_finished();
+    for mut arrival in std::mem::take(&mut fetcher.arrivals) {
+        if is_chosen(&arrival) {
+            arrival.records.release();
+            send_unsent(&mut arrival);
+        } else {
+            fetcher.arrivals.push_back(arrival);
+        }
+    }
+}
+
+/// Acknowledges gaps and what no poll returns. If that fails, their locks expire and they come again.
 fn send_unsent(arrival: &mut Arrival) {
     let batches = arrival.records.take_unsent();
     if !batches.is_empty() {
-        drop(arrival.session.acknowledge([(arrival.origin.id, batches)].into(), false));
+        let flags = AcknowledgeFlags { is_renew_ack: false, is_undelivered: true };
+        drop(arrival.session.acknowledge([(arrival.origin.id, batches)].into(), flags));
     }
 }

@@ -30,6 +30,14 @@ const RENEWS_AND_LIMITS: i16 = 2;
 /// The acknowledgements of one request.
 pub(super) type Batches = BTreeMap<TopicIdPartition, Vec<AcknowledgementBatch>>;
 
+/// What a request says of its acknowledgements as a whole.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct AcknowledgeFlags {
+    pub(super) is_renew_ack: bool,
+    /// Kafka and Ottla 0.3.0 skip it, and count a delivery.
+    pub(super) is_undelivered: bool,
+}
+
 #[derive(Debug)]
 pub(super) struct Session {
     group_id: Str,
@@ -127,7 +135,7 @@ impl Session {
     pub(super) fn acknowledge(
         self: &Arc<Self>,
         batches: Batches,
-        is_renew_ack: bool,
+        AcknowledgeFlags { is_renew_ack, is_undelivered }: AcknowledgeFlags,
     ) -> Result<
         impl Future<Output = Result<ShareAcknowledgeResponse, ClientFailure>> + Send + use<>,
         ClientFailure,
@@ -139,7 +147,11 @@ impl Session {
         {
             return Err(ClientFailure::Unsupported("renewing locks"));
         }
-        let request = ShareAcknowledgeRequest { is_renew_ack, ..self.request(link.epoch, batches) };
+        let request = ShareAcknowledgeRequest {
+            is_renew_ack,
+            is_undelivered,
+            ..self.request(link.epoch, batches)
+        };
         let response = link.connection.send(&request)?;
         link.advance();
         link.is_waiting = false;
@@ -155,7 +167,7 @@ impl Session {
     pub(super) fn wake(self: &Arc<Self>) {
         let is_waiting = self.link.lock().as_ref().is_some_and(|link| link.is_waiting);
         if is_waiting {
-            drop(self.acknowledge(Batches::new(), false));
+            drop(self.acknowledge(Batches::new(), AcknowledgeFlags::default()));
         }
     }
 
@@ -197,6 +209,7 @@ impl Session {
             member_id: Some(self.member_id.clone()),
             share_session_epoch: epoch,
             is_renew_ack: false,
+            is_undelivered: false,
             topics: topics.into_iter().map(topic).collect(),
         }
     }

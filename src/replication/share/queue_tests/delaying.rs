@@ -2,7 +2,9 @@
 
 use super::log::{Delay, Entry, PLAIN, delayed};
 use super::world::{LOCK_MS, NOTHING, RULES, World, with_backoff};
-use crate::replication::share::AcknowledgeType::{Accept, Gap, Reject, Release, Renew};
+use crate::replication::share::AcknowledgeType::{
+    Accept, Gap, Reject, Release, Renew, Undelivered,
+};
 use crate::replication::share::SleeperAction::{Cancel, Wake};
 use crate::replication::share::{DeathCause, DeliveryRules, Offer, Reading, UNREADABLE_PAUSE_MS};
 use crate::types::{ErrorCode, Offset};
@@ -26,6 +28,23 @@ fn delayed_record_lets_later_ones_pass_and_comes_in_its_millisecond() {
     world.acknowledge("a", &[1], Accept);
     world.fail_over();
     assert_eq!((world.fetch("a"), world.sleepers()), (vec![], vec![]));
+}
+
+#[test]
+fn undelivered_record_comes_again_at_once_and_is_not_counted() {
+    for orders_keys in [false, true] {
+        let rules = DeliveryRules { orders_keys, ..with_backoff(RULES, "1000") };
+        for entry in [PLAIN, delayed(500)] {
+            let mut world = World::with(rules, &[entry]);
+            world.wait(500);
+            for _ in 0..=rules.delivery_count_limit {
+                assert_eq!(world.fetch_counted("a", 9), [(0, 1)]);
+                world.acknowledge("a", &[0], Undelivered);
+            }
+            world.fail_over();
+            assert_eq!(world.fetch_counted("a", 9), [(0, 1)]);
+        }
+    }
 }
 
 #[test]

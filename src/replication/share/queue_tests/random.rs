@@ -247,6 +247,7 @@ impl Run {
                 Gap if !is_in_window(world, offset) => model.lose(offset),
                 Accept | Gap => model.fate(offset).stage = Stage::Done,
                 Release => model.fail(offset, world),
+                AcknowledgeType::Undelivered => panic!("no step chooses it"),
                 Reject => model.give_up(offset, world),
                 Renew => {
                     let until = world.now.monotonic.plus(RULES.lock_duration);
