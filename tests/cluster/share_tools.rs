@@ -262,7 +262,9 @@ fn commands_show_wake_and_cancel_sleepers() {
         ("--wake --topic jobs:1 --all-sleepers --execute", "Woke 2 sleepers."),
         ("--wake --topic jobs --all-sleepers", "Would wake 3 sleepers."),
         ("--describe --sleepers", "(all) - 2 0 0 3 0 0 0 "),
-        ("--reset-offsets --all-topics --to-current --dry-run", "wait for their key: 5."),
+        ("--reset-offsets --all-topics --to-latest --dry-run", "wait for their key: 5."),
+        ("--reset-offsets --all-topics --to-current --execute", "workers jobs 0 4"),
+        ("--describe --sleepers", "(all) - 2 0 0 3 0 0 0 "),
     ] {
         says(&cluster, flags, true, text);
     }

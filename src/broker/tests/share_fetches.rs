@@ -65,7 +65,8 @@ impl Queue {
         let topic_name = topic.into();
         let topics =
             vec![AlterShareGroupOffsetsRequestTopic { topic_name, partitions: vec![partition] }];
-        let request = AlterShareGroupOffsetsRequest { group_id: GROUP.into(), topics };
+        let request =
+            AlterShareGroupOffsetsRequest { group_id: GROUP.into(), topics, ..Default::default() };
         let response = self.admin.call(&request).await.unwrap();
         assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
     }

@@ -66,6 +66,7 @@ fn of_tools(table: &mut impl Table) {
     });
     table.row(refused, |_| alter_share_group_offsets::AlterShareGroupOffsetsRequest {
         group_id: GROUP.into(),
+        drops_sleepers: false,
         topics: vec![alter_share_group_offsets::AlterShareGroupOffsetsRequestTopic {
             topic_name: "t".into(),
             partitions: vec![Default::default()],

@@ -370,6 +370,25 @@ async fn hot_key_is_named_and_more_locks_let_other_keys_pass_it() {
 }
 
 #[tokio::test]
+async fn reset_to_the_same_start_offset_keeps_sleepers_unless_it_says_otherwise() {
+    for order in [None, Some("key")] {
+        let queue = Queue::start().await;
+        if let Some(order) = order {
+            queue.set("ottla.share.order", order).await;
+        }
+        queue.produce(&[after(10), after(20)]).await;
+        queue.sleepers().await;
+        let is_stored = async || (progress(&queue).await == (2, 0, 2, 0)).then_some(());
+        until("the stored sleepers", is_stored).await;
+        queue.reset(2).await;
+        assert_eq!(progress(&queue).await, (2, 0, 2, 0), "{order:?}");
+        queue.reset_with(2, true).await;
+        assert_eq!(progress(&queue).await, (2, 0, 0, 0), "{order:?}");
+        queue.node.stop().await;
+    }
+}
+
+#[tokio::test]
 async fn reset_of_offsets_drops_all_sleepers() {
     let queue = Queue::start().await;
     queue.produce(&[after(10), after(20), after(30)]).await;

@@ -18,6 +18,7 @@ impl Round<'_> {
         self.call(alter_share_group_offsets::AlterShareGroupOffsetsRequest {
             group_id: group_id.clone(),
             topics,
+            ..Default::default()
         })
         .await;
         let join = share_group_heartbeat::ShareGroupHeartbeatRequest {

@@ -134,10 +134,18 @@ impl Queue {
     }
 
     pub async fn reset(&self, start_offset: i64) {
+        self.reset_with(start_offset, false).await;
+    }
+
+    pub async fn reset_with(&self, start_offset: i64, drops_sleepers: bool) {
         let partitions =
             vec![AlterShareGroupOffsetsRequestPartition { partition_index: 0, start_offset }];
         let topic = AlterShareGroupOffsetsRequestTopic { topic_name: TOPIC.into(), partitions };
-        let request = AlterShareGroupOffsetsRequest { group_id: GROUP.into(), topics: vec![topic] };
+        let request = AlterShareGroupOffsetsRequest {
+            group_id: GROUP.into(),
+            topics: vec![topic],
+            drops_sleepers,
+        };
         let response = self.admin.call(&request).await.unwrap();
         assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
     }

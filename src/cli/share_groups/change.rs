@@ -48,9 +48,23 @@ pub(super) async fn reset_offsets(
     let current: BTreeMap<TopicPartition, Offset> =
         known.iter().filter_map(|(it, offset)| Some((it.clone(), offset.start_offset?))).collect();
     let offsets = reset::new_offsets(cluster, scenario, &partitions, &current, file).await?;
-    warn_of_sleepers(offsets.keys().filter_map(|it| known.get(it)), args.execute);
+    // These name a place in the log, and ask to skip all before it, wherever the group is.
+    let skips = matches!(
+        scenario,
+        Scenario::ToEarliest
+            | Scenario::ToLatest
+            | Scenario::ToDatetime(_)
+            | Scenario::ByDuration(_)
+    );
+    // Brokers of 0.3.0 would drop the sleepers of a partition that stays where it is.
+    let mut changed = offsets.clone();
+    changed.retain(|partition, new| {
+        let stays = |at: &ShareOffset| at.start_offset == Some(*new) && at.sleeping + at.due > 0;
+        skips || !known.get(partition).is_some_and(stays)
+    });
+    warn_of_sleepers(changed.keys().filter_map(|it| known.get(it)), args.execute);
     if args.execute {
-        let altered = cluster.alter_share_offsets(&group, &offsets).await;
+        let altered = cluster.reset_share_offsets(&group, &changed, skips).await;
         let altered =
             altered.with_context(|| format!("cannot reset the offsets of group '{group}'"));
         for (partition, outcome) in altered? {
@@ -63,7 +77,7 @@ pub(super) async fn reset_offsets(
     Ok(ExitCode::SUCCESS)
 }
 
-/// The start offsets have passed the records that left the window, so even `--to-current` skips them.
+/// The start offsets have passed the records that left the window, so a reset may skip them without moving ahead.
 fn warn_of_sleepers<'a>(reset: impl Iterator<Item = &'a ShareOffset>, executes: bool) {
     let count: i64 = reset.map(|it| it.sleeping + it.due).sum();
     if count > 0 {

@@ -117,11 +117,22 @@ impl Cluster {
     }
 
     /// Sets start offsets, and forgets what was delivered behind them. This is refused while the
-    /// group has members. Returns a result for each partition.
+    /// group has members. Returns a result for each partition. One with sleepers is left alone if it has
+    /// that start offset already.
     pub async fn alter_share_offsets(
         &self,
         group: &str,
         offsets: &BTreeMap<TopicPartition, Offset>,
+    ) -> Result<BTreeMap<TopicPartition, Result<(), ClientFailure>>, ClientFailure> {
+        self.reset_share_offsets(group, offsets, false).await
+    }
+
+    /// Does the same. With `drops_sleepers` no partition is left alone.
+    pub async fn reset_share_offsets(
+        &self,
+        group: &str,
+        offsets: &BTreeMap<TopicPartition, Offset>,
+        drops_sleepers: bool,
     ) -> Result<BTreeMap<TopicPartition, Result<(), ClientFailure>>, ClientFailure> {
         let partition = |(partition_index, start_offset)| AlterShareGroupOffsetsRequestPartition {
             partition_index,
@@ -132,8 +143,11 @@ impl Cluster {
             topic_name: name.as_str().into(),
             partitions: all.into_iter().map(partition).collect(),
         });
-        let request =
-            &AlterShareGroupOffsetsRequest { group_id: group.into(), topics: topics.collect() };
+        let request = &AlterShareGroupOffsetsRequest {
+            group_id: group.into(),
+            topics: topics.collect(),
+            drops_sleepers,
+        };
         self.call_coordinator(group, |connection, _| async move {
             let response = connection.call(request).await?;
             ClientFailure::check(response.error_code, response.error_message.as_deref())?;

@@ -12,6 +12,8 @@ message! {
     pub request AlterShareGroupOffsetsRequest: ApiKey::AlterShareGroupOffsets, (0..=0, flexible 0) => AlterShareGroupOffsetsResponse {
         group_id: Str [0..];
         topics: Vec<AlterShareGroupOffsetsRequestTopic> [0..];
+        /// Ottla's: true to drop a partition's sleepers even if its start offset stays as it is.
+        drops_sleepers: bool [0.., tag 10_000];
     }
 
     /// One topic.

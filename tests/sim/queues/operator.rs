@@ -158,7 +158,11 @@ impl Operator {
             });
         let partitions = partitions.collect();
         let topic = AlterShareGroupOffsetsRequestTopic { topic_name: TOPIC.into(), partitions };
-        let request = AlterShareGroupOffsetsRequest { group_id: GROUP.into(), topics: vec![topic] };
+        let request = AlterShareGroupOffsetsRequest {
+            group_id: GROUP.into(),
+            topics: vec![topic],
+            drops_sleepers: true,
+        };
         let coordinator = find_coordinator(&mut self.client).await.ok_or("no coordinator")?;
         let response =
             self.client.ask(&coordinator, &request).await.map_err(|it| it.to_string())?;

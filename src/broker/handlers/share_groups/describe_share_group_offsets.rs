@@ -95,38 +95,41 @@ impl DescribeShareGroupOffsets {
             None => self.groups.share_partitions(caller.clone(), &group.group_id).await?,
         };
         let image = self.metadata.image();
-        let summaries = self.summaries(keys(&image, &group.group_id, &topics)).await?;
+        let summaries = summaries(&self.state, &image, &group.group_id, &topics).await?;
         let lagging = summaries.keys().filter(|_| caller.version >= LAG_VERSION).cloned().collect();
         let ends = ends(&self.replicas, self.state.connections(), lagging).await;
         Ok(topics.into_iter().map(|topic| described(&image, topic, &summaries, &ends)).collect())
     }
+}
 
-    /// Reads the states that have a start offset.
-    async fn summaries(
-        &self,
-        keys: Vec<(TopicPartition, SharePartitionKey)>,
-    ) -> Result<Summaries, ErrorCode> {
-        let mut summaries = Summaries::new();
-        for some in keys.chunks(AT_ONCE) {
-            let mut reads = Vec::with_capacity(some.len());
-            for (_, key) in some {
-                reads.push(self.state.summary(key));
-            }
-            for (read, (partition, _)) in join_all(reads).await.into_iter().zip(some) {
-                match read {
-                    Ok(summary) if summary.start_offset.is_some() => {
-                        summaries.insert(partition.clone(), summary);
-                    }
-                    Ok(_) | Err(ErrorCode::UnknownTopicOrPartition) => {}
-                    Err(error) if error.is_retriable() => {
-                        return Err(ErrorCode::CoordinatorNotAvailable);
-                    }
-                    Err(error) => return Err(error),
+/// Reads the states that have a start offset.
+pub(super) async fn summaries(
+    state: &ShareStateClient,
+    image: &Image,
+    group: &str,
+    topics: &[DescribeShareGroupOffsetsRequestTopic],
+) -> Result<Summaries, ErrorCode> {
+    let keys = keys(image, group, topics);
+    let mut summaries = Summaries::new();
+    for some in keys.chunks(AT_ONCE) {
+        let mut reads = Vec::with_capacity(some.len());
+        for (_, key) in some {
+            reads.push(state.summary(key));
+        }
+        for (read, (partition, _)) in join_all(reads).await.into_iter().zip(some) {
+            match read {
+                Ok(summary) if summary.start_offset.is_some() => {
+                    summaries.insert(partition.clone(), summary);
                 }
+                Ok(_) | Err(ErrorCode::UnknownTopicOrPartition) => {}
+                Err(error) if error.is_retriable() => {
+                    return Err(ErrorCode::CoordinatorNotAvailable);
+                }
+                Err(error) => return Err(error),
             }
         }
-        Ok(summaries)
     }
+    Ok(summaries)
 }
 
 /// The requested partitions that may have state, each once.

@@ -38,6 +38,11 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
         state: Arc::clone(&work.shares.state),
         replicas: Arc::clone(work.replicas),
     };
+    let alter_offsets = AlterShareGroupOffsets {
+        groups: groups(),
+        metadata: metadata(),
+        state: Arc::clone(&work.shares.state),
+    };
     let rows = vec![
         DispatchRow::new(ShareGroupHeartbeat { groups: groups(), metadata: metadata() }),
         DispatchRow::describing(
@@ -45,8 +50,7 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
             large,
         ),
         DispatchRow::describing(describe_offsets, large),
-        DispatchRow::new(AlterShareGroupOffsets { groups: groups(), metadata: metadata() })
-            .compressing(large),
+        DispatchRow::new(alter_offsets).compressing(large),
         DispatchRow::new(DeleteShareGroupOffsets { groups: groups(), metadata: metadata() })
             .compressing(large),
     ];

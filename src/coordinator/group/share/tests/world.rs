@@ -194,8 +194,11 @@ impl World {
                 partitions: vec![partition],
             }
         });
-        let body =
-            AlterShareGroupOffsetsRequest { group_id: GROUP.into(), topics: topics.collect() };
+        let body = AlterShareGroupOffsetsRequest {
+            group_id: GROUP.into(),
+            topics: topics.collect(),
+            ..Default::default()
+        };
         self.send(body, ShareCommand::AlterOffsets)
     }
 
