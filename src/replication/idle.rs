@@ -2,7 +2,7 @@
 //! at them until they move, so thousands of them cost the busy ones nothing.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
@@ -14,7 +14,8 @@ use super::waiters::{Interest, Waiter, WaiterKey};
 pub struct IdleWatch {
     is_for_replica: bool,
     waiter: Arc<Waiter>,
-    watched: Mutex<BTreeMap<usize, (Arc<Partition>, WaiterKey)>>,
+    /// Weak, since a session outlives its client, and must not keep a deleted partition.
+    watched: Mutex<BTreeMap<usize, (Weak<Partition>, WaiterKey)>>,
 }
 
 impl IdleWatch {
@@ -27,20 +28,20 @@ impl IdleWatch {
     /// new prove anything: a partition that has moved since is among the moved ones.
     pub fn watch(&self, number: usize, partition: &Arc<Partition>) -> bool {
         let mut watched = self.watched.lock();
-        if watched.get(&number).is_some_and(|(known, _)| Arc::ptr_eq(known, partition)) {
+        if watched.get(&number).is_some_and(|(known, _)| known.as_ptr() == Arc::as_ptr(partition)) {
             return true;
         }
         let interest = if self.is_for_replica { Interest::LogEnd } else { Interest::HighWatermark };
         let key = partition.waiters().enter(interest, &self.waiter, number);
-        if let Some((former, key)) = watched.insert(number, (Arc::clone(partition), key)) {
-            former.waiters().leave(key);
+        if let Some((former, key)) = watched.insert(number, (Arc::downgrade(partition), key)) {
+            leave(&former, key);
         }
         false
     }
 
     pub fn forget(&self, number: usize) {
         if let Some((partition, key)) = self.watched.lock().remove(&number) {
-            partition.waiters().leave(key);
+            leave(&partition, key);
         }
     }
 
@@ -63,7 +64,13 @@ impl IdleWatch {
 impl Drop for IdleWatch {
     fn drop(&mut self) {
         for (partition, key) in self.watched.get_mut().values() {
-            partition.waiters().leave(*key);
+            leave(partition, *key);
         }
+    }
+}
+
+fn leave(partition: &Weak<Partition>, key: WaiterKey) {
+    if let Some(partition) = partition.upgrade() {
+        partition.waiters().leave(key);
     }
 }

@@ -59,6 +59,8 @@ mod transactions;
 
 use std::sync::Arc;
 
+use tokio::task::JoinSet;
+
 use crate::broker::search::Searches;
 use crate::broker::start::service::KafkaService;
 use crate::protocol::messages::api_versions::ApiVersionsRequest;
@@ -76,7 +78,12 @@ impl Parts {
     }
 
     /// Builds the service of a broker's listeners.
-    pub fn broker_service(&self, work: &BrokerWork<'_>, searches: Searches) -> KafkaService {
+    pub fn broker_service(
+        &self,
+        work: &BrokerWork<'_>,
+        searches: Searches,
+        tasks: &mut JoinSet<()>,
+    ) -> KafkaService {
         // Shared, so that Metadata and FindCoordinator ask the controller for a topic only once.
         let auto_create = self.auto_create();
         let mut rows = self.admin_rows(EndpointType::Broker);
@@ -84,7 +91,7 @@ impl Parts {
         rows.extend(groups::rows(self, work, auto_create.clone()));
         rows.extend(logs::rows(self, work));
         rows.extend(mirrors::rows(work));
-        rows.extend(records::rows(self, work, searches));
+        rows.extend(records::rows(self, work, searches, tasks));
         rows.extend(remote_metadata::rows(self, work));
         rows.extend(remote_logs::rows(self, work));
         rows.extend(schemas::rows(self, work));

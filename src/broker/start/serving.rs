@@ -202,7 +202,7 @@ impl Serving<'_> {
             mirror_driver: &mirror_driver,
             remote: &broker.remote,
         };
-        let service = parts.broker_service(&work, searches);
+        let service = parts.broker_service(&work, searches, self.tasks);
         // Other members of the quorum reach a pure broker at the listener that brokers use.
         let peers = (!self.config.is_controller).then(|| Arc::clone(self.controller));
         self.bring_into_service(&broker, cordons, &gate);

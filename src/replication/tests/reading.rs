@@ -143,6 +143,19 @@ async fn consumer_fetch_includes_idle_partition_once_its_records_are_committed()
 }
 
 #[tokio::test]
+async fn idle_watch_does_not_keep_a_deleted_partition() {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    let topic_id = cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    let idle = IdleWatch::new(false);
+    idle.watch(7, &cluster.orders_on(1));
+    let partition = Arc::downgrade(&cluster.orders_on(1));
+    cluster.remove(topic_id);
+    eventually("the partition to be dropped", || partition.strong_count() == 0).await;
+    idle.forget(7);
+}
+
+#[tokio::test]
 async fn long_poll_times_out_and_leaves_no_waiter() {
     let cluster = Cluster::start(1, settings(1)).await;
     let mut cluster = cluster;

@@ -18,6 +18,7 @@ mod transactional;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::task::JoinSet;
 
 use crate::broker::handlers::dispatch::DispatchRow;
 use crate::broker::handlers::leaders::Leaders;
@@ -27,22 +28,29 @@ use crate::broker::schemas::Contracts;
 use crate::broker::search::Searches;
 
 use delete_records::DeleteRecords;
-use fetch::Fetch;
 use fetch::session::Sessions;
+use fetch::{Fetch, expire_fetch_sessions};
 use list_offsets::ListOffsets;
 use offset_for_leader_epoch::OffsetForLeaderEpoch;
 use produce::Produce;
 use search_records::SearchRecords;
 
-/// Returns the rows that only brokers serve.
-pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>, searches: Searches) -> Vec<DispatchRow> {
+/// Returns the rows that only brokers serve. Their work in the background goes to `tasks`.
+pub(super) fn rows(
+    parts: &Parts,
+    work: &BrokerWork<'_>,
+    searches: Searches,
+    tasks: &mut JoinSet<()>,
+) -> Vec<DispatchRow> {
     let metadata = || parts.metadata();
     let replicas = || Arc::clone(work.replicas);
     let schemas = || Arc::clone(work.schemas);
     let leaders = Leaders { metadata: metadata() };
     // A restarted broker must not continue the sessions of its previous run.
     let first_session = i32::try_from(parts.random.below(1 << 30)).unwrap_or(1);
-    let sessions = Sessions::new(parts.config.fetch_session_slots, first_session);
+    let sessions =
+        Arc::new(Mutex::new(Sessions::new(parts.config.fetch_session_slots, first_session)));
+    tasks.spawn(expire_fetch_sessions(Arc::clone(&sessions), Arc::clone(&parts.clock)));
     let rows = vec![
         DispatchRow::new(Produce {
             replicas: replicas(),
@@ -56,7 +64,7 @@ pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>, searches: Searches) -> 
             replicas: replicas(),
             metadata: metadata(),
             leaders,
-            sessions: Arc::new(Mutex::new(sessions)),
+            sessions,
             clock: Arc::clone(&parts.clock),
             max_bytes: parts.config.fetch_max_bytes,
             lost_brokers: Arc::clone(&parts.lost_brokers),

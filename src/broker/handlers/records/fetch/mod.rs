@@ -38,6 +38,17 @@ use session::{Context, Entered, SentOffsets, SessionRequest, Sessions, WantedPar
 /// A consumer far behind asks for up to 50 MB, and many may catch up at once.
 const HELD_BYTES: usize = 64 << 10;
 
+/// The pause between two looks for abandoned sessions.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Ends abandoned sessions, until the node stops. Otherwise each append to their partitions would go on waking them.
+pub(crate) async fn expire_fetch_sessions(sessions: Arc<Mutex<Sessions>>, clock: Arc<dyn Clock>) {
+    loop {
+        tokio::time::sleep(EXPIRY_INTERVAL).await;
+        sessions.lock().expire(clock.monotonic());
+    }
+}
+
 pub(crate) struct Fetch {
     pub replicas: Arc<Replicas>,
     /// Maps topic ids to names.

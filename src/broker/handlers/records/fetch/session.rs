@@ -131,8 +131,8 @@ pub(crate) struct Sessions {
     sessions: BTreeMap<i32, Session>,
 }
 
-/// A session that was unused for this long may be evicted for another.
-const EVICTABLE_AFTER: Duration = Duration::from_secs(120);
+/// A session that was unused for this long ends. A client that comes back begins another.
+const EXPIRES_AFTER: Duration = Duration::from_secs(120);
 
 /// The longest time for which a partition is idle. Its reader then hears of what woke nobody, such as a new log start.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -189,6 +189,17 @@ impl Sessions {
         let wanted = served.map(|entry| entry.wanted.clone()).collect();
         let context = Context::Incremental(session_request.session_id);
         Ok(Entered { context, wanted, idle: session.idle_watch() })
+    }
+
+    /// Ends the sessions that their clients have abandoned.
+    pub fn expire(&mut self, now: Monotonic) {
+        self.sessions.retain(|_, session| {
+            // A long poll holds the watch, and needs its session to hear of idle partitions.
+            if Arc::strong_count(&session.watch) > 1 {
+                session.last_used = now;
+            }
+            now.since(session.last_used) <= EXPIRES_AFTER
+        });
     }
 
     /// Serves the partitions with these numbers again, as they have moved. Returns those that were idle.
@@ -251,7 +262,7 @@ impl Sessions {
     /// Returns a session that may be evicted: one that was unused for two minutes, a consumer's for
     /// a replica, or a smaller one for a larger (KIP-227).
     fn evictable(&self, session_request: &SessionRequest, now: Monotonic) -> Option<i32> {
-        let stale = |session: &Session| now.since(session.last_used) > EVICTABLE_AFTER;
+        let stale = |session: &Session| now.since(session.last_used) > EXPIRES_AFTER;
         let oldest = self.sessions.iter().min_by_key(|(_, session)| session.last_used)?;
         if stale(oldest.1) {
             return Some(*oldest.0);
@@ -491,7 +502,7 @@ mod tests {
         replica.is_replica = true;
         assert_eq!(sessions.enter(replica, now).unwrap().context, Context::New(2));
         assert_eq!(sessions.enter(full(), now).unwrap().context, Context::Sessionless);
-        let later = now.plus(EVICTABLE_AFTER * 2);
+        let later = now.plus(EXPIRES_AFTER * 2);
         assert_eq!(sessions.enter(full(), later).unwrap().context, Context::New(3));
     }
 
@@ -535,6 +546,22 @@ mod tests {
         let mut sessions = with_idle();
         assert_eq!(served(&mut sessions, 1, vec![], 2), [2]);
         assert_eq!(served(&mut sessions, 2, vec![], 60), [0, 1, 2], "they have rested for long");
+    }
+
+    #[test]
+    fn fetch_session_expires_unless_it_is_used_or_a_request_waits_in_it() {
+        let at = |seconds| Monotonic::default().plus(Duration::from_secs(seconds));
+        let mut sessions = Sessions::new(10, 1);
+        let mut open = || {
+            let request = session_request(0, INITIAL_EPOCH, vec![wanted(0, 0)]);
+            sessions.enter(SessionRequest { is_replica: true, ..request }, at(0)).unwrap()
+        };
+        drop((open(), open()));
+        let _waiting = open();
+        let used = SessionRequest { is_replica: true, ..session_request(2, 1, vec![]) };
+        sessions.enter(used, at(100)).unwrap();
+        sessions.expire(at(121));
+        assert_eq!(sessions.sessions.keys().copied().collect::<Vec<_>>(), [2, 3]);
     }
 
     #[test]
