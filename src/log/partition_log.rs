@@ -26,6 +26,7 @@ use crate::log::known::producers::{ProducerState, Producers};
 use crate::log::known::recovery_summary::RecoverySummary;
 use crate::log::known::transactions::Transactions;
 use crate::log::known::verification::{VerificationGuard, Verifications};
+use crate::log::read::leases::Leases;
 use crate::log::segment::Segment;
 use crate::log::tiered::reads::RemoteReads;
 use crate::log::together::gathering::Gathering;
@@ -96,6 +97,8 @@ pub(crate) struct DirectoryShared {
     pub(crate) streaming: Semaphore,
     /// The size of all such pieces so far.
     pub(crate) streamed_bytes: AtomicU64,
+    /// The segments that unsent responses hold.
+    pub(crate) leases: Leases<Log>,
     /// Durations of segment syncs.
     pub(crate) syncs: Histogram,
     pub(super) offline: watch::Sender<Option<String>>,

@@ -14,6 +14,7 @@ use crate::log::directory::free_space::{RESERVE, Room};
 use crate::log::error::StorageError;
 use crate::log::flush::flush_timers::FlushTimers;
 pub(crate) use crate::log::partition_log::DirectoryShared;
+use crate::log::read::leases::Leases;
 use crate::log::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX};
 use crate::meters::Histogram;
 use crate::storage::{Catalog, Disk, Offload, cores};
@@ -45,6 +46,7 @@ impl DirectoryShared {
             changed: Mutex::default(),
             streaming: Semaphore::new(cores().div_ceil(2)),
             streamed_bytes: AtomicU64::new(0),
+            leases: Leases::default(),
             syncs: Histogram::default(),
             offline: watch::Sender::new(None),
             is_offline: AtomicBool::new(false),
@@ -149,6 +151,10 @@ impl DirectoryShared {
     /// examination. A file that cannot be removed is tried again when the directory is next opened.
     pub(crate) fn empty_trash(&self) {
         let (now, is_full) = (self.clock.monotonic(), self.room.is_full());
+        self.leases.expire(now, is_full, |log, segment| {
+            !log.is_closed.load(Ordering::Acquire)
+                && log.segments.load().iter().any(|it| Arc::as_ptr(it) == segment.as_ptr())
+        });
         let is_kept = |path: &Path| path.to_string_lossy().ends_with(DAMAGED_SUFFIX);
         let due: Vec<PathBuf> = {
             let mut trash = self.trash.lock();

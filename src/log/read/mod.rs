@@ -5,12 +5,13 @@
 //! of its leader epoch: no checksum covers that. Every read verifies the checksums, except those of
 //! the unsynced tail ([`Segment::is_verified`]): librdkafka verifies none by default.
 //!
-//! - `stretch`: finds batches that are read later, while they are sent
+//! - `stretch`: finds batches that are read later, while they are sent; `leases`: limits how long these keep deleted segments
 //! - `aborted`: finds the aborted transactions among them
 //! - `lookup`: finds records by time; `headers`: reads only the headers of batches
 
 pub(in crate::log) mod aborted;
 mod headers;
+pub(in crate::log) mod leases;
 pub(in crate::log) mod lookup;
 pub(in crate::log) mod stretch;
 

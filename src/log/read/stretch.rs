@@ -35,7 +35,7 @@ pub struct Stretch {
     pub next_offset: Offset,
 }
 
-/// The place of a stretch. Its file stays readable when retention or compaction remove the segment.
+/// The place of a stretch. Its file stays readable for a while when retention or compaction remove the segment.
 #[derive(Debug)]
 struct InSegment {
     segment: Arc<Segment>,
@@ -118,7 +118,17 @@ impl Log {
         let shared = Arc::clone(&self.shared);
         let crc = Mutex::default();
         let source = InSegment { segment, position, length, crc, cuts: segment_cuts, shared };
-        Ok(Some(Stretch { records: Unread::new(Arc::new(source), length), next_offset }))
+        Ok(Some(Stretch { records: Unread::new(self.lease(source), length), next_offset }))
+    }
+
+    fn lease(&self, source: InSegment) -> Arc<dyn Source> {
+        // The cache of remote records takes its chunks back by itself.
+        if !source.segment.path().starts_with(&self.path) {
+            return Arc::new(source);
+        }
+        let (log, segment) = (self.me.clone(), Arc::downgrade(&source.segment));
+        let delay = self.config.load().file_delete_delay;
+        self.shared.leases.grant(Arc::new(source), log, segment, delay)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads from a log.
 
 use std::io::IoSlice;
+use std::sync::Arc;
 
 use super::world::*;
 use crate::log::{AppendOrigin, ReadError, ReadMode};
@@ -142,6 +143,32 @@ fn byte_that_changes_on_the_disk_is_not_served_whenever_it_changes() {
             assert!(matches!(read, Err(ReadError::Corrupt { .. })), "byte {at}");
         }
     }
+}
+
+#[test]
+fn unsent_records_keep_a_deleted_segment_only_until_the_delete_delay_is_over() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    log.set_config(small_segments());
+    let first = Arc::downgrade(&log.active());
+    for _ in 0..20 {
+        log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+    }
+    let find = |from: i64| {
+        let found = log.find(ReadMode::Blocking, Offset(from), Offset(60), 1 << 20, true);
+        found.unwrap().unwrap().records
+    };
+    let (deleted, kept) = (find(0), find(57));
+    log.advance_log_start_blocking(Offset(57)).unwrap();
+    directory.checkpoint_blocking().unwrap();
+    contents(deleted.clone(), 1 << 20).unwrap();
+
+    world.clock.advance(log.config().file_delete_delay);
+    directory.checkpoint_blocking().unwrap();
+    assert_eq!(first.strong_count(), 0);
+    let error = contents(deleted, 1 << 20).unwrap_err().to_string();
+    assert!(error.ends_with("deleted while they were being sent"), "{error}");
+    contents(kept, 1 << 20).unwrap();
 }
 
 #[test]
