@@ -127,6 +127,43 @@ fn full_disk_allows_deletion_new_leader_epochs_and_metadata_appends() {
 }
 
 #[test]
+fn full_disk_gets_the_space_of_an_active_segment_whose_records_are_deleted() {
+    for is_deleted_before in [false, true] {
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        log.append_as_leader(batch(10), EPOCH, AppendOrigin::Client).unwrap();
+        log.set_high_watermark(Offset(10));
+        if is_deleted_before {
+            log.advance_log_start_blocking(Offset(10)).unwrap();
+        }
+        let used = u64::MAX - world.disk.space(Path::new("/")).unwrap().available_bytes;
+        world.disk.set_capacity(Some(used));
+        directory.check_room().unwrap();
+        if is_deleted_before {
+            log.delete_old_segments_blocking(world.clock.wall()).unwrap();
+        } else {
+            log.advance_log_start_blocking(Offset(10)).unwrap();
+        }
+        assert_eq!((log.size_bytes(), log.log_end_offset()), (0, Offset(10)));
+    }
+}
+
+#[test]
+fn retention_deletes_sealed_segments_although_no_new_one_can_be_created() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    log.set_config(TopicConfig { retention_bytes: Some(0), ..small_segments() });
+    for _ in 0..20 {
+        log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+    }
+    log.set_high_watermark(Offset(60));
+    directory.checkpoint_blocking().unwrap();
+    world.disk.fail(Operation::Grow, 1);
+    assert!(log.delete_old_segments_blocking(world.clock.wall()).unwrap() > 0);
+    assert_eq!(log.segment_count(), 1);
+}
+
+#[test]
 fn log_that_frees_space_is_created_and_written_on_a_full_disk_but_leaves_the_last_room() {
     let world = World::new();
     let (directory, log) = one_log(&world);

@@ -29,11 +29,28 @@ impl Log {
         if offset > log_end {
             return Err(TruncateError::OutOfRange { offset, log_start, log_end });
         }
-        if offset > log_start {
+        let has_rolled = self.roll_to_free_space(offset)?;
+        if offset > log_start || has_rolled {
             let local = self.local_log_start_offset().max(offset);
             self.move_starts(&trimming, Starts { log: offset, local })?;
         }
         Ok(())
+    }
+
+    /// Seals the active segment on a full disk if it ends at `log_start`: no append would. Returns true if it did.
+    fn roll_to_free_space(&self, log_start: Offset) -> Result<bool, StorageError> {
+        if !self.lacks_room() {
+            return Ok(false);
+        }
+        let mut writer = self.writer.lock();
+        if log_start < self.log_end_offset() || self.active().size_bytes() == 0 {
+            return Ok(false);
+        }
+        match self.roll_at_end(&mut writer) {
+            // The older segments can still go.
+            Err(StorageError::DiskFull(_)) => Ok(false),
+            rolled => rolled.map(|()| true),
+        }
     }
 
     /// Moves the starts forward. Remote storage must have the records between the two.

@@ -118,12 +118,16 @@ impl Log {
     ) -> Result<usize, StorageError> {
         let mut writer = self.writer.lock();
         let segments = self.segments.load_full();
-        let deletable = self.count_deletable(&segments, limits, now);
+        let mut deletable = self.count_deletable(&segments, limits, now);
         if deletable == 0 {
             return Ok(0);
         }
         if deletable == segments.len() {
-            self.roll_at_end(&mut writer)?;
+            match self.roll_at_end(&mut writer) {
+                // The sealed segments make the room for a new one.
+                Err(StorageError::DiskFull(_)) if deletable > 1 => deletable -= 1,
+                rolled => rolled?,
+            }
         }
         drop(writer);
         let local_start = segments[deletable - 1].next_offset();
@@ -150,8 +154,10 @@ impl Log {
         let mut deletable = 0;
         for (index, segment) in segments.iter().enumerate() {
             let is_active = index + 1 == segments.len();
-            let below_start = !is_active && segment.next_offset() <= local_start;
             let size_bytes = segment.size_bytes();
+            // On a full disk no append would seal the active segment.
+            let is_finished = !is_active || (size_bytes > 0 && self.lacks_room());
+            let below_start = is_finished && segment.next_offset() <= local_start;
             let by_size = excess >= size_bytes && excess > 0;
             let goes = below_start || (size_bytes > 0 && (by_size || too_old(segment, is_active)));
             if !goes || segment.next_offset() > limits.until {
