@@ -11,6 +11,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::types::clock::TimestampMs;
+
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
         $(#[$doc])*
@@ -182,6 +184,32 @@ uuid_id! {
     /// (KIP-516).
     TopicId
 }
+
+/// The version of UUIDs whose first 48 bits are a time in milliseconds (RFC 9562).
+const DATED_VERSION: usize = 7;
+
+impl TopicId {
+    /// Puts the time of the topic's creation into a random id. 74 random bits remain.
+    #[must_use]
+    pub fn with_creation_time(self, time: TimestampMs) -> TopicId {
+        // Beyond that, the id's text could begin with a dash.
+        if !(0..1_i64 << 47).contains(&time.0) {
+            return self;
+        }
+        let mut bytes = self.0.into_bytes();
+        bytes[..6].copy_from_slice(&time.0.to_be_bytes()[2..]);
+        bytes[6] = 0x70 | (bytes[6] & 0x0f);
+        TopicId(Uuid::from_bytes(bytes))
+    }
+
+    /// When the topic was created, by the controller's clock. None if Kafka, a mirror or 0.3.0 created it.
+    pub fn creation_time(self) -> Option<TimestampMs> {
+        let mut time = [0_u8; 8];
+        time[2..].copy_from_slice(&self.0.as_bytes()[..6]);
+        (self.0.get_version_num() == DATED_VERSION).then_some(TimestampMs(i64::from_be_bytes(time)))
+    }
+}
+
 uuid_id! {
     /// A data directory's identity, made when it is first formatted (KIP-858).
     DirectoryId

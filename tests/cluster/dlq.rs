@@ -78,6 +78,25 @@ fn dead_letters_are_listed_edited_and_sent_back_once() {
             ("dlq show --group g --letter 0:4", 0, "ottla.redrive.count=1"),
             ("dlq redrive --group g --all --max-redrives 1 --execute", 2, "after redrive number 1"),
             ("get-offsets --topic jobs", 0, "jobs:0:7\n"),
+            ("topics --delete --topic jobs", 0, ""),
+        ],
+    );
+
+    // Their timestamps are older than the letters.
+    cluster.create_topic("jobs", 1, 1, &[]);
+    let producer: BaseProducer = cluster.client().create().unwrap();
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
+    let earlier_ms = i64::try_from(now.as_millis()).unwrap() - 3_600_000;
+    for _ in 0..7 {
+        let record = BaseRecord::to("jobs").key("k").payload("other").timestamp(earlier_ms);
+        producer.send(record).unwrap();
+    }
+    producer.flush(Duration::from_secs(30)).unwrap();
+    check(
+        &cluster,
+        &[
+            ("dlq redrive --group g --all --execute", 2, "created anew"),
+            ("get-offsets --topic jobs", 0, "jobs:0:7\n"),
         ],
     );
 }

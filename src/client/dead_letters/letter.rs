@@ -141,7 +141,7 @@ pub enum Obstacle {
     Gone(TopicPartition, Offset),
     #[error(
         "it has only headers, and the record at offset {1} of {0} is newer than the letter: the \
-         topic was probably created anew"
+         topic was probably created anew; the letter can be sent back with a value that you give"
     )]
     Replaced(TopicPartition, Offset),
     #[error(

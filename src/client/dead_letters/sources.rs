@@ -18,7 +18,7 @@ use crate::protocol::messages::metadata::{
 };
 use crate::protocol::own::{GROUP_HISTORY, SCHEMAS};
 use crate::security::acl::Operation;
-use crate::types::{ErrorCode, Offset, TimestampMs, TopicName, TopicPartition};
+use crate::types::{ErrorCode, Offset, TimestampMs, TopicId, TopicName, TopicPartition};
 
 /// The most sources that are remembered.
 const MAX_SOURCES: usize = 4_096;
@@ -29,6 +29,8 @@ const NEAR_BYTES: usize = 512 << 10;
 const AHEAD_BYTES: usize = 1 << 20;
 /// By default brokers take no record that is dated further ahead (`message.timestamp.after.max.ms`).
 const MAX_AHEAD_MS: i64 = 3_600_000;
+/// The most by which a producer's clock is taken to be ahead, where timestamps are the only evidence.
+const CLOCK_SKEW_MS: i64 = 1_000;
 
 /// Tells whether the user may read or write a topic. It is for a client that has more rights than its
 /// user; otherwise the brokers refuse.
@@ -118,7 +120,10 @@ impl Sources {
             return Ok(Err(Obstacle::Gone(key.0, key.1)));
         };
         self.ahead_bytes -= content.size_bytes();
-        Ok(match timestamp.0.saturating_sub(written_at.0) > MAX_AHEAD_MS {
+        // After the read: the topic may be created anew during a scan.
+        let metadata = self.cluster.metadata();
+        let topic_id = metadata.topics.get(&source.topic).map_or(TopicId::ZERO, |it| it.id);
+        Ok(match is_replaced(written_at, (topic_id, timestamp)) {
             true => Err(Obstacle::Replaced(key.0, key.1)),
             false => Ok(content),
         })
@@ -155,6 +160,17 @@ impl Sources {
         let starts = self.cluster.log_offsets(&partitions, LogPoint::Start, false).await?;
         self.known.extend(starts.into_iter().map(|(source, start)| (source, Ok(start))));
         Ok(())
+    }
+}
+
+/// True if a record, with its topic's id and its timestamp, may be another than the one that died. A letter
+/// names its source only by name. It cannot have a further header for the id: 0.3.0 would take that letter
+/// for the copy of an empty record, and send that back.
+fn is_replaced(written_at: TimestampMs, (topic_id, timestamp): (TopicId, TimestampMs)) -> bool {
+    let ahead_ms = timestamp.0.saturating_sub(written_at.0);
+    match topic_id.creation_time() {
+        Some(created_at) => created_at > written_at || ahead_ms > MAX_AHEAD_MS,
+        None => ahead_ms > CLOCK_SKEW_MS,
     }
 }
 
@@ -219,6 +235,32 @@ pub(super) async fn describe(
 mod tests {
     use super::*;
     use crate::protocol::messages::metadata::MetadataResponsePartition;
+
+    #[test]
+    fn record_is_no_original_if_it_or_its_topic_is_newer_than_the_letter() {
+        const LETTER_MS: i64 = 1_800_000_000_000;
+        let undated = TopicId(uuid::Builder::from_random_bytes([0xff; 16]).into_uuid());
+        for (created_ms, record_ms, expected) in [
+            (Some(-9), -5, false),
+            // The producer's clock is ahead.
+            (Some(-9), 60_000, false),
+            (Some(1), 5, true),
+            // Old records were copied to the new topic.
+            (Some(1), -60_000, true),
+            (None, -5, false),
+            (None, 200, false),
+            (None, 3_000, true),
+        ] {
+            let at = |ms: i64| TimestampMs(LETTER_MS + ms);
+            let id = created_ms.map_or(undated, |ms| undated.with_creation_time(at(ms)));
+            assert_eq!(id.creation_time(), created_ms.map(at));
+            assert_eq!(
+                is_replaced(at(0), (id, at(record_ms))),
+                expected,
+                "{created_ms:?} {record_ms}"
+            );
+        }
+    }
 
     #[test]
     fn source_must_be_a_led_partition_of_another_ordinary_topic() {

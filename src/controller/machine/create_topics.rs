@@ -11,16 +11,18 @@ use crate::controller::machine::{
 };
 use crate::metadata::{Cause, ConfigResource, Image, MetadataRecord, Partition, topic_name};
 use crate::topic_config;
-use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicName};
+use crate::types::{ErrorCode, NodeId, PartitionId, TimestampMs, TopicId, TopicName};
 
 /// Maximum number of partitions that one request may create (Kafka's limit).
 pub const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
 
-/// Decides each topic separately, on top of those before it.
+/// Decides each topic separately, on top of those before it. `created_at` goes into their ids: a redrive
+/// tells by it that a dead letter is of an earlier topic of the same name.
 pub(super) fn create(
     situation: &Situation<'_>,
     topics: Vec<NewTopic>,
     validate_only: bool,
+    created_at: Option<TimestampMs>,
 ) -> Decision {
     let mut draft = Draft::default();
     let total: i64 = topics.iter().map(|topic| wanted_partitions(situation, topic)).sum();
@@ -42,7 +44,10 @@ pub(super) fn create(
         } else {
             plan(situation, topic, index, &accepted, &mut loads)
         };
-        let result = result.map(|plan| {
+        let result = result.map(|mut plan| {
+            if let Some(time) = created_at {
+                plan.topic_id = plan.topic_id.with_creation_time(time);
+            }
             accepted.push(&topic.name);
             if topic.name == topic_name::SHARE_GROUP_STATE && !validate_only {
                 features::store_share_level(situation, &mut draft);

@@ -102,7 +102,7 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
         Command::UnregisterBroker { node_id } => brokers::unregister(situation, node_id),
         Command::AlterPartition(request) => alter_partition::alter(situation, request),
         Command::CreateTopics { topics, validate_only } => {
-            create_topics::create(situation, topics, validate_only)
+            create_topics::create(situation, topics, validate_only, Some(situation.now.wall))
         }
         Command::DeleteTopics { topics } => topics::delete(situation, topics),
         Command::CreatePartitions { topics, validate_only } => {

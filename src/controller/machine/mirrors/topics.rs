@@ -41,7 +41,8 @@ pub(super) fn create(
         assignments: Vec::new(),
         configs: topic.configs.iter().map(|(key, it)| (key.clone(), Some(it.clone()))).collect(),
     });
-    let created = whole(create_topics::create(situation, wanted.collect(), false))?;
+    // They go on with older topics, whose dead letters stay valid.
+    let created = whole(create_topics::create(situation, wanted.collect(), false, None))?;
     let by_name: BTreeMap<&TopicName, &NewMirroredTopic> =
         new.into_iter().map(|topic| (&topic.name, topic)).collect();
     Ok(created.into_iter().flat_map(|group| marked(group, mirror, &by_name)).collect())
