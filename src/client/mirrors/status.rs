@@ -130,6 +130,12 @@ impl PartitionStatus {
         let from = self.high_watermark.max(self.source_start.unwrap_or(self.high_watermark));
         Some((self.source_end?.0 - from.0).max(0))
     }
+
+    /// Says which offsets are deleted here although the source has them, if any are.
+    pub(crate) fn deleted_only_here(&self) -> Option<String> {
+        let first = self.source_start.filter(|it| self.is_compared && *it < self.log_start)?;
+        Some(format!("offsets {first} to {}", self.log_start.plus(-1)))
+    }
 }
 
 impl TopicStatus {
@@ -284,7 +290,7 @@ fn group(described: &DescribedMirroredGroup) -> GroupStatus {
 
 fn partition(leader: NodeId, described: &DescribedMirroredPartition) -> PartitionStatus {
     let known = |offset: i64| (offset >= 0).then_some(Offset(offset));
-    PartitionStatus {
+    let mut status = PartitionStatus {
         leader,
         leader_epoch: LeaderEpoch(described.leader_epoch),
         log_start: Offset(described.log_start_offset),
@@ -301,7 +307,13 @@ fn partition(leader: NodeId, described: &DescribedMirroredPartition) -> Partitio
         seal: u64::try_from(described.seal).ok(),
         mirrored_end: known(described.mirrored_end),
         is_writable: described.is_writable,
+    };
+    if let Some(offsets) = status.deleted_only_here() {
+        status.problem.get_or_insert(format!(
+            "the source has the {offsets}, which are deleted here; to mirror the topic anew, delete it here"
+        ));
     }
+    status
 }
 
 fn duration(ms: i64) -> Option<Duration> {
@@ -353,5 +365,18 @@ mod tests {
     fn lag_is_unknown_while_a_leader_is_silent() {
         let status = merge(&[(NodeId(1), response(7, 0, &[(0, 1, 10)]))]);
         assert_eq!(status.topics[&TopicName::new("t")].records_behind(), None);
+    }
+
+    #[test]
+    fn offsets_that_are_deleted_only_here_are_a_problem() {
+        for (log_start_offset, is_problem) in [(2, false), (3, false), (4, true)] {
+            let described = DescribedMirroredPartition {
+                log_start_offset,
+                source_start_offset: 3,
+                is_compared: true,
+                ..Default::default()
+            };
+            assert_eq!(partition(NodeId(1), &described).problem.is_some(), is_problem);
+        }
     }
 }

@@ -108,8 +108,8 @@ fn refusal(topic: &str, failure: ClientFailure) -> ApiError {
         Some(code @ ErrorCode::PolicyViolation) => ApiError::kafka(
             code,
             format!(
-                "'{topic}' is compacted, and its records cannot be deleted by offset: that needs \
-                 'delete' in cleanup.policy"
+                "'{topic}' is compacted or mirrored, and its records cannot be deleted by offset: that needs \
+                 'delete' in cleanup.policy, and 'ottla mirror promote' for a mirrored topic"
             ),
         ),
         Some(code @ ErrorCode::InvalidTopicException) => {

@@ -344,6 +344,17 @@ fn rule_promotion_what_the_log_forgot_of_the_source_excuses_no_missing_first_bat
 }
 
 #[test]
+fn rule_mirrors_retention_waits_for_the_promotion() {
+    let (_directory, log) = mirrored_log(&World::new());
+    log.set_config(TopicConfig { retention_bytes: Some(0), ..TopicConfig::default() });
+    mirror(&log, &[at(0, batch(2))]);
+    let much_later = TimestampMs(START.0 + 365 * 86_400_000);
+    assert_eq!(log.delete_old_segments_blocking(much_later).unwrap(), 0);
+    log.set_mirrored_blocking(Mirrored::Below(Offset(2))).unwrap();
+    assert_eq!(log.delete_old_segments_blocking(much_later).unwrap(), 1);
+}
+
+#[test]
 fn rule_promotion_compaction_tells_apart_the_transactions_of_one_id_on_both_sides() {
     let (directory, log) = compacted_log(&World::new());
     moved_in(&log);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::log::append::rolling::is_older;
 use crate::log::error::StorageError;
+use crate::log::known::producers::Mirrored;
 use crate::log::partition_log::{Log, Starts, Trimming};
 use crate::log::segment::Segment;
 use crate::storage::offload;
@@ -45,9 +46,11 @@ impl Log {
         let mut removed = 0;
         // Otherwise the oldest records are remote, and the leader moves the log start through them.
         if !self.starts().has_remote() {
+            // A mirrored log starts where its source does (rule `mirrors`).
+            let is_own = self.mirrored() != Some(Mirrored::All);
             let limits = Limits {
-                age: config.deleted_after(),
-                size_bytes: config.retention_bytes.filter(|_| config.cleanup_delete),
+                age: config.deleted_after().filter(|_| is_own),
+                size_bytes: config.retention_bytes.filter(|_| config.cleanup_delete && is_own),
                 until: self.high_watermark(),
             };
             removed += self.remove_oldest(&trimming, &limits, now, Starts::at)?;

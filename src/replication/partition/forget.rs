@@ -18,12 +18,13 @@ impl Partition {
     ///
     /// # Errors
     /// OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION if the topic is only
-    /// compacted, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
+    /// compacted or still mirrored, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
     pub async fn delete_records(self: &Arc<Self>, offset: Offset) -> Result<Offset, ErrorCode> {
         // The role must not change until the log start has moved.
         let _changing = self.changing.lock().await;
         self.leading_epoch()?;
-        if keeps_every_key(&self.log().config()) {
+        // A mirror never fetches a record twice, so the source's would be missing after the promotion.
+        if keeps_every_key(&self.log().config()) || self.is_read_only() {
             return Err(ErrorCode::PolicyViolation);
         }
         let high_watermark = self.log().high_watermark();

@@ -272,3 +272,10 @@ async fn rule_promotion_an_unclean_leader_reaches_the_mirrored_end_by_itself() {
     let is_stable = |node| cluster.log_on(node).last_stable_offset() == Offset(10);
     eventually("both to reach the end", || is_stable(2) && is_stable(3)).await;
 }
+
+#[tokio::test]
+async fn rule_mirrors_only_the_source_deletes_records() {
+    let cluster = mirroring(1).await;
+    let refusal = cluster.orders_on(1).delete_records(Offset(-1)).await;
+    assert_eq!(refusal, Err(ErrorCode::PolicyViolation));
+}

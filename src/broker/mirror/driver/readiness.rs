@@ -20,6 +20,7 @@ pub(super) struct SourceState {
 pub(super) enum Lack {
     Halted,
     Gone,
+    Deleted,
     Partitions,
     Records,
     OpenAtSource,
@@ -38,6 +39,10 @@ impl Lack {
             Lack::Gone => (
                 "topics that the source has deleted, made again or hidden can only be promoted with --now",
                 "topics that the source has deleted, made again or hidden stay as they are",
+            ),
+            Lack::Deleted => (
+                "records that are deleted only here come again only if their topic is deleted here",
+                "records that are deleted only here are left behind",
             ),
             Lack::Partitions => {
                 ("partitions that are not here yet", "partitions that are left behind")
@@ -133,7 +138,7 @@ impl Lacks {
             let (waiting, forced) = lack.words();
             Missing {
                 sentence: format!("{}: {}", if is_forced { forced } else { waiting }, list(items)),
-                is_lasting: matches!(lack, Lack::Halted | Lack::Gone),
+                is_lasting: matches!(lack, Lack::Halted | Lack::Gone | Lack::Deleted),
             }
         });
         sentences.collect()
@@ -170,6 +175,9 @@ impl Lacks {
         let committed = here.high_watermark;
         if here.is_halted {
             self.add(Lack::Halted, format!("{name} (at offset {committed}{reason})"));
+        }
+        if let Some(offsets) = here.deleted_only_here() {
+            self.add(Lack::Deleted, format!("{name} ({offsets})"));
         }
         if let Some(Ends { last_stable, end }) = ends.filter(|_| !here.is_halted) {
             if end > committed {
@@ -261,11 +269,15 @@ mod tests {
 
     #[test]
     fn each_difference_between_the_clusters_keeps_a_promotion_waiting() {
-        let table: [(Change, &[Lack]); 12] = [
+        let table: [(Change, &[Lack]); 13] = [
             (|_, _, _| {}, &[]),
             (|_, topic, _| topic.id = None, &[]),
             (|here, _, _| here.is_halted = true, &[Lack::Halted]),
             (|_, topic, _| topic.id = Some(topic_id(8)), &[Lack::Gone]),
+            (
+                |here, _, _| (here.source_start, here.log_start) = (Some(Offset(0)), Offset(1)),
+                &[Lack::Deleted],
+            ),
             (|_, topic, _| topic.partitions = 2, &[Lack::Partitions]),
             (
                 |here, _, _| (here.high_watermark, here.last_stable) = (Offset(9), Offset(9)),
