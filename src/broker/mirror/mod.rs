@@ -3,7 +3,7 @@
 //!
 //! - `fetcher`: the leaders of mirrored partitions copy their records
 //! - `driver`: one broker follows the source's topics and groups, and completes promotions
-//! - `verify`: compares a partition with its source; `compare`: their batches (pure)
+//! - `verify`: compares a partition with its source; `compare`: their batches (pure); `keys`: their keys (pure)
 //! - [`source`]: the settings and files by which a source is reached
 //! - `brokers`: the source's leaders; `link`: a connection to one of its brokers
 
@@ -11,6 +11,7 @@ mod brokers;
 mod compare;
 mod driver;
 mod fetcher;
+mod keys;
 mod link;
 pub mod source;
 pub(crate) mod verify;

@@ -7,8 +7,9 @@ use std::time::Duration;
 use crate::broker::mirror::brokers::{NoRoute, SourceBrokers};
 use crate::broker::mirror::compare::{Difference, Scope, Tally, compare, whole_batches};
 use crate::broker::mirror::fetcher::MirrorFetcher;
+use crate::broker::mirror::keys::{KeyStates, Transactions, key_states};
 use crate::broker::mirror::link::{Fetched, Link, Route, Wanted, refusal};
-use crate::log::{Log, ReadError};
+use crate::log::{Log, ReadError, ReadMode};
 use crate::metadata::{MirrorPhase, MirroredTopic};
 use crate::record::{Batch, ControlType};
 use crate::replication::{ListOffset, Partition};
@@ -20,6 +21,8 @@ const STRETCH_TIME: Duration = Duration::from_secs(1);
 /// The size of the first piece. The next ones double, so a slow link gets a small one only.
 const MIN_PIECE_BYTES: usize = 256 << 10;
 const MAX_PIECE_BYTES: usize = 4 << 20;
+/// No new piece begins once the response has this many keys.
+const MAX_KEYS: usize = 100_000;
 /// The time for attempts at a stretch while the source is between two leaders, and the pause between them.
 const PATIENCE: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(500);
@@ -34,6 +37,9 @@ pub struct Verified {
     pub size_bytes: usize,
     /// The number of offsets that only one side has deleted.
     pub skipped: i64,
+    /// Those of them that the source still has.
+    pub deleted_here: i64,
+    pub keys: KeyStates,
     pub difference: Option<Difference>,
 }
 
@@ -222,14 +228,19 @@ impl Stretch<'_> {
     }
 
     async fn compare_pieces(&mut self, link: &Link, route: &Route) -> Result<(), VerifyError> {
+        // Ours first: it follows the source's, so it would be ahead of an older answer.
+        let start_here = self.log.log_start_offset();
         let source_start = offset_at(link, route, ListOffset::EARLIEST).await?;
         // Unlike a fetch, this is refused while a new leader's high watermark lags.
         let source_end = offset_at(link, route, ListOffset::LATEST).await?;
         self.found.source_end = source_end;
-        self.skip_deleted(source_start);
+        self.skip_deleted(start_here, source_start);
         let clock = Arc::clone(&self.fetcher.seams().clock);
         let (began, mut max_bytes) = (clock.monotonic(), MIN_PIECE_BYTES);
-        while !self.found.rest.is_empty() && clock.monotonic().since(began) < STRETCH_TIME {
+        while !self.found.rest.is_empty()
+            && self.found.keys.len() < MAX_KEYS
+            && clock.monotonic().since(began) < STRETCH_TIME
+        {
             let from = self.found.rest.start;
             if from >= source_end {
                 let what = format!("the source's log has ended: its end is {source_end}");
@@ -244,11 +255,11 @@ impl Stretch<'_> {
     }
 
     /// Begins where both logs have records.
-    fn skip_deleted(&mut self, source_start: Offset) {
+    fn skip_deleted(&mut self, start_here: Offset, source_start: Offset) {
         let Range { start, end } = self.found.rest;
-        let [ours, theirs] =
-            [self.log.log_start_offset(), source_start].map(|it| it.clamp(start, end));
+        let [ours, theirs] = [start_here, source_start].map(|it| it.clamp(start, end));
         self.found.skipped = (ours.0 - theirs.0).abs();
+        self.found.deleted_here = (ours.0 - theirs.0).max(0);
         self.found.rest.start = ours.max(theirs);
     }
 
@@ -273,7 +284,10 @@ impl Stretch<'_> {
         let taken = theirs.iter().filter(|it| it.header.base_offset < offsets.end);
         self.found.size_bytes += taken.map(|it| it.bytes.len()).sum::<usize>();
         match self.read_here(move |log| compare_with_log(log, &theirs, offsets.clone())).await? {
-            Ok(tally) => self.found.tally += tally,
+            Ok((tally, keys)) => {
+                self.found.tally += tally;
+                self.found.keys.extend(keys);
+            }
             Err(Difference { offset, what }) => self.differs(offset, what),
         }
         Ok(())
@@ -317,20 +331,33 @@ fn compare_with_log(
     log: &Log,
     theirs: &[Batch],
     offsets: Range<Offset>,
-) -> Result<Result<Tally, Difference>, VerifyError> {
+) -> Result<Result<(Tally, KeyStates), Difference>, VerifyError> {
     let is_compacted_here = log.config().cleanup_compact;
     let max_bytes = theirs.iter().map(|it| it.bytes.len()).sum::<usize>().max(MIN_PIECE_BYTES);
-    let (mut from, mut tally) = (offsets.start, Tally::default());
+    // Before the records, and in this order: transactions end meanwhile, and compaction forgets them.
+    let last_stable = log.last_stable_offset();
+    let aborted = match is_compacted_here {
+        true => log.aborted_transactions(ReadMode::Blocking, offsets.start, offsets.end)?,
+        false => Vec::new(),
+    };
+    let transactions = Transactions::new(&aborted, last_stable);
+    let (mut from, mut tally, mut keys) = (offsets.start, Tally::default(), KeyStates::new());
     while from < offsets.end {
         let (ours, next) = batches_here(log, from, max_bytes)?;
         let to = if next > from { next.min(offsets.end) } else { offsets.end };
-        match compare(&ours, theirs, &Scope { offsets: from..to, is_compacted_here }) {
-            Ok(more) => tally += more,
+        let scope = Scope { offsets: from..to, is_compacted_here };
+        let more = match compare(&ours, theirs, &scope) {
+            Ok(more) => more,
             Err(difference) => return Ok(Err(difference)),
+        };
+        if is_compacted_here || more.only_here > 0 {
+            let states = key_states(&ours, theirs, &scope.offsets, &transactions);
+            keys.extend(states.map_err(|error| VerifyError::Unreadable(error.to_string()))?);
         }
+        tally += more;
         from = to;
     }
-    Ok(Ok(tally))
+    Ok(Ok((tally, keys)))
 }
 
 /// Returns the offset of the first of the abort markers that end at `end`. Blocks.

@@ -2,8 +2,9 @@
 //! each request. So this process needs neither the source's address nor its secrets.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
@@ -13,7 +14,7 @@ use crate::broker::takeover::{count, size};
 use crate::cli::findings::{PROBLEM, Progress, list, print};
 use crate::cli::mirror::patterns;
 use crate::cli::table::Table;
-use crate::client::mirrors::Phase;
+use crate::client::mirrors::{MirrorStatus, Phase};
 use crate::client::{ClientFailure, Cluster};
 use crate::protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
 use crate::types::{ErrorCode, TopicName, TopicPartition};
@@ -26,11 +27,14 @@ const AT_A_TIME: usize = 4;
 const MAX_FAILURES: usize = 5;
 /// The most responses in a row that get no further.
 const MAX_STALLS: usize = 10;
+/// The pause before a look whether the mirror has got further, and the most pauses in a row.
+const PAUSE: Duration = Duration::from_millis(500);
+const MAX_WAITS: usize = 40;
 
 /// Compare the mirrored records with the source's, one by one. It reads all of them on both sides
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Records that only one side has compacted or deleted are no difference.\n\n\
+    after_help = "Records that compaction has replaced on one side only are no difference.\n\n\
     Examples:\n  \
     ottla mirror verify\n  \
     ottla mirror verify --topic orders,payments"
@@ -51,8 +55,21 @@ struct Tally {
     only_at_source: u64,
     /// Offsets before one side's first.
     deleted: u64,
-    /// Offsets that the mirror has yet to fetch.
+    /// Offsets that the source has got since the comparison began.
     to_come: u64,
+}
+
+/// What the stretches of one partition add up to.
+#[derive(Debug, Default)]
+struct Scan {
+    next_offset: i64,
+    tally: Tally,
+    /// Offsets before the first here, which the source has.
+    deleted_here: u64,
+    /// The hashes of the keys whose last value so far is only here.
+    stale_keys: BTreeSet<i64>,
+    /// True beyond the records that are judged.
+    only_clears_keys: bool,
 }
 
 /// The result for one topic.
@@ -71,10 +88,14 @@ struct Verification<'a> {
     total: Cell<Tally>,
     partitions: usize,
     finished: Cell<usize>,
+    /// Once the mirror has stood still for one partition, the others do not wait as long.
+    max_waits: Cell<usize>,
 }
 
 pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<ExitCode> {
-    let partitions = partitions(cluster, args).await?;
+    let mut status = cluster.mirror_status().await?;
+    patterns::select(&mut status, &args.topic)?;
+    let partitions = partitions(&status, args)?;
     let mut outcomes: BTreeMap<TopicName, Outcome> = BTreeMap::new();
     for (partition, _) in &partitions {
         outcomes.entry(partition.topic.clone()).or_default().unfinished += 1;
@@ -85,9 +106,11 @@ pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<
         total: Cell::default(),
         partitions: partitions.len(),
         finished: Cell::new(0),
+        max_waits: Cell::new(MAX_WAITS),
     };
     let failures = verification.compare_all(&partitions, &mut outcomes).await;
     drop(verification);
+    add_halts(&status, &mut outcomes);
     print(&text(&outcomes, &failures))?;
     if outcomes.values().any(|outcome| !outcome.differences.is_empty()) {
         return Ok(ExitCode::from(PROBLEM));
@@ -99,12 +122,10 @@ pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<
 }
 
 /// The partitions to compare, each with true if it is promoted.
-async fn partitions(
-    cluster: &Cluster,
+fn partitions(
+    status: &MirrorStatus,
     args: &VerifyArgs,
 ) -> anyhow::Result<Vec<(TopicPartition, bool)>> {
-    let mut status = cluster.mirror_status().await?;
-    patterns::select(&mut status, &args.topic)?;
     let mut partitions = Vec::new();
     for (name, topic) in &status.topics {
         if status.sources.iter().any(|source| source.cluster_id == topic.source_cluster_id) {
@@ -118,6 +139,17 @@ async fn partitions(
         bail!("there is nothing to compare: no topic is mirrored, or its mirror was stopped");
     }
     Ok(partitions)
+}
+
+/// A halted partition differs, even if the source has since deleted the records that showed it.
+fn add_halts(status: &MirrorStatus, outcomes: &mut BTreeMap<TopicName, Outcome>) {
+    for (name, outcome) in outcomes.iter_mut().filter(|(_, it)| it.differences.is_empty()) {
+        let partitions = status.topics.get(name).into_iter().flat_map(|topic| &topic.partitions);
+        for (index, halted) in partitions.filter(|(_, it)| it.is_halted) {
+            let reason = halted.problem.as_deref().unwrap_or_default();
+            outcome.differences.push(format!("{name}-{index} is halted: {reason}"));
+        }
+    }
 }
 
 impl Verification<'_> {
@@ -150,32 +182,69 @@ impl Verification<'_> {
         failures
     }
 
-    /// Compares one partition, up to its end at the first request or to its first difference.
+    /// Compares one partition, up to its first difference.
     async fn compare(
         &self,
         partition: &TopicPartition,
         is_promoted: bool,
     ) -> anyhow::Result<(Tally, Option<String>)> {
+        let mut scan = Scan::default();
+        let mut last = self.scan_to_end(partition, is_promoted, &mut scan).await?;
+        if !is_promoted && last.difference.is_none() && !scan.stale_keys.is_empty() {
+            // The source may have replaced these keys since the comparison began.
+            scan.only_clears_keys = true;
+            last = self.scan_to_end(partition, is_promoted, &mut scan).await?;
+        }
+        let (tally, difference) = conclude(scan.tally, &last, is_promoted);
+        Ok((tally, difference.or_else(|| scan.difference(is_promoted))))
+    }
+
+    /// Compares up to where the source ends at the first request, and waits for the mirror to get there.
+    /// After a promotion, up to the end of the mirrored records. Returns the last response.
+    async fn scan_to_end(
+        &self,
+        partition: &TopicPartition,
+        is_promoted: bool,
+        scan: &mut Scan,
+    ) -> anyhow::Result<VerifyMirrorResponse> {
         let mut request = VerifyMirrorRequest {
             topic: partition.topic.as_str().into(),
             partition: partition.partition.0,
-            from_offset: 0,
+            from_offset: scan.next_offset,
             to_offset: -1,
         };
-        let (mut tally, mut stalls) = (Tally::default(), 0);
+        let mut stalls = 0;
         loop {
             let what = format!("the leader of {partition}");
-            let response = self.cluster.retry(&what, || self.call(partition, &request)).await?;
-            tally = tally.plus(Tally::of(&response));
+            let mut response = self.cluster.retry(&what, || self.call(partition, &request)).await?;
+            scan.take(&response)?;
             self.show(&response);
-            if response.difference.is_some() || response.next_offset >= response.end_offset {
-                return Ok(conclude(tally, &response, is_promoted));
+            if request.to_offset < 0 {
+                request.to_offset = response.end_offset.max(response.source_end_offset);
             }
-            stalls = if response.next_offset > request.from_offset { 0 } else { stalls + 1 };
-            if stalls >= MAX_STALLS {
+            let is_at_end = response.next_offset >= response.end_offset;
+            let is_done = (is_promoted && is_at_end) || response.next_offset >= request.to_offset;
+            if is_done || response.difference.is_some() {
+                return Ok(response);
+            }
+            stalls = if scan.next_offset > request.from_offset { 0 } else { stalls + 1 };
+            request.from_offset = scan.next_offset;
+            if !is_at_end && stalls >= MAX_STALLS {
                 bail!("the comparison gets no further than offset {}", request.from_offset);
             }
-            (request.from_offset, request.to_offset) = (response.next_offset, response.end_offset);
+            if is_at_end && stalls >= self.max_waits.get() {
+                self.max_waits.set(1);
+                let sentence = format!(
+                    "the source has the offsets {} to {}, which have not come here; see 'ottla mirror status'",
+                    response.end_offset,
+                    request.to_offset - 1
+                );
+                response.difference = Some(sentence.into());
+                return Ok(response);
+            }
+            if is_at_end && stalls > 0 {
+                tokio::time::sleep(PAUSE).await;
+            }
         }
     }
 
@@ -211,7 +280,49 @@ impl Verification<'_> {
     }
 }
 
-/// Records that only the source has at its end are lag, unless the mirror has ended.
+impl Scan {
+    fn take(&mut self, stretch: &VerifyMirrorResponse) -> anyhow::Result<()> {
+        if stretch.deleted_here < 0 && (stretch.only_here > 0 || stretch.skipped_offsets > 0) {
+            bail!(
+                "one side has deleted or compacted records, and its leader's release cannot judge that"
+            );
+        }
+        self.next_offset = self.next_offset.max(stretch.next_offset);
+        self.tally = self.tally.plus(Tally::of(stretch));
+        self.deleted_here = self.deleted_here.saturating_add(amount(stretch.deleted_here));
+        for key in stretch.other_keys.iter().chain(&stretch.stale_keys) {
+            self.stale_keys.remove(key);
+        }
+        if !self.only_clears_keys {
+            self.stale_keys.extend(&stretch.stale_keys);
+        }
+        Ok(())
+    }
+
+    /// Until the promotion the start of the log here follows the source's, a moment later.
+    fn difference(&self, is_promoted: bool) -> Option<String> {
+        let offsets = |number: u64| count(usize::try_from(number).unwrap_or(usize::MAX), "offset");
+        if self.deleted_here > 0 {
+            let offsets = offsets(self.deleted_here);
+            Some(format!("the source's log begins {offsets} earlier: these are deleted only here"))
+        } else if !self.stale_keys.is_empty() {
+            let keys = count(self.stale_keys.len(), "key");
+            Some(format!(
+                "the source no longer has the last value here of {keys}: it has compacted tombstones before they \
+                 were mirrored"
+            ))
+        } else if is_promoted && self.tally.deleted > 0 {
+            let offsets = offsets(self.tally.deleted);
+            Some(format!(
+                "the log here begins {offsets} earlier: these are deleted only at the source"
+            ))
+        } else {
+            None
+        }
+    }
+}
+
+/// Records that the source has got during the comparison are lag, unless the mirror has ended.
 fn conclude(
     tally: Tally,
     last: &VerifyMirrorResponse,
@@ -323,5 +434,32 @@ mod tests {
         let outcomes = [(TopicName::new("t"), Outcome { unfinished: 1, ..Outcome::default() })];
         let text = text(&outcomes.into(), &["t-0: away".to_owned()]);
         assert!(text.contains("unknown") && !text.contains("No differences"), "{text}");
+    }
+
+    #[test]
+    fn what_only_one_side_has_deleted_is_a_difference() {
+        let stretch = |skipped_offsets: i64, deleted_here: i64, stale: &[i64], other: &[i64]| {
+            VerifyMirrorResponse {
+                skipped_offsets,
+                deleted_here,
+                stale_keys: stale.to_vec(),
+                other_keys: other.to_vec(),
+                ..Default::default()
+            }
+        };
+        for (stretches, is_promoted, said) in [
+            (vec![stretch(5, 5, &[], &[])], false, Some("deleted only here")),
+            (vec![stretch(5, 0, &[], &[])], false, None),
+            (vec![stretch(5, 0, &[], &[])], true, Some("deleted only at the source")),
+            (vec![stretch(0, 0, &[1, 2], &[]), stretch(0, 0, &[], &[2])], false, Some("of 1 key:")),
+            (vec![stretch(0, 0, &[1], &[]), stretch(0, 0, &[], &[1])], false, None),
+        ] {
+            let mut scan = Scan::default();
+            assert!(stretches.iter().all(|it| scan.take(it).is_ok()));
+            let found = scan.difference(is_promoted);
+            assert_eq!(found.is_some(), said.is_some(), "{found:?}");
+            assert!(found.unwrap_or_default().contains(said.unwrap_or_default()), "{said:?}");
+        }
+        assert!(Scan::default().take(&stretch(5, -1, &[], &[])).is_err(), "a leader of 0.3.0");
     }
 }

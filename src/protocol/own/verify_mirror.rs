@@ -12,7 +12,7 @@ message! {
         partition: i32 [0..];
         /// 0 at first, then the `next_offset` of the last response.
         from_offset: i64 [0..];
-        /// -1 at first, then the `end_offset` of the last response.
+        /// Where the comparison ends, unless the mirrored records end before; -1: where these end.
         to_offset: i64 [0..] = -1;
     }
 
@@ -41,5 +41,11 @@ message! {
         difference_offset: i64 [0..] = -1;
         /// What differs there. Nothing behind it is compared.
         difference: Option<Str> [0..];
+        /// Those of `skipped_offsets` that the source still has. -1 from 0.3.0, which sends no keys either.
+        deleted_here: i64 [0.., tag 0] = -1;
+        /// The hashes of the keys whose last record in the stretch has a value, and is only here.
+        stale_keys: Vec<i64> [0.., tag 1];
+        /// Those of the stretch's other keys, if the topic is compacted. They replace earlier stale ones.
+        other_keys: Vec<i64> [0.., tag 2];
     }
 }

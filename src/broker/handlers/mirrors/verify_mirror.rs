@@ -50,7 +50,11 @@ impl Handler for VerifyMirror {
 }
 
 fn response(verified: Verified) -> VerifyMirrorResponse {
-    let Verified { rest, source_end, tally, size_bytes, skipped, difference } = verified;
+    let Verified { rest, source_end, tally, size_bytes, skipped, deleted_here, keys, difference } =
+        verified;
+    let hashes = |is_stale: bool| -> Vec<i64> {
+        keys.iter().filter(|(_, it)| **it == is_stale).map(|(hash, _)| *hash).collect()
+    };
     VerifyMirrorResponse {
         next_offset: rest.start.0,
         end_offset: rest.end.0,
@@ -62,6 +66,9 @@ fn response(verified: Verified) -> VerifyMirrorResponse {
         skipped_offsets: skipped,
         difference_offset: difference.as_ref().map_or(-1, |it| it.offset.0),
         difference: difference.map(|it| it.what.into()),
+        deleted_here,
+        stale_keys: hashes(true),
+        other_keys: hashes(false),
         ..Default::default()
     }
 }

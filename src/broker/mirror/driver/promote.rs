@@ -144,6 +144,14 @@ impl MirrorDriver {
             verdict.warnings.push(reason);
             MirrorStatus::default()
         });
+        let compacted = topics.iter().map(|(topic, _)| topic).filter(|topic| {
+            topic.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+        });
+        verdict.warnings.extend(sentence(
+            "only 'ottla mirror verify' sees whether the mirror has missed tombstones of these compacted topics",
+            compacted.map(|topic| &topic.name),
+            "",
+        ));
         let state = seen.as_ref().ok().map(|(_, state)| state);
         verdict.missing.extend(Lacks::of(topics, &status, state).sentences(is_forced));
         if let Some(source) = status.sources.iter().find(|it| it.cluster_id == mirror.cluster_id) {

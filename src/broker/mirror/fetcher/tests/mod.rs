@@ -250,6 +250,7 @@ async fn lagging_high_watermark_and_compaction_at_the_source_are_no_difference()
     world.caught_up(6).await;
     let verified = world.verify().await;
     assert_eq!((verified.equal_records, verified.only_here, verified.difference), (4, 2, None));
+    assert_eq!((verified.stale_keys.len(), verified.other_keys.len()), (0, 1), "one replaces them");
     world.node.stop().await;
 }
 
