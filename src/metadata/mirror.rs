@@ -19,6 +19,8 @@ pub struct Mirrors {
     pub topics: OrdMap<TopicId, Arc<MirroredTopic>>,
     /// The sealing topics with whose promotion their mirror ceases to take new topics.
     last: OrdSet<TopicId>,
+    /// The patterns that a source's topics no longer include, since the promotion of all. Never empty sets.
+    former: OrdMap<String, BTreeSet<String>>,
 }
 
 /// One source cluster.
@@ -150,13 +152,30 @@ impl Mirrors {
         all.filter(move |(_, topic)| topic.source_cluster_id == source_cluster_id)
     }
 
+    /// The topics that `mirror` took until all were promoted. Those that match now are left behind.
+    pub fn former_patterns(&self, mirror: &Mirror) -> NamePatterns {
+        let included = self.former.get(&mirror.cluster_id).cloned().unwrap_or_default();
+        NamePatterns { included, excluded: mirror.topics.excluded.clone() }
+    }
+
     /// Fails with the id of a topic that the record takes for mirrored, and that is not.
     pub(super) fn apply(&mut self, record: &MirrorRecord) -> Result<(), TopicId> {
         match record {
             MirrorRecord::Source(mirror) => {
-                self.sources.insert(mirror.cluster_id.clone(), Arc::clone(mirror));
+                let id = &mirror.cluster_id;
+                let mut former = self.former.remove(id).unwrap_or_default();
+                if let Some(before) = self.sources.insert(id.clone(), Arc::clone(mirror)) {
+                    former.extend(before.topics.included.iter().cloned());
+                }
+                former.retain(|pattern| !mirror.topics.included.contains(pattern));
+                if !former.is_empty() {
+                    self.former.insert(id.clone(), former);
+                }
             }
-            MirrorRecord::SourceRemoved { cluster_id } => drop(self.sources.remove(cluster_id)),
+            MirrorRecord::SourceRemoved { cluster_id } => {
+                self.sources.remove(cluster_id);
+                self.former.remove(cluster_id);
+            }
             MirrorRecord::Topic { topic_id, source_cluster_id, source_topic, source_topic_id } => {
                 let topic = MirroredTopic {
                     source_cluster_id: source_cluster_id.clone(),
@@ -202,8 +221,9 @@ impl Mirrors {
         if let Some(mirror) = self.sources.get_mut(&topic.source_cluster_id) {
             let patterns = &mut Arc::make_mut(mirror).topics;
             patterns.excluded.insert(topic.source_topic.to_string());
-            if self.last.contains(&id) {
-                patterns.included.clear();
+            if self.last.contains(&id) && !patterns.included.is_empty() {
+                let former = self.former.entry(topic.source_cluster_id.clone()).or_default();
+                former.append(&mut patterns.included);
             }
         }
         self.set_phase(id, MirrorPhase::Promoted { ends: ends.to_vec() })
@@ -230,7 +250,16 @@ impl Mirrors {
             };
             [mirrored].into_iter().chain(phase)
         });
-        topics.chain(self.sources.values().cloned().map(MirrorRecord::Source))
+        // Former patterns have no field. They are those that a source's next record takes away.
+        let sources = self.sources.values().flat_map(|mirror| {
+            let earlier = self.former.get(&mirror.cluster_id).map(|former| {
+                let mut earlier = Mirror::clone(mirror);
+                earlier.topics.included.clone_from(former);
+                Arc::new(earlier)
+            });
+            earlier.into_iter().chain([Arc::clone(mirror)])
+        });
+        topics.chain(sources.map(MirrorRecord::Source))
     }
 }
 
@@ -332,6 +361,41 @@ mod tests {
         let updated =
             patterns(&["a*"], &["a1", "a2"]).updated_by(&patterns(&["a1", "b*"], &["b1"]));
         assert_eq!(updated, patterns(&["a*", "a1", "b*"], &["a2", "b1"]));
+    }
+
+    #[test]
+    fn patterns_that_the_last_promotion_ends_are_remembered_through_a_snapshot() {
+        let (id, cluster_id) = (TopicId::ZERO, "old".to_owned());
+        let connection = SourceConnection {
+            bootstrap_servers: String::new(),
+            properties: BTreeMap::new(),
+            files: BTreeMap::new(),
+        };
+        let mirror = Mirror {
+            cluster_id: cluster_id.clone(),
+            connection,
+            topics: patterns(&["a*"], &[]),
+            groups: NamePatterns::default(),
+            replication_factor: None,
+        };
+        let (mut mirrors, mut loaded) = (Mirrors::default(), Mirrors::default());
+        for record in [
+            MirrorRecord::Source(Arc::new(mirror)),
+            MirrorRecord::Topic {
+                topic_id: id,
+                source_cluster_id: cluster_id,
+                source_topic: "a1".into(),
+                source_topic_id: None,
+            },
+            MirrorRecord::Sealed { topics: vec![id], seal: 1, is_forced: false, is_last: true },
+            MirrorRecord::Promoted { topics: vec![(id, vec![Offset::ZERO])] },
+        ] {
+            assert_eq!(mirrors.apply(&record), Ok(()));
+        }
+        assert_eq!(mirrors.to_records().try_for_each(|record| loaded.apply(&record)), Ok(()));
+        assert_eq!(loaded, mirrors);
+        let former = loaded.sources.values().map(|mirror| loaded.former_patterns(mirror));
+        assert_eq!(Vec::from_iter(former), [patterns(&["a*"], &["a1"])]);
     }
 
     #[test]

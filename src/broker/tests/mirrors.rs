@@ -297,6 +297,30 @@ async fn forced_promotion_of_an_output_ends_the_copying_of_offsets_until_it_is_s
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_the_source_gets_after_the_promotion_is_a_difference() {
+    let (here, source) = pair().await;
+    source.create("in-a").await;
+    here.client.start_mirror(&mirror("2:9092", &["in-*"])).await.unwrap();
+    here.promote(&Promotion::default()).await;
+    source.create("out").await;
+    assert!(here.client.compare_mirrored_topics(&[]).await.unwrap().is_empty());
+    source.create("in-b").await;
+    source.client.create_partitions("in-a", 2, &[]).await.unwrap();
+    source.produce("in-a").await.unwrap();
+    let problems = until("three problems", async || {
+        let mut status = here.client.mirror_status().await.unwrap();
+        Some(status.sources.remove(0).problems).filter(|it| it.len() == 3)
+    })
+    .await;
+    for (problem, named) in problems.iter().zip([": in-b;", ": 1 of the 2 of in-a", ": in-a-0;"]) {
+        assert!(problem.contains(named), "{problem}");
+    }
+    let missing = here.client.compare_mirrored_topics(&[]).await.unwrap();
+    assert_eq!(Vec::from_iter(missing.into_iter().map(|it| it.sentence)), problems[..2]);
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mirrored_registry_knows_the_schemas_and_refuses_new_ones_until_its_promotion() {
     let (here, source) = pair().await;
     let register = async |side: &Side, subject: &str| {

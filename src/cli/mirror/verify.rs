@@ -93,6 +93,8 @@ struct Verification<'a> {
 }
 
 pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<ExitCode> {
+    // First, so that the status has the topics and partitions that were on their way.
+    let of_topics = compare_topics(cluster, args).await;
     let mut status = cluster.mirror_status().await?;
     patterns::select(&mut status, &args.topic)?;
     let partitions = partitions(&status, args)?;
@@ -108,16 +110,37 @@ pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<
         finished: Cell::new(0),
         max_waits: Cell::new(MAX_WAITS),
     };
-    let failures = verification.compare_all(&partitions, &mut outcomes).await;
+    let mut failures = verification.compare_all(&partitions, &mut outcomes).await;
     drop(verification);
     add_halts(&status, &mut outcomes);
-    print(&text(&outcomes, &failures))?;
-    if outcomes.values().any(|outcome| !outcome.differences.is_empty()) {
+    let of_topics = of_topics.unwrap_or_else(|failure| {
+        failures.push(format!("the lists of topics: {failure}"));
+        Vec::new()
+    });
+    print(&text(&outcomes, &of_topics, &failures))?;
+    if !of_topics.is_empty() || outcomes.values().any(|outcome| !outcome.differences.is_empty()) {
         return Ok(ExitCode::from(PROBLEM));
     }
     match outcomes.values().map(|outcome| outcome.unfinished).sum::<usize>() {
-        0 => Ok(ExitCode::SUCCESS),
+        0 if failures.is_empty() => Ok(ExitCode::SUCCESS),
+        0 => bail!("the lists of topics could not be compared"),
         left => bail!("{} could not be compared", count(left, "partition")),
+    }
+}
+
+/// Says which topics and partitions only the source has. Waits a while for those that the mirror will bring.
+async fn compare_topics(
+    cluster: &Cluster,
+    args: &VerifyArgs,
+) -> Result<Vec<String>, ClientFailure> {
+    let mut waits = 0;
+    loop {
+        let missing = cluster.compare_mirrored_topics(&args.topic).await?;
+        if waits >= MAX_WAITS || missing.iter().all(|it| it.is_lasting) {
+            return Ok(missing.into_iter().map(|it| it.sentence).collect());
+        }
+        waits += 1;
+        tokio::time::sleep(PAUSE).await;
     }
 }
 
@@ -383,10 +406,14 @@ impl Tally {
     }
 }
 
-fn text(outcomes: &BTreeMap<TopicName, Outcome>, failures: &[String]) -> String {
+fn text(
+    outcomes: &BTreeMap<TopicName, Outcome>,
+    of_topics: &[String],
+    failures: &[String],
+) -> String {
     let columns = [("TOPIC", 15), ("RESULT", 10), ("EQUAL-RECORDS", 13), ("NOT-COMPARED", 0)];
     let mut table = Table::new(&columns);
-    let (mut total, mut is_equal) = (Tally::default(), true);
+    let (mut total, mut is_equal) = (Tally::default(), of_topics.is_empty() && failures.is_empty());
     for (name, outcome) in outcomes {
         let result = match (outcome.differences.is_empty(), outcome.unfinished) {
             (false, _) => "DIFFERS",
@@ -405,7 +432,8 @@ fn text(outcomes: &BTreeMap<TopicName, Outcome>, failures: &[String]) -> String 
         ]);
     }
     let mut text = table.to_string().trim_start().to_owned();
-    text += &list("Differences", outcomes.values().flat_map(|outcome| &outcome.differences));
+    let of_records = outcomes.values().flat_map(|outcome| &outcome.differences);
+    text += &list("Differences", of_topics.iter().chain(of_records));
     text += &list("Could not be compared", failures);
     if is_equal {
         let records = count(usize::try_from(total.equal).unwrap_or(usize::MAX), "record");
@@ -432,7 +460,7 @@ mod tests {
     #[test]
     fn topic_that_was_not_compared_to_its_end_is_not_called_equal() {
         let outcomes = [(TopicName::new("t"), Outcome { unfinished: 1, ..Outcome::default() })];
-        let text = text(&outcomes.into(), &["t-0: away".to_owned()]);
+        let text = text(&outcomes.into(), &[], &["t-0: away".to_owned()]);
         assert!(text.contains("unknown") && !text.contains("No differences"), "{text}");
     }
 

@@ -11,9 +11,9 @@ use crate::client::mirrors::{VERSION, strings};
 use crate::net::client::ClientError;
 use crate::protocol::codec::Str;
 use crate::protocol::own::alter_mirrors::{
-    AlterMirrorsRequest, AlterMirrorsResponse, MirrorEntry, PROMOTE, START, STOP,
+    AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, MirrorEntry, PROMOTE, START, STOP,
 };
-use crate::types::TopicName;
+use crate::types::{ErrorCode, TopicName};
 
 /// The broker asks the source several things in turn, perhaps over a slow link.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -167,10 +167,6 @@ impl Cluster {
             ..Default::default()
         };
         let response = self.alter_mirrors(&request).await?;
-        let missing = response.missing.iter().map(|missing| Missing {
-            sentence: missing.sentence.to_string(),
-            is_lasting: missing.is_lasting,
-        });
         Ok(PromotionReport {
             progress: match response.progress {
                 0 => PromotionProgress::Waiting,
@@ -180,7 +176,7 @@ impl Cluster {
                 _ => return Err(ClientFailure::Unsupported("a known state of a promotion")),
             },
             topics: response.topics.iter().map(|topic| TopicName::new(&topic.name)).collect(),
-            missing: missing.collect(),
+            missing: missing_in(&response),
             warnings: strings(&response.warnings),
         })
     }
@@ -193,6 +189,36 @@ impl Cluster {
         let source = source.map(Into::into);
         let request = AlterMirrorsRequest { action: STOP, source, ..Default::default() };
         Ok(self.alter_mirrors(&request).await?.source_cluster_id.to_string())
+    }
+
+    /// Says which topics and partitions only the sources have, among those that match `topics` or among all.
+    ///
+    /// # Errors
+    /// A source does not answer, or no broker knows the request.
+    pub async fn compare_mirrored_topics(
+        &self,
+        topics: &[String],
+    ) -> Result<Vec<Missing>, ClientFailure> {
+        let request =
+            AlterMirrorsRequest { action: COMPARE, topics: on_wire(topics), ..Default::default() };
+        let mut failure = ClientFailure::Unsupported("a comparison of topics: it is of 0.3.0");
+        let brokers = self.retry("the brokers", || self.live_brokers()).await?;
+        for address in brokers.values() {
+            let outcome = match self.dial_for(address, PATIENCE).await {
+                Ok(broker) => broker.call_at(VERSION, &request).await.map_err(ClientFailure::from),
+                Err(other) => Err(other),
+            };
+            match outcome {
+                // During an upgrade another broker may know it.
+                Ok(response) if response.error_code == ErrorCode::InvalidRequest.code() => {}
+                Ok(response) => {
+                    ClientFailure::check(response.error_code, response.error_message.as_deref())?;
+                    return Ok(missing_in(&response));
+                }
+                Err(other) => failure = other,
+            }
+        }
+        Err(failure)
     }
 
     async fn alter_mirrors(
@@ -217,6 +243,14 @@ impl Cluster {
 
 /// What a broker lacks that closes the connection at these requests.
 pub(super) const NEEDED: &str = "mirrors: it is Kafka, or an Ottla of 0.2.0 or before";
+
+fn missing_in(response: &AlterMirrorsResponse) -> Vec<Missing> {
+    let missing = response.missing.iter().map(|missing| Missing {
+        sentence: missing.sentence.to_string(),
+        is_lasting: missing.is_lasting,
+    });
+    missing.collect()
+}
 
 fn on_wire(list: &[String]) -> Vec<Str> {
     list.iter().map(Into::into).collect()

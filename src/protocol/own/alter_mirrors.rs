@@ -13,11 +13,13 @@ pub const START: i8 = 0;
 pub const PROMOTE: i8 = 1;
 /// Forgets a source.
 pub const STOP: i8 = 2;
+/// Changes nothing, and tells which topics and partitions only the sources have. 0.3.0 refuses it.
+pub const COMPARE: i8 = 3;
 
 message! {
     /// Asks for a change.
     pub request AlterMirrorsRequest: ApiKey::AlterMirrors, (0..=0, flexible 0) => AlterMirrorsResponse {
-        /// [`START`], [`PROMOTE`] or [`STOP`].
+        /// [`START`], [`PROMOTE`], [`STOP`] or [`COMPARE`].
         action: i8 [0..];
         /// True to change nothing.
         validate_only: bool [0..];
@@ -28,7 +30,7 @@ message! {
         properties: Vec<MirrorEntry> [0..];
         /// To start: the contents of the files that the settings name.
         files: Vec<MirrorEntry> [0..];
-        /// Names in which `*` stands for any characters. For a promotion, empty means all.
+        /// Names in which `*` stands for any characters. Except for a start, empty means all.
         topics: Vec<Str> [0..];
         excluded_topics: Vec<Str> [0..];
         groups: Vec<Str> [0..];
@@ -62,7 +64,8 @@ message! {
         not_taken_along: Vec<Str> [0..];
         /// Of a promotion. 0: something is missing; 1: it could begin; 2: it is under way; 3: it is done.
         progress: i8 [0..];
-        /// What a promotion waits for; if it is forced, what it leaves behind or aborts.
+        /// What a promotion waits for; if it is forced, what it leaves behind or aborts. After a comparison:
+        /// the differences.
         missing: Vec<MissingForPromotion> [0..];
     }
 

@@ -8,7 +8,7 @@ use crate::broker::handlers::refusals::code_and_message;
 use crate::broker::mirror::MirrorDriver;
 use crate::controller::machine::ControllerRefusal;
 use crate::protocol::own::alter_mirrors::{
-    AlterMirrorsRequest, AlterMirrorsResponse, PROMOTE, START, STOP,
+    AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, PROMOTE, START, STOP,
 };
 use crate::types::ErrorCode;
 
@@ -30,6 +30,7 @@ impl Handler for AlterMirrors {
                 START => self.driver.start(&request, &context).await,
                 PROMOTE => self.driver.promote(&request, &context).await,
                 STOP => self.driver.stop(&request, &context).await,
+                COMPARE => self.driver.compare(&request).await,
                 other => {
                     let message =
                         format!("this broker does not know the action {other} on mirrors");

@@ -88,7 +88,12 @@ fn source(mirror: &Mirror, findings: &Findings, now: Monotonic) -> DescribedSour
         group_patterns: names(&mirror.groups.included),
         excluded_groups: names(&mirror.groups.excluded),
         contact_age_ms: millis(findings.contact.map(|at| now.since(at))),
-        problems: findings.problems.iter().map(Into::into).collect(),
+        problems: findings
+            .problems
+            .iter()
+            .chain(&findings.after_promotion)
+            .map(Into::into)
+            .collect(),
         not_taken_along: findings
             .settings_left
             .iter()

@@ -9,10 +9,11 @@
 //!   these come along; `groups`: committed offsets; `left_behind`: what does not come along
 //! - `promote`: begins a promotion, or stops a mirror; `readiness`: what a promotion lacks; `sealing`: the
 //!   driver completes it
-//! - `describe`: this broker's part of the status
+//! - `describe`: this broker's part of the status; `differences`: what only the source has
 //! - `words`: lists in sentences
 
 mod describe;
+mod differences;
 mod groups;
 mod left_behind;
 mod parts;

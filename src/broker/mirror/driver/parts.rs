@@ -45,6 +45,8 @@ pub(crate) struct Findings {
     /// The end of the last round in which the source answered.
     pub contact: Option<Monotonic>,
     pub problems: Vec<String>,
+    /// What the source has beyond that which was promoted, a sentence each.
+    pub after_promotion: Vec<String>,
     /// Settings of topics that do not come along, a sentence each.
     pub settings_left: Vec<String>,
     /// The same for the rest of the cluster.

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::broker::mirror::driver::left_behind;
 use crate::broker::mirror::driver::parts::{MirrorDriver, driver_of};
 use crate::broker::mirror::driver::sealing::{Followed, seals};
 use crate::broker::mirror::driver::source_view::SourceView;
 use crate::broker::mirror::driver::topics::has_grown;
+use crate::broker::mirror::driver::{differences, left_behind};
 use crate::broker::start::service::Gate;
 use crate::metadata::{Image, Mirror, SourceConnection};
 use crate::types::Monotonic;
@@ -86,7 +86,7 @@ impl MirrorDriver {
     async fn drive(&self, cluster_id: String, connection: SourceConnection) {
         let view = self.view_of(&connection).await;
         let source = Followed { cluster_id, view, groups: Default::default() };
-        tokio::join!(biased; self.complete_promotions(&source), self.follow(&source), self.take_stock(&source));
+        tokio::join!(biased; self.complete_promotions(&source), self.follow(&source), self.take_stock(&source), self.watch_promoted(&source));
     }
 
     async fn complete_promotions(&self, source: &Followed) {
@@ -166,6 +166,26 @@ impl MirrorDriver {
             }
             findings.problems = problems;
         });
+    }
+
+    /// Looks whether the source goes on after a promotion. What it has shown last stays if it is switched off.
+    async fn watch_promoted(&self, source: &Followed) {
+        let (Ok(view), id) = (&source.view, &source.cluster_id) else { return };
+        loop {
+            let (began, image) = (self.clock.monotonic(), self.metadata.image());
+            let has_promoted = image.mirrors.topics_of(id).any(|(_, it)| !it.is_read_only());
+            if !has_promoted {
+                self.note(id, |findings| findings.after_promotion.clear());
+            } else if let Some(mirror) = image.mirrors.sources.get(id)
+                && let Ok(listing) = view.list(id).await
+                && let Ok(found) =
+                    differences::after_promotion(&image, (view, &**mirror, &listing)).await
+            {
+                self.note(id, |findings| findings.after_promotion = found);
+            }
+            let pause = (self.clock.monotonic().since(began) * 4).clamp(PAUSES.0, PAUSES.1);
+            tokio::time::sleep(pause).await;
+        }
     }
 
     /// Looks now and then at what does not come along.
