@@ -138,6 +138,11 @@ impl Node {
         self.live.started_with().http.is_read_only
     }
 
+    /// True if the HTTP listeners have TLS. Either all have, or none.
+    pub(super) fn has_tls(&self) -> bool {
+        self.live.started_with().http.tls.is_some()
+    }
+
     /// The hosts that this node advertises to its clients.
     pub(super) fn own_hosts(&self) -> Vec<String> {
         let listeners = &self.live.started_with().listeners;

@@ -92,7 +92,9 @@ async fn request_address(
 fn address(listeners: &str) -> Option<String> {
     let addresses = listeners.split(',').filter_map(|listener| parse_address(listener).ok());
     let mut near = addresses.filter(|address| is_loopback(&address.host) && address.port != 0);
-    near.next().map(|address| format!("http://{address}"))
+    // Either all listeners have TLS, or none.
+    let scheme = if listeners.contains("https://") { "https" } else { "http" };
+    near.next().map(|address| format!("{scheme}://{address}"))
 }
 
 #[cfg(test)]
@@ -103,6 +105,7 @@ mod tests {
     fn only_loopback_console_addresses_are_offered() {
         for (listeners, expected) in [
             ("http://127.0.0.1:8081", Some("http://127.0.0.1:8081")),
+            ("https://127.0.0.1:8081", Some("https://127.0.0.1:8081")),
             ("http://:8080", None),
             ("10.0.0.1:8080, localhost:9000", Some("http://localhost:9000")),
             ("127.0.0.1:0", None),

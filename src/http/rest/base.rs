@@ -29,24 +29,23 @@ impl FromRequestParts<Arc<Node>> for BaseUrl {
         node: &Arc<Node>,
     ) -> Result<BaseUrl, Infallible> {
         let (own, given) = (node.own_hosts(), node.host_names());
-        Ok(base_url(&parts.headers, &node.http_listeners(), &own, &given))
+        Ok(base_url(&parts.headers, (&node.http_listeners(), node.has_tls()), &own, &given))
     }
 }
 
 /// Clients keep the name by which they reach this node: behind a port mapping or a proxy, no other
 /// may work. But a name that is not this node's own may be shared by several nodes, such as that of
-/// a service in Kubernetes; then the node's advertised name takes its place.
+/// a service in Kubernetes; then the node's advertised name takes its place. That never leads a
+/// client from TLS to a listener without it: the client would send its password there.
 fn base_url(
     headers: &HeaderMap,
-    listeners: &[HostPort],
+    (listeners, has_tls): (&[HostPort], bool),
     own: &[String],
     given: &[String],
 ) -> BaseUrl {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-    let scheme = match text("x-forwarded-proto") {
-        Some(scheme) if scheme.eq_ignore_ascii_case("https") => "https",
-        _ => "http",
-    };
+    let scheme = |has_tls: bool| if has_tls { "https" } else { "http" };
+    let client_has_tls = forwarded_tls(headers).unwrap_or(has_tls);
     let authority = text(header::HOST.as_str()).unwrap_or_default();
     let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
     let is_own = is_loopback(host)
@@ -55,11 +54,22 @@ fn base_url(
         || own.iter().chain(given).any(|own| own.eq_ignore_ascii_case(host));
     let mut reachable = listeners.iter().filter(|it| !is_loopback(&it.host) && it.port != 0);
     BaseUrl(match (own.first(), reachable.next()) {
-        (Some(own), Some(listener)) if !is_own => {
-            format!("http://{}", HostPort::new(own.clone(), listener.port))
+        (Some(own), Some(listener)) if !is_own && (has_tls || !client_has_tls) => {
+            format!("{}://{}", scheme(has_tls), HostPort::new(own.clone(), listener.port))
         }
-        _ => format!("{scheme}://{authority}"),
+        _ => format!("{}://{authority}", scheme(client_has_tls)),
     })
+}
+
+/// Whether the client has reached a proxy by TLS; none if no proxy says so. Each further proxy appends to
+/// these headers.
+fn forwarded_tls(headers: &HeaderMap) -> Option<bool> {
+    let first = |name: &str| headers.get(name)?.to_str().ok()?.split(',').next();
+    let pairs =
+        first("forwarded").unwrap_or_default().split(';').filter_map(|it| it.split_once('='));
+    let standard = pairs.filter(|(key, _)| key.trim().eq_ignore_ascii_case("proto"));
+    let schemes = standard.map(|(_, scheme)| scheme).chain(first("x-forwarded-proto"));
+    schemes.map(|it| it.trim().trim_matches('"').eq_ignore_ascii_case("https")).max()
 }
 
 /// Escapes what may not stand in a part of a path.
@@ -95,7 +105,35 @@ mod tests {
             if let Some(proto) = proto {
                 headers.insert("x-forwarded-proto", proto.parse().unwrap());
             }
-            assert_eq!(base_url(&headers, &listeners, &own, &given).0, expected, "{host}");
+            assert_eq!(base_url(&headers, (&listeners, false), &own, &given).0, expected, "{host}");
+        }
+    }
+
+    #[test]
+    fn base_url_keeps_a_client_on_tls() {
+        let (listeners, own) = ([HostPort::new("", 8081)], ["node-1".to_owned()]);
+        let given = ["proxy".to_owned()];
+        let proto = |schemes| Some(("x-forwarded-proto", schemes));
+        for (has_tls, host, forwarded, expected) in [
+            (true, "127.0.0.1:8081", None, "https://127.0.0.1:8081"),
+            (true, "service:443", None, "https://node-1:8081"),
+            (true, "proxy", proto("http"), "http://proxy"),
+            (false, "proxy", proto("https, http"), "https://proxy"),
+            (
+                false,
+                "proxy",
+                Some(("forwarded", "for=10.0.0.1;Proto=https, proto=http")),
+                "https://proxy",
+            ),
+            (false, "service", proto("https"), "https://service"),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::HOST, host.parse().unwrap());
+            if let Some((name, value)) = forwarded {
+                headers.insert(name, value.parse().unwrap());
+            }
+            let base = base_url(&headers, (&listeners, has_tls), &own, &given);
+            assert_eq!(base.0, expected, "{host} {forwarded:?}");
         }
     }
 
