@@ -1,17 +1,20 @@
-//! Follows the leaders' log starts for replicas whose disk is full. These fetch nothing, so they
-//! would not hear that their leader has deleted records, which is what makes room.
+//! Follows the leaders' log starts and high watermarks for replicas whose disk is full. These fetch nothing, so they
+//! would not hear what they may delete, which is what makes room.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::fetcher::followed_records;
+use super::follower::FetchParams;
 use super::partition::{ListOffset, Partition};
 use super::replicas::Replicas;
 use crate::net::client::{ClientError, ClientOptions, Connection};
+use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use crate::protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
-use crate::types::{NodeId, Offset, TopicPartition};
+use crate::types::{NodeId, Offset, PartitionId, TopicId, TopicIdPartition, TopicPartition};
 
 /// The interval of the requests.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -62,16 +65,64 @@ impl Replicas {
         };
         let connection = Connection::connect(self.peers.network(), &address, client).await?;
         let request = request(self.peers.node(), followers.keys());
+        let mut starts = BTreeMap::new();
         for topic in connection.call(&request).await?.topics {
             for listed in topic.partitions.iter().filter(|listed| listed.error_code == 0) {
                 let name = TopicPartition::new(&*topic.name, listed.partition_index);
                 if let Some(partition) = followers.get(&name) {
                     partition.follow_far_log_start(Offset(listed.offset)).await;
+                    starts.insert(name, Offset(listed.offset));
                 }
             }
         }
-        Ok(())
+        confirm_ends(&connection, leader, followers, &starts).await
     }
+}
+
+/// Compares the logs whose last records are not known to be committed with the leader's, which begin at `starts`.
+async fn confirm_ends(
+    connection: &Connection,
+    leader: NodeId,
+    followers: &BTreeMap<TopicPartition, Arc<Partition>>,
+    starts: &BTreeMap<TopicPartition, Offset>,
+) -> Result<(), ClientError> {
+    let (mut unconfirmed, mut topics) = (BTreeMap::new(), Vec::new());
+    for (name, partition) in followers {
+        let Some(params) = partition.unconfirmed_end(leader) else { continue };
+        let id = TopicIdPartition { topic_id: partition.topic_id(), partition: name.partition };
+        unconfirmed.insert(id, (partition, params));
+        topics.push(fetch_topic(partition, params));
+    }
+    if topics.is_empty() {
+        return Ok(());
+    }
+    // As a consumer: a replica's fetch would tell the leader that it keeps up.
+    let request = FetchRequest { max_bytes: 0, topics, ..FetchRequest::default() };
+    for topic in connection.call(&request).await?.responses {
+        let topic_id = TopicId(topic.topic_id);
+        for data in topic.partitions {
+            let id = TopicIdPartition { topic_id, partition: PartitionId(data.partition_index) };
+            if let Some((partition, params)) = unconfirmed.remove(&id) {
+                let start = starts.get(partition.topic_partition()).copied();
+                let response = followed_records(data).response;
+                partition.confirm_end(leader, params, response, start).await;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn fetch_topic(partition: &Partition, params: FetchParams) -> FetchTopic {
+    let name = partition.topic_partition();
+    let wanted = FetchPartition {
+        partition: name.partition.0,
+        current_leader_epoch: params.leader_epoch.0,
+        fetch_offset: params.position.fetch_offset.0,
+        last_fetched_epoch: params.position.last_fetched_epoch.0,
+        ..FetchPartition::default()
+    };
+    let topic_id = partition.topic_id().0;
+    FetchTopic { topic: name.topic.as_str().into(), topic_id, partitions: vec![wanted] }
 }
 
 /// Makes a request for the starts of logs.

@@ -29,6 +29,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 
+pub(super) use self::request::followed_records;
 use self::target::Target;
 use super::context::NodeContext;
 use super::partition::Partition;

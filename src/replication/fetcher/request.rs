@@ -196,7 +196,7 @@ fn is_response_to(
     same_topic && data.partition_index == name.partition.0
 }
 
-fn followed_records(data: PartitionData) -> FollowedRecords {
+pub(in crate::replication) fn followed_records(data: PartitionData) -> FollowedRecords {
     let diverging = EpochEnd {
         epoch: LeaderEpoch(data.diverging_epoch.epoch),
         end_offset: Offset(data.diverging_epoch.end_offset),

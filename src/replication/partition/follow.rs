@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::{Partition, Role};
-use crate::log::AppendError;
+use crate::log::{AppendError, TruncateError};
 use crate::meters::Flow;
 use crate::replication::follower::{
     Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step,
@@ -264,6 +264,19 @@ impl Partition {
         if self.with_follower(|state, _| state.is_to_make(cut)) != Some(true) {
             return;
         }
+        let made = self.truncate_as_follower(cut).await;
+        let now = self.node.clock.monotonic();
+        let done = self.with_follower(|state, _| match &made {
+            Ok(()) => state.truncated(cut),
+            Err(_) => state.failed(now),
+        });
+        if let (Err(error), Some(())) = (made, done) {
+            tracing::error!(partition = %self.topic_partition, %error, "cannot truncate the log");
+        }
+    }
+
+    /// The caller holds the turn to change the role.
+    pub(super) async fn truncate_as_follower(&self, cut: Cut) -> Result<(), TruncateError> {
         tracing::debug!(partition = %self.topic_partition, ?cut, "truncates as follower");
         let (Cut::To(offset) | Cut::FullyAndStartAt(offset)) = cut;
         let high_watermark = self.log().high_watermark();
@@ -274,17 +287,9 @@ impl Partition {
                 "the leader lacks the committed records from {offset} up to {high_watermark}: they are lost"
             );
         }
-        let made = match cut {
+        match cut {
             Cut::To(offset) => self.log().truncate_to(offset).await,
             Cut::FullyAndStartAt(offset) => self.log().truncate_fully_and_start_at(offset).await,
-        };
-        let now = self.node.clock.monotonic();
-        let done = self.with_follower(|state, _| match &made {
-            Ok(()) => state.truncated(cut),
-            Err(_) => state.failed(now),
-        });
-        if let (Err(error), Some(())) = (made, done) {
-            tracing::error!(partition = %self.topic_partition, %error, "cannot truncate the log");
         }
     }
 

@@ -3,7 +3,7 @@
 //! - `roles`: becoming leader, follower or neither
 //! - `produce`: appends as leader, and acknowledges
 //! - `read`: decides what consumers and followers may read, and finds offsets; `records`: reads it
-//! - `follow`: appends as follower
+//! - `follow`: appends as follower; `without_room`: keeps up with the high watermark while the disk is full
 //! - `mirror`: appends another cluster's records as leader, and seals them
 //! - `forget`: deletes the oldest records
 //! - `remote`: waits for records in remote storage, and keeps the log's offsets in step with it
@@ -28,6 +28,7 @@ mod remote;
 mod roles;
 mod switch;
 mod transactions;
+mod without_room;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

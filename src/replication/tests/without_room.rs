@@ -78,6 +78,26 @@ async fn follower_with_full_disk_is_not_waited_for_and_comes_back() {
 }
 
 #[tokio::test]
+async fn follower_with_full_disk_deletes_records_beyond_the_high_watermark_that_it_last_heard() {
+    // The leader's log then starts at the follower's end, or beyond it.
+    for log_start in [5, 10] {
+        let cluster = Cluster::with_orders(2).await;
+        cluster.produce(1, 5, -1).await.unwrap();
+        cluster.until_same(&[1, 2, 3]).await;
+        set_full(&cluster, 3, true);
+        cluster.change(Some(1), &[1, 2]);
+        cluster.publish();
+        cluster.produce(1, 5, -1).await.unwrap();
+        let is_quiet = || !cluster.orders_on(3).is_fetching();
+        eventually("the last fetch of node 3 to end", is_quiet).await;
+        cluster.log_on(3).set_high_watermark(Offset(0));
+
+        cluster.orders_on(1).delete_records(Offset(log_start)).await.unwrap();
+        eventually("node 3 to free its disk", || cluster.log_on(3).size_bytes() == 0).await;
+    }
+}
+
+#[tokio::test]
 async fn leader_with_full_disk_serves_fetches() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 5, -1).await.unwrap();
