@@ -8,8 +8,8 @@
 # OTTLA_BOOTSTRAP_SERVER: docker compose exec ottla-1 ottla topics --describe
 # Where no image registry is reached: ./scripts/docker-base-images.sh first.
 
+# Each service has a tag of its own: Docker can refuse builds that write one tag at the same time. They share all layers.
 x-broker: &broker
-  image: ottla:local
   build:
     context: .
     args:
@@ -28,6 +28,7 @@ x-broker: &broker
 services:
   ottla-1:
     <<: *broker
+    image: ottla:local
     hostname: ottla-1
     environment:
       OTTLA_NODE_ID: "1"
@@ -37,6 +38,7 @@ services:
     volumes: ["ottla-1:/var/lib/ottla"]
   ottla-2:
     <<: *broker
+    image: ottla:local-2
     hostname: ottla-2
     environment:
       OTTLA_NODE_ID: "2"
@@ -46,6 +48,7 @@ services:
     volumes: ["ottla-2:/var/lib/ottla"]
   ottla-3:
     <<: *broker
+    image: ottla:local-3
     hostname: ottla-3
     environment:
       OTTLA_NODE_ID: "3"

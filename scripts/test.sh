@@ -102,6 +102,7 @@ packages() {
 }
 
 compose() {
+  [ "$(grep '^ *image: ' docker-compose.yml | sort -u | wc -l)" -eq 3 ] || { echo 'docker-compose.yml: each service needs a tag of its own'; return 1; }
   if ! docker info >/dev/null 2>&1; then
     ./tests/compose/build_stages.py || return
     if fetch docker-compose; then

@@ -47,8 +47,8 @@ await() { # await WHAT COMMAND...: up to 60 s
 in_sync() { [ "$(tool "$1" topics --describe --topic orders | grep -cE 'Isr: [123],[123],[123]')" -eq 3 ]; }
 healthy() { [ "$(docker ps -q --filter label=com.docker.compose.project=ottla-test --filter health=healthy | wc -l)" -eq "$1" ]; }
 
-# One build for the three that share the image.
-"${compose[@]}" build ottla-1
+# All at once, as `up --build` does.
+"${compose[@]}" build
 built=yes
 "${compose[@]}" up --no-build -d
 await "three healthy containers" healthy 3
