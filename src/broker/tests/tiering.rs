@@ -509,6 +509,7 @@ async fn rule_tiering_follower_deletes_nothing_that_its_own_store_lacks() {
     }
     let end = until("the first object", async || log.tiered_end()).await;
     assert_eq!(end, Offset(2));
+    until_notice(&world.queue.node, "1", "Broker 2 keeps its records from offset 2 on").await;
     second.stop().await;
     world.queue.node.stop().await;
 }

@@ -139,6 +139,10 @@ impl<'a> Rounds<'a> {
             false => expiry::give_up_objects(claim).await,
         };
         self.report(Work::Retention, applied)?;
+        let image = claim.context.parts.replicas.image();
+        if let Some(registered) = image.partition(claim.view.name()) {
+            claim.view.retain_followers(&registered.replicas);
+        }
         claim.publish(None)
     }
 

@@ -8,7 +8,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::inventory::Inventory;
 pub(crate) use super::inventory::Readable;
-use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicIdPartition, TopicPartition};
+use crate::types::{LeaderEpoch, NodeId, Offset, TimestampMs, TopicIdPartition, TopicPartition};
 
 /// The subject of a notice. A newer notice takes the place of one with the same subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +24,8 @@ pub(crate) enum Work {
     LocalRetention,
     /// The calls to the coordinator.
     Metadata,
+    /// A follower's look for the objects in its own store.
+    Follower(NodeId),
 }
 
 /// What lies in the bucket, and what waits.
@@ -135,6 +137,13 @@ impl RemoteView {
             pending_bytes: pending.1,
             notices: Vec::new(),
         };
+    }
+
+    /// Drops the notices of brokers that are no replicas any more, and so will never take them back.
+    pub(super) fn retain_followers(&self, replicas: &[NodeId]) {
+        let is_gone =
+            |work: &Work| matches!(work, Work::Follower(node) if !replicas.contains(node));
+        self.notices.lock().retain(|work, _| !is_gone(work));
     }
 
     /// Shows a sentence to people, or takes it back. A sentence is logged once, not at each attempt.

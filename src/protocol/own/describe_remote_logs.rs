@@ -32,6 +32,10 @@ message! {
         max_segments: i32 [0..];
         /// True to get the log's leader epochs.
         with_epochs: bool [0..];
+        /// The follower that reports `follower_notice`; -1: there is no report.
+        follower_id: i32 [0.., tag 0] = -1;
+        /// The reason why it does not find the leader's objects in its store; null if it does.
+        follower_notice: Option<Str> [0.., tag 1];
     }
 
     /// The partitions, in the order of the request. Those that the client may not describe come last.

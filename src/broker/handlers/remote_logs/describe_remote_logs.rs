@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::broker::handlers::dispatch::{Call, Handler, Outcome};
 use crate::broker::handlers::large::Describe;
 use crate::broker::tiering::Tiering;
-use crate::broker::tiering::view::RemoteView;
+use crate::broker::tiering::view::{RemoteView, Work};
 use crate::protocol::Estimate;
 use crate::protocol::own::describe_remote_logs::{
     DescribeRemoteLogsRequest, DescribeRemoteLogsResponse, DescribedRemoteLog,
@@ -16,7 +16,7 @@ use crate::protocol::own::describe_remote_logs::{
 };
 use crate::replication::Replicas;
 use crate::replication::epochs::check_leader_epoch;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
 
 /// The approximate sizes of a partition without its name and its lists, and of a segment.
 const PARTITION_BYTES: usize = 140;
@@ -82,6 +82,15 @@ impl DescribeRemoteLogs {
         }
     }
 
+    /// Shows what a follower reports about its store, or takes that back.
+    fn note_follower(&self, view: &RemoteView, requested: &RequestedRemoteLog) {
+        let (follower, image) = (NodeId(requested.follower_id), self.replicas.image());
+        if image.partition(view.name()).is_some_and(|it| it.is_replica(follower)) {
+            let notice = requested.follower_notice.as_ref().map(ToString::to_string);
+            view.report(Work::Follower(follower), notice);
+        }
+    }
+
     fn describe(
         &self,
         requested: &RequestedRemoteLog,
@@ -108,7 +117,10 @@ impl DescribeRemoteLogs {
                     && view.partition().topic_id == partition.topic_id()
             };
             match tiering.view(&name).filter(is_current) {
-                Some(view) => add_remote(&mut described, &view, requested, max_segments),
+                Some(view) => {
+                    self.note_follower(&view, requested);
+                    add_remote(&mut described, &view, requested, max_segments);
+                }
                 None => described.notices.extend(tiering.notice(&name).map(Into::into)),
             }
         }

@@ -20,6 +20,10 @@ impl Guarded for DescribeRemoteLogsRequest {
         if rights.sees_cluster(ClusterAction) {
             return Verdict::Pass;
         }
+        // Only brokers report as followers.
+        for partition in &mut self.partitions {
+            partition.follower_id = -1;
+        }
         let denied = take_out(&mut self.partitions, |it| rights.topic(Describe, &it.topic));
         let sees_store = rights.sees_cluster(Describe);
         Verdict::amend(move |response: &mut DescribeRemoteLogsResponse| {

@@ -21,7 +21,7 @@ pub(super) fn requested(
         current_leader_epoch: leader_epoch.0,
         segments_from: from.0,
         max_segments,
-        with_epochs: false,
+        ..Default::default()
     }
 }
 

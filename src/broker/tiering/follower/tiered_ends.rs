@@ -11,7 +11,7 @@ use super::leaders::{check, describe, is_worth_a_warning, requested};
 use crate::broker::connections::BrokerConnections;
 use crate::broker::tiering::inventory::Readable;
 use crate::broker::tiering::seen::Lookout;
-use crate::protocol::own::describe_remote_logs::DescribedRemoteLog;
+use crate::protocol::own::describe_remote_logs::{DescribedRemoteLog, RequestedRemoteLog};
 use crate::remote_store::Bucket;
 use crate::replication::{FollowedLog, Partition, Replicas};
 use crate::types::remote::{RemoteSegment, RemoteSegmentId};
@@ -29,7 +29,7 @@ struct Known {
     /// The objects with the local records, up to the tiered end. Each request to the store costs, so they are
     /// looked for again only when those records are to be deleted.
     objects: Vec<Readable>,
-    /// The reason why the last round has not found an object.
+    /// The reason why the last round has not found an object. The leader shows it to operators.
     notice: Option<String>,
     /// The rounds in a row in which the leader has not said what it has.
     failures: u32,
@@ -87,7 +87,16 @@ impl<'a> TieredEnds<'a> {
             let mut some = open.split_off(open.len().saturating_sub(PARTITIONS_PER_REQUEST));
             let requests = some.iter_mut().map(|it| {
                 let from = it.listed_from();
-                requested(&it.partition, it.followed.leader_epoch, from, SEGMENTS_PER_PARTITION)
+                RequestedRemoteLog {
+                    follower_id: it.broker.0,
+                    follower_notice: it.known.notice.as_deref().map(Into::into),
+                    ..requested(
+                        &it.partition,
+                        it.followed.leader_epoch,
+                        from,
+                        SEGMENTS_PER_PARTITION,
+                    )
+                }
             });
             let described = match describe(self.connections, leader, requests.collect()).await {
                 Ok(described) => described,
@@ -152,6 +161,7 @@ impl Followed {
         if !described.is_tiered || self.known.last().is_some_and(|last| !still_stands(last)) {
             // Tiering was switched off, maybe only for a moment that this broker has missed.
             self.partition.follow_tiered_end(&self.followed, None).await;
+            self.known.notice = None;
             return !std::mem::take(&mut self.known.objects).is_empty() && described.is_tiered;
         }
         let log = Arc::clone(&self.followed.log);
