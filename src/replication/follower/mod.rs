@@ -236,6 +236,17 @@ impl FollowerState {
         }
     }
 
+    /// Replaces an append by emptying the log, if the leader's log starts at our end and our last records are not known to
+    /// be committed. The leader has forgotten their epochs, so it cannot report a divergence (rule `divergence`). Deleting
+    /// them is not enough: their producers must go too, or a retry would be acknowledged and never written.
+    pub(super) fn drop_uncompared(&mut self, step: Step, log: LogView, committed: Offset) -> Step {
+        let is_doubtful = committed < log.end && log.latest_epoch != self.leader_epoch;
+        if is_doubtful && matches!(step, Step::Append { log_start, .. } if log_start >= log.end) {
+            return self.cut_at(Cut::FullyAndStartAt(log.end));
+        }
+        step
+    }
+
     /// True if a fetch still matches this leader epoch and this log (KAFKA-18991).
     fn describes(&self, params: &FetchParams, log: LogView) -> bool {
         params.leader_epoch == self.leader_epoch

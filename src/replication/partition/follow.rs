@@ -154,6 +154,7 @@ impl Partition {
         let our_end_of = |epoch| self.log().end_offset_for_epoch(epoch);
         let view = self.log_view();
         let step = state.lock().on_response(params, followed.response, view, our_end_of, now);
+        let step = state.lock().drop_uncompared(step, view, self.log().high_watermark());
         match step {
             Step::Append { high_watermark, log_start } => {
                 self.append_followed(state, params, followed.records, high_watermark, log_start)

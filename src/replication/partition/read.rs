@@ -251,7 +251,7 @@ impl Partition {
             return Ok(Some(self.fetched(wanted, reader, &bounds, nothing, diverging)));
         }
         self.check_tier(wanted.fetch_offset, reader)?;
-        let bounds = self.bounds(wanted, reader, true)?;
+        let bounds = self.bounds(wanted, reader, !self.has_uncompared_records(wanted))?;
         if bounds.preferred.is_some() || bounds.limit <= wanted.fetch_offset {
             if self.gets_nothing_more(reader) {
                 return Err(ErrorCode::NotLeaderOrFollower);
@@ -355,6 +355,16 @@ impl Partition {
             return Err(ErrorCode::OffsetOutOfRange);
         }
         Ok(diverging)
+    }
+
+    /// True if the fetcher's records end where this log starts, in an epoch that is forgotten here. They may have diverged,
+    /// so it must not join the ISR before it has dropped them (rule `divergence`).
+    fn has_uncompared_records(&self, wanted: &FetchPartition) -> bool {
+        let FetchPartition { fetch_offset, log_start_offset, last_fetched_epoch, .. } = *wanted;
+        last_fetched_epoch != LeaderEpoch::NONE
+            && (Offset::ZERO..fetch_offset).contains(&log_start_offset)
+            && fetch_offset == self.log().log_start_offset()
+            && self.log().epoch_at(fetch_offset) != Some(last_fetched_epoch)
     }
 
     /// The range that is readable now. With `progress`, a follower's fetch is handled first. Its

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::cluster::{Cluster, batch, eventually, orders, settings};
+use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
 use crate::replication::ReplicaOptions;
 use crate::types::{ErrorCode, Offset, TopicPartition};
 
@@ -141,6 +141,29 @@ async fn follower_catches_up_from_a_log_start_within_a_batch() {
     cluster.run(3).await;
     eventually("node 3 to be back", || log_starts(&cluster, &[3]) == [5]).await;
     cluster.until_same(&[1, 2, 3]).await;
+}
+
+#[tokio::test]
+async fn rule_divergence_a_follower_that_ends_at_the_leaders_start_drops_its_uncommitted_batch() {
+    let mut cluster = Cluster::with_orders(1).await;
+    cluster.produce(1, 4, -1).await.unwrap();
+    cluster.until_same(&[1, 2, 3]).await;
+    cluster.kill(2).await;
+    cluster.kill(3).await;
+    cluster.orders_on(1).produce(idempotent(7, 0, 1), 1).unwrap();
+    cluster.kill(1).await;
+    cluster.run(2).await;
+    cluster.run(3).await;
+    cluster.fence(1);
+    cluster.change(Some(2), &[2, 3]);
+    cluster.publish();
+    cluster.until_leading(2).await;
+    assert_eq!(cluster.produce(2, 1, -1).await, Ok(Offset(4)));
+    assert_eq!(delete(&cluster, 2, 5).await, Ok(Offset(5)));
+    cluster.run(1).await;
+    eventually("node 1 to follow", || log_starts(&cluster, &[1]) == [5]).await;
+    assert!(cluster.log_on(1).producer_states().is_empty(), "a retry would be a duplicate");
+    eventually("node 1 to join", || cluster.isr() == [1, 2, 3]).await;
 }
 
 #[tokio::test]
