@@ -67,7 +67,11 @@ impl Log {
         if self.local_log_start_offset() > from {
             producers.set_incomplete();
         }
-        self.read_producers(from, &mut producers, &mut Transactions::default())?;
+        self.read_producers(
+            from..self.log_end_offset(),
+            &mut producers,
+            &mut Transactions::default(),
+        )?;
         Ok(producers)
     }
 }

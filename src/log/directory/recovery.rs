@@ -28,6 +28,7 @@ use crate::log::shared::{DAMAGED_KEPT, DirectoryShared};
 use crate::log::stored::format::SegmentEntry;
 use crate::log::stored::{self, StoredLog};
 use crate::log::tiered::start_file::{START_FILE, StartFile};
+use crate::log::trim::earlier_producers::add_earlier_producers;
 use crate::types::{Offset, ProducerId, TimestampMs, TopicIdPartition, TopicPartition};
 
 /// Opens an existing log.
@@ -477,10 +478,12 @@ impl<'a> Recovery<'a> {
     fn repair_producers(&mut self, log_end: Offset) -> Result<(), StorageError> {
         if self.summary.rebuilt && self.local_start > Offset::ZERO {
             self.tail.producers.set_incomplete();
+            self.add_earlier_producers();
         }
         if log_end >= self.recovery_point {
             return Ok(());
         }
+        let before = self.tail.producers.states().clone();
         if self.tail.producers.truncate_end(log_end) {
             self.tail.transactions.truncate_end(log_end);
             return Ok(());
@@ -501,7 +504,14 @@ impl<'a> Recovery<'a> {
                 return Err(StorageError::Io { action: "read", path, source });
             }
         }
+        self.tail.producers.add_earlier(&before, log_end);
+        self.add_earlier_producers();
         Ok(())
+    }
+
+    fn add_earlier_producers(&mut self) {
+        let base = self.segments.first().map_or(self.local_start, |first| first.base_offset());
+        add_earlier_producers(&*self.shared.disk, &self.path, base, &mut self.tail.producers);
     }
 }
 

@@ -387,6 +387,39 @@ impl Producers {
         enough
     }
 
+    /// Adds what `earlier` knows of the batches below `below`, where that is missing here. A transaction is not opened by
+    /// it: whatever became of its marker, it has no records here to hold back.
+    pub(crate) fn add_earlier(
+        &mut self,
+        earlier: &BTreeMap<ProducerId, ProducerState>,
+        below: Offset,
+    ) {
+        for (&id, state) in earlier {
+            if state.first_offset >= below || self.is_mirrored(state.first_offset) {
+                continue;
+            }
+            let mut batches = state.batches.clone();
+            batches.retain(|batch| batch.last_offset < below);
+            if let Some(known) = self.states.get_mut(&id) {
+                known.first_offset = known.first_offset.min(state.first_offset);
+                for batch in batches.into_iter().rev() {
+                    let next = known.batches.front().map_or(below, |next| next.base_offset);
+                    let has_room = known.batches.len() < BATCHES_KEPT;
+                    if known.epoch == state.epoch && batch.last_offset < next && has_room {
+                        known.batches.push_front(batch);
+                    }
+                }
+            } else if batches.is_empty() && !state.batches.is_empty() {
+                // Its last batch below there is unknown. Without batches it would have to begin with sequence 0.
+                continue;
+            } else {
+                let state = ProducerState { batches, transaction_start: None, ..state.clone() };
+                self.states.insert(id, state);
+            }
+            self.changed.insert(id);
+        }
+    }
+
     /// Forgets all producers, as when the log starts anew elsewhere.
     pub fn clear(&mut self) {
         self.changed.extend(self.states.keys());

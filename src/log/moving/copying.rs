@@ -103,13 +103,16 @@ impl Log {
         }
         self.advance_log_start_blocking(source.local_log_start_offset())?;
         self.set_high_watermark(source.high_watermark());
-        let (producers, transactions) = {
+        let base = self.first_base_offset().max(source.first_base_offset());
+        let (earlier, producers, transactions) = {
             let trimming = source.trimming.lock();
             source.page_in_aborted(&trimming)?;
+            let earlier = source.producers_below(base);
             let writer = source.writer.lock();
-            (writer.producers.clone(), source.transactions.lock().clone())
+            (earlier, writer.producers.clone(), source.transactions.lock().clone())
         };
         let trimming = self.trimming.lock();
+        self.store_earlier_producers(base, &earlier)?;
         self.page_in_aborted(&trimming)?;
         let mut writer = self.writer.lock();
         let known: BTreeSet<_> = writer.producers.states().keys().copied().collect();

@@ -314,6 +314,7 @@ fn producers_before(log: &Log, start: Offset) -> Result<Producers, ReadError> {
             }
         }
     }
+    log.add_earlier_producers(&mut read);
     let (mut states, mut forgotten) = (read.states().clone(), read.forgotten());
     let writer = log.writer.lock();
     for (id, state) in writer.producers.states() {

@@ -450,6 +450,58 @@ fn restored_follower_knows_the_producers_and_the_open_transaction() {
         let lead = |records| log.append_as_leader(records, LeaderEpoch(5), AppendOrigin::Client);
         assert_eq!(lead(idempotent(7, 0, 20, 4)).unwrap().base_offset, Offset(50), "a duplicate");
         assert!(lead(idempotent(8, 0, 3, 1)).is_err(), "all producers are known");
+        log.truncate_to_blocking(Offset(LOCAL)).unwrap();
+        assert_is_duplicate(&log, idempotent(7, 0, 20, 4), 50, "after a truncation");
+    }
+}
+
+fn assert_is_duplicate(log: &Log, records: bytes::Bytes, base_offset: i64, case: &str) {
+    let info = log.append_as_leader(records, LeaderEpoch(5), AppendOrigin::Client).unwrap();
+    assert_eq!((info.duplicate, info.base_offset), (true, Offset(base_offset)), "{case}");
+}
+
+#[test]
+fn rule_sequences_a_truncation_keeps_the_producers_of_removed_segments() {
+    for (case, is_tiered, writes_first, has_lost_catalog) in [
+        ("tiered", true, false, None),
+        ("tiered, after a restart", true, false, Some(false)),
+        ("tiered, with the catalog lost", true, false, Some(true)),
+        ("tiered while the last batch is not committed", true, true, Some(false)),
+        ("deleted", false, false, None),
+        ("deleted while the last batch is not committed", false, true, Some(true)),
+    ] {
+        let world = World::new();
+        let directory = world.open();
+        let log = directory.create(&orders(), TOPIC_ID, tiered()).unwrap();
+        let append = |records| {
+            log.append_as_leader(records, EPOCH, AppendOrigin::Client).unwrap();
+        };
+        append(idempotent(7, 0, 0, 2));
+        append(idempotent(8, 0, 0, 2));
+        (0..20).for_each(|_| append(batch(4)));
+        log.set_high_watermark(Offset(84));
+        // With its next epoch, the log no longer remembers the producer's earlier batch.
+        let next_epoch = idempotent(8, 1, 0, 1);
+        if writes_first {
+            append(next_epoch.clone());
+        }
+        // In two steps: the second has only what the first has kept.
+        for start in [35, 65] {
+            match is_tiered {
+                true => assert!(offload(&log, start) > 0, "{case}"),
+                false => log.advance_log_start_blocking(Offset(start)).unwrap(),
+            }
+        }
+        if !writes_first {
+            append(next_epoch);
+        }
+        let (_directory, log) = match has_lost_catalog {
+            Some(is_lost) => reopen(&world.kill(), is_lost),
+            None => (directory, log),
+        };
+        log.truncate_to_blocking(Offset(84)).unwrap();
+        assert_is_duplicate(&log, idempotent(7, 0, 0, 2), 0, case);
+        assert_is_duplicate(&log, idempotent(8, 0, 0, 2), 2, case);
     }
 }
 

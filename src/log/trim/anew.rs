@@ -71,6 +71,9 @@ impl Log {
         beginning: Beginning,
     ) -> Result<(), TruncateError> {
         let (before, starts) = (self.starts(), beginning.starts);
+        let nobody = Producers::default();
+        let producers = beginning.producers.as_ref().unwrap_or(&nobody);
+        self.store_earlier_producers(beginning.next_offset, producers.states())?;
         // On the way back, the old file has the epochs of all that lies below the old segments: it goes after them.
         let goes_back = before.has_remote() && starts.local < before.local;
         if !goes_back {

@@ -69,6 +69,10 @@ impl Log {
         }
         let mut removed = self.sealed_segments();
         removed.truncate(removed.partition_point(|segment| segment.next_offset() <= offset));
+        if !removed.is_empty() {
+            let base = self.segments.load()[removed.len()].base_offset();
+            self.store_earlier_producers(base, &self.producers_below(base))?;
+        }
         self.prepare_start_file(starts, || self.epochs.read().clone())?;
         self.store_starts(starts, &removed)?;
         {

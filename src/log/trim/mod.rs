@@ -2,10 +2,11 @@
 //! Retention never removes uncommitted records.
 //!
 //! - `truncate`: moves the end back; `anew`: empties the log
-//! - `log_start`: moves the starts forward
+//! - `log_start`: moves the starts forward; `earlier_producers`: keeps the producers of the segments that go
 //! - `retention`: removes old segments, and forgets producers that fell silent
 
 pub(in crate::log) mod anew;
+pub(in crate::log) mod earlier_producers;
 pub(in crate::log) mod log_start;
 pub(in crate::log) mod retention;
 pub(in crate::log) mod truncate;

@@ -1,6 +1,7 @@
 //! Moves the end of a log back, always in this order: the catalog is updated durably, then the files
 //! follow. A crash in between leaves more bytes than the catalog knows, never fewer.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -198,6 +199,7 @@ impl Log {
     /// memory if that suffices, otherwise from the batch headers. A damaged batch is skipped: it is
     /// mended later, and is no reason to leave the log uncut.
     fn rewind_producers(&self, writer: &mut Writer, log_end: Offset) -> Result<(), ReadError> {
+        let before = writer.producers.states().clone();
         let enough = writer.producers.truncate_end(log_end);
         if enough {
             let mut transactions = self.transactions.lock();
@@ -211,7 +213,10 @@ impl Log {
             writer.producers.set_incomplete();
         }
         let mut transactions = Transactions::default();
-        self.read_producers(Offset::ZERO, &mut writer.producers, &mut transactions)?;
+        self.read_producers(Offset::ZERO..log_end, &mut writer.producers, &mut transactions)?;
+        // The segments do not show the batches that are deleted, or only in remote storage.
+        writer.producers.add_earlier(&before, log_end);
+        self.add_earlier_producers(&mut writer.producers);
         transactions.replicated_to(self.high_watermark());
         let mut current = self.transactions.lock();
         *current = transactions;
@@ -219,15 +224,17 @@ impl Log {
         Ok(())
     }
 
-    /// Applies the batches from `from` on to `producers` and `transactions`.
+    /// Applies the batches in `from..to` to `producers` and `transactions`.
     pub(crate) fn read_producers(
         &self,
-        from: Offset,
+        Range { start: from, end: to }: Range<Offset>,
         producers: &mut Producers,
         transactions: &mut Transactions,
     ) -> Result<(), ReadError> {
         let now = self.shared.clock.wall();
-        for segment in self.segments.load().iter().filter(|it| it.next_offset() > from) {
+        let segments = self.segments.load_full();
+        for segment in segments.iter().filter(|it| it.next_offset() > from && it.base_offset() < to)
+        {
             let headers = match segment.base_offset() < from {
                 true => segment.headers_from(from, ReadMode::Blocking),
                 false => Headers::new(segment, 0, segment.size_bytes()),
@@ -249,7 +256,7 @@ impl Log {
                     Err(error) => return Err(error),
                 };
                 let header = &header;
-                if header.producer_id == ProducerId::NONE {
+                if header.producer_id == ProducerId::NONE || header.base_offset >= to {
                     continue;
                 }
                 let seen = seen_at(header.max_timestamp, now);

@@ -1,0 +1,161 @@
+//! Keeps the producers whose last batches lie below a log's first segment, in a file of the log's folder. A truncation, or a
+//! lost catalog, derives the producers from the segments, and those no longer show these (rule `sequences`).
+//!
+//! The file is written before segments go. So it may be ahead of the first segment. One that is behind is ignored.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::log::error::{ReadError, StorageError};
+use crate::log::known::producers::{ProducerState, Producers};
+use crate::log::known::transactions::Transactions;
+use crate::log::object::footer::ObjectProducer;
+use crate::log::partition_log::Log;
+use crate::log::stored::format::{from_bytes, to_bytes};
+use crate::log::stored::{producer_entry, producer_state};
+use crate::storage::Disk;
+use crate::types::{Offset, ProducerId};
+
+/// The file's name. It must not end with `.snapshot`, by which a folder of Kafka's is recognised.
+const PRODUCERS_FILE: &str = "producers.start";
+
+/// A busy producer's last committed batch is looked for among so many offsets below the high watermark.
+const RECENT_OFFSETS: i64 = 100_000;
+
+type ProducerStates = BTreeMap<ProducerId, ProducerState>;
+
+crate::message! {
+    /// The producers that wrote before a log's first segment.
+    pub message EarlierProducers (flexible 0) {
+        /// The base offset of that segment.
+        base_offset: i64 [0..];
+        producers: Vec<ObjectProducer> [0..];
+    }
+}
+
+/// Adds the producers of the file in `folder`, for a log whose first segment begins at `base`. Blocks.
+pub(crate) fn add_earlier_producers(
+    disk: &dyn Disk,
+    folder: &Path,
+    base: Offset,
+    producers: &mut Producers,
+) {
+    let path = folder.join(PRODUCERS_FILE);
+    if !disk.exists(&path) {
+        return;
+    }
+    match disk.read(&path).ok().and_then(|bytes| parse(&bytes)) {
+        Some(file) if Offset(file.base_offset) >= base => {
+            let state = |it: ObjectProducer| (ProducerId(it.producer_id), producer_state(it.state));
+            let states: ProducerStates = file.producers.into_iter().map(state).collect();
+            producers.add_earlier(&states, base);
+        }
+        Some(_) | None => {
+            tracing::warn!(path = %path.display(), "the file is unreadable or out of date: producers of deleted segments may be unknown");
+        }
+    }
+}
+
+fn parse(bytes: &[u8]) -> Option<EarlierProducers> {
+    let (body, crc) = bytes.split_last_chunk::<4>()?;
+    if crc32c::crc32c(body) != u32::from_be_bytes(*crc) {
+        return None;
+    }
+    from_bytes(body).ok()
+}
+
+impl Log {
+    /// The base offset of the first segment. The local start may lie behind it.
+    pub(crate) fn first_base_offset(&self) -> Offset {
+        self.segments.load().first().map_or(Offset::ZERO, |first| first.base_offset())
+    }
+
+    /// Adds the producers that wrote before the first segment. Blocks.
+    pub(crate) fn add_earlier_producers(&self, producers: &mut Producers) {
+        add_earlier_producers(&*self.shared.disk, &self.path, self.first_base_offset(), producers);
+    }
+
+    /// The producers that the batches from `base` on may not show after a truncation. One with a committed batch among
+    /// those may be left out. The caller has the turn to trim. Blocks.
+    pub(crate) fn producers_below(&self, base: Offset) -> ProducerStates {
+        let committed = self.high_watermark().max(base);
+        let mut known = self.writer.lock().producers.states().clone();
+        known.retain(|_, state| state.first_offset < base);
+        let mut below = Producers::default();
+        below.add_earlier(&known, base);
+        // A truncation may take all that is remembered of these.
+        known.retain(|_, it| it.batches.front().is_some_and(|it| it.last_offset >= committed));
+        match self.read_last_batches(known, base, committed) {
+            Ok(read) => below.add_earlier(&read, base),
+            // A segment that cannot be read must not keep retention from removing it.
+            Err(error) => {
+                tracing::warn!(log = %self.topic_partition, %error, "not all producers of deleted segments are kept");
+            }
+        }
+        below.states().clone()
+    }
+
+    /// Reads the state at `base` of those among `wanted` that have no recent batch in `base..committed`.
+    fn read_last_batches(
+        &self,
+        mut wanted: ProducerStates,
+        base: Offset,
+        committed: Offset,
+    ) -> Result<ProducerStates, ReadError> {
+        if !wanted.is_empty() {
+            // Mostly this spares the reading of the old segments, which are not in the page cache.
+            let recent = self.producers_in(committed.plus(-RECENT_OFFSETS).max(base), committed)?;
+            wanted.retain(|id, _| recent.get(*id).is_none_or(|state| state.batches.is_empty()));
+        }
+        if wanted.is_empty() {
+            return Ok(wanted);
+        }
+        let mut read = self.producers_in(Offset::ZERO, base)?;
+        self.add_earlier_producers(&mut read);
+        Ok(wanted.into_keys().filter_map(|id| Some((id, read.get(id)?.clone()))).collect())
+    }
+
+    fn producers_in(&self, from: Offset, to: Offset) -> Result<Producers, ReadError> {
+        let mut producers = Producers::default();
+        if let Some(mirrored) = self.mirrored() {
+            producers.set_mirrored(mirrored);
+        }
+        self.read_producers(from..to, &mut producers, &mut Transactions::default())?;
+        Ok(producers)
+    }
+
+    /// Replaces the file durably, for a first segment at `base`. Without producers there is no file. Blocks.
+    pub(crate) fn store_earlier_producers(
+        &self,
+        base: Offset,
+        states: &ProducerStates,
+    ) -> Result<(), StorageError> {
+        let (disk, path) = (&self.shared.disk, self.path.join(PRODUCERS_FILE));
+        if !states.is_empty() {
+            let producers = states
+                .iter()
+                .map(|(id, it)| ObjectProducer { producer_id: id.0, state: producer_entry(it) });
+            let file = EarlierProducers { base_offset: base.0, producers: producers.collect() };
+            let mut bytes = to_bytes(&file);
+            bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_be_bytes());
+            let write =
+                || disk.write_atomic(&path, &bytes).map_err(StorageError::io("write", &path));
+            let written = match write() {
+                Err(StorageError::DiskFull(_)) if self.shared.note_refusal() => write(),
+                written => written,
+            };
+            match written {
+                // Removing segments is what makes room. The catalog still has the producers.
+                Err(error @ StorageError::DiskFull(_)) => {
+                    tracing::warn!(log = %self.topic_partition, %error, "{PRODUCERS_FILE} cannot be written");
+                }
+                written => return written.map_err(|error| self.poison_unless_full(error)),
+            }
+        }
+        if !disk.exists(&path) {
+            return Ok(());
+        }
+        let removed = disk.remove_file(&path).map_err(StorageError::io("remove", &path));
+        removed.and_then(|()| self.sync_directory()).map_err(|error| self.poison_unless_full(error))
+    }
+}
