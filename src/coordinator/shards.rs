@@ -37,7 +37,7 @@ pub struct Coordinator<M: ShardMachine> {
     seams: ShardSeams,
     options: ShardOptions,
     perform: Perform<M>,
-    new_machine: Box<dyn Fn(PartitionId, LeaderEpoch) -> M + Send + Sync>,
+    new_machine: Arc<dyn Fn(PartitionId, LeaderEpoch) -> M + Send + Sync>,
     shards: RwLock<BTreeMap<PartitionId, Running<M>>>,
     takeovers: Arc<Takeovers>,
     images: watch::Sender<Arc<Image>>,
@@ -71,7 +71,7 @@ impl<M: ShardMachine> Coordinator<M> {
             seams,
             options,
             perform,
-            new_machine: Box::new(new_machine),
+            new_machine: Arc::new(new_machine),
             shards: RwLock::default(),
             stopping: watch::Sender::new(false),
             task: Mutex::default(),
@@ -309,9 +309,10 @@ impl<M: ShardMachine> Coordinator<M> {
                 let (seams, options) = (self.seams.clone(), self.options.clone());
                 let perform = Arc::clone(&self.perform);
                 let shard = Shard::new(replica, leader_epoch, seams, options, perform);
-                let machine = (self.new_machine)(partition, leader_epoch);
+                let new_machine = Arc::clone(&self.new_machine);
+                let new_machine = move || new_machine(partition, leader_epoch);
                 let load = self.takeovers.begin_load((partition, leader_epoch));
-                let task = run(Arc::clone(&shard), machine, self.images.subscribe(), load);
+                let task = run(Arc::clone(&shard), new_machine, self.images.subscribe(), load);
                 Running { shard, task: tasks.spawn(task) }
             };
             shards.entry(partition).or_insert_with(begin);
@@ -322,11 +323,11 @@ impl<M: ShardMachine> Coordinator<M> {
 /// Runs a shard. If it panics, its partition has no coordinator until its next leader epoch.
 async fn run<M: ShardMachine>(
     shard: Arc<Shard<M>>,
-    machine: M,
+    new_machine: impl Fn() -> M + Send + Sync,
     images: watch::Receiver<Arc<Image>>,
     load: Load,
 ) {
-    let running = AssertUnwindSafe(Arc::clone(&shard).run(machine, images, load));
+    let running = AssertUnwindSafe(Arc::clone(&shard).run(new_machine, images, load));
     if running.catch_unwind().await.is_err() {
         tracing::error!(?shard, "a coordinator's shard has panicked; it serves no more");
         shard.fail();

@@ -10,7 +10,10 @@
 //! |---------|-----------------------|--------------------|----------------|-----------------|
 //! | Loading | Active                | Failed             | Failed         | Closed          |
 //! | Active  | -                     | -                  | Failed         | Closed          |
-//! | Failed  | -                     | -                  | -              | Closed          |
+//! | Failed  | Active                | Failed             | Failed         | Closed          |
+//!
+//! A load that met damage reports it, and is repeated until the log is repaired. No other failure
+//! ends before the leader epoch does.
 //!
 //! A decision is applied right after its append. Its responses and effects are held until the high
 //! watermark has passed everything that it was based on. Uncommitted state ends with the leader epoch:
@@ -293,7 +296,7 @@ impl<M: ShardMachine> Shard<M> {
         Arc::ptr_eq(&self.partition, partition)
     }
 
-    /// Stops serving in this leader epoch because of an error. Waiting requests get NOT_COORDINATOR.
+    /// Stops serving because of an error. Waiting requests get NOT_COORDINATOR.
     pub fn fail(&self) {
         self.become_state(State::Failed);
     }

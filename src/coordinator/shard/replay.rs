@@ -26,6 +26,16 @@ pub(super) enum ReplayError {
     Job(#[from] OffloadError),
 }
 
+impl ReplayError {
+    /// True if the stored bytes are at fault. Those are replaced from another replica.
+    pub(super) fn may_be_repaired(&self) -> bool {
+        match self {
+            ReplayError::Read(_) | ReplayError::Batch { .. } => true,
+            ReplayError::Record { .. } | ReplayError::Job(_) => false,
+        }
+    }
+}
+
 /// Returns `machine` with everything that the log of a stopped node holds.
 ///
 /// # Errors
@@ -81,9 +91,13 @@ impl<M: ShardMachine> Replay<M> {
             self.next = self.end;
             return Ok(self);
         }
-        let slice = log.read(from, self.end, buffer_bytes, true)?;
+        let slice =
+            log.read(from, self.end, buffer_bytes, true).inspect_err(|error| log.suspect(error))?;
         for batch in batches(&slice.records) {
-            let damaged = |error| ReplayError::Batch { offset: from, error };
+            let damaged = |error: RecordError| {
+                log.suspect_at(from, &error.to_string());
+                ReplayError::Batch { offset: from, error }
+            };
             let batch = batch.map_err(damaged)?;
             batch.verify_crc().map_err(damaged)?;
             let (header, records) = (&batch.header, batch.records().map_err(damaged)?);

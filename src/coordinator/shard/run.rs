@@ -15,6 +15,8 @@ use crate::types::{ErrorCode, Monotonic, Offset, watch};
 
 /// The pause before the shard repeats a command of its own that the log refused.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// The longest pause before a load that met damage is repeated. Each attempt reads the log up to there.
+const RELOAD_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// The shortest time between two ticks.
 const TICK_PAUSE: Duration = Duration::from_millis(1);
 
@@ -33,17 +35,35 @@ struct Plan {
 }
 
 impl<M: ShardMachine> Shard<M> {
-    /// Loads `machine`, which must be new, and serves until the leadership is lost. `load` is
+    /// Loads a machine from `new_machine`, and serves until the leadership is lost. `load` is
     /// dropped once the shard is not loading any more.
     pub(in crate::coordinator) async fn run(
         self: Arc<Self>,
-        machine: M,
+        new_machine: impl Fn() -> M + Send + Sync,
         mut images: watch::Receiver<Arc<Image>>,
         load: Load,
     ) {
         let movements = self.partition.movements();
         let started = self.seams.clock.monotonic();
-        match self.load(machine, &mut images, &movements).await {
+        let (mut load, mut pause) = (Some(load), RETRY_PAUSE);
+        let loaded = loop {
+            match self.load(new_machine(), &mut images, &movements).await {
+                Err(error) if error.may_be_repaired() => {
+                    if load.take().is_some() {
+                        let partition = self.partition.topic_partition();
+                        tracing::error!(%partition, %error, "the coordinator's partition cannot be loaded until its log is repaired");
+                        self.fail();
+                    }
+                }
+                loaded => break loaded,
+            }
+            tokio::time::sleep(pause).await;
+            pause = pause.saturating_mul(2).min(RELOAD_PAUSE_MAX);
+            if self.partition.committed_in_epoch(self.leader_epoch).is_err() {
+                return self.close();
+            }
+        };
+        match loaded {
             Ok(Some((active, record_count))) => {
                 let took = self.seams.clock.monotonic().since(started);
                 let partition = self.partition.topic_partition();

@@ -1,5 +1,6 @@
 //! Loading, lost leadership, ticks, metadata.
 
+use std::io::IoSlice;
 use std::time::Duration;
 
 use super::world::{Command, Counter, TOPIC, World};
@@ -7,6 +8,7 @@ use crate::coordinator::shard::ShardMachine;
 use crate::coordinator::shards::all_responses;
 use crate::log::AppendOrigin;
 use crate::record::{BatchBuilder, EndTransactionMarker};
+use crate::storage::OpenMode;
 use crate::types::random::SeededRandom;
 use crate::types::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Random, TimestampMs,
@@ -182,6 +184,28 @@ async fn corrupt_record_fails_the_load_with_not_coordinator() {
         Err(ErrorCode::NotCoordinator),
         "it stays so in this leader epoch"
     );
+    world.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn load_that_met_damage_is_repeated_once_the_log_is_repaired() {
+    let world = World::loaded(&[1, 2]).await;
+    add_committed(&world, 5).await;
+    add_committed(&world, 6).await;
+    let log = world.partition().log();
+    let path = log.path().join("00000000000000000000.log");
+    let file = log.shared.disk.open(&path, OpenMode::Write).unwrap();
+    // In the second batch, so that the failed load has applied the first.
+    let at = log.size_bytes() - 2;
+    let sound = file.read_vec_at(1, at).unwrap()[0];
+    file.write_at(&[IoSlice::new(&[!sound])], at).unwrap();
+    world.elect(1, &[1, 2]);
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(world.get().await, Err(ErrorCode::NotCoordinator));
+    file.write_at(&[IoSlice::new(&[sound])], at).unwrap();
+    world.follower_catches_up().await;
+    world.until_loaded().await;
+    assert_eq!(world.get().await, Ok(11));
     world.stop().await;
 }
 
