@@ -134,6 +134,12 @@ impl Client {
         Some((id, address?))
     }
 
+    /// The epoch of the leader that [`Client::leader`] has just returned.
+    pub fn leader_epoch(&self, topic: &str, partition: i32) -> i32 {
+        let mut partitions = self.topics.get(topic).into_iter().flat_map(|known| &known.partitions);
+        partitions.find(|it| it.partition_index == partition).map_or(-1, |it| it.leader_epoch)
+    }
+
     /// Drops the topic's metadata, which is not true any more.
     pub fn forget(&mut self, topic: &str) {
         self.topics.remove(topic);

@@ -48,6 +48,9 @@ struct Pending {
     under_way: bool,
     /// It may be in the log.
     doubtful: bool,
+    /// It was last sent to an earlier leader than other batches. That may lack acknowledged ones, and real clients never go
+    /// back to it (KIP-320).
+    is_misdirected: bool,
 }
 
 /// The batches for one partition, in their order.
@@ -59,6 +62,8 @@ struct Lane {
     pending: VecDeque<Pending>,
     /// All pending batches have to be sent again, but not before this time.
     again_at: Option<Duration>,
+    /// The highest leader epoch to which a batch was sent.
+    leader_epoch: i32,
 }
 
 impl Lane {
@@ -206,6 +211,7 @@ impl Producer {
             places,
             under_way: false,
             doubtful: false,
+            is_misdirected: false,
         });
     }
 
@@ -217,6 +223,7 @@ impl Producer {
         address: &HostPort,
     ) -> turmoil::Result {
         let retry_at = self.now() + RETRY_PAUSE;
+        let leader_epoch = self.client.leader_epoch(TOPIC, partition);
         let connected = self.client.connect(address).await;
         let lane = self.lanes.entry(partition).or_default();
         let Ok(connection) = connected else {
@@ -224,6 +231,7 @@ impl Producer {
             self.client.forget(TOPIC);
             return Ok(());
         };
+        lane.leader_epoch = lane.leader_epoch.max(leader_epoch);
         for pending in lane.pending.iter_mut().filter(|pending| !pending.under_way) {
             let batches = std::slice::from_ref(&pending.batch);
             let Ok(answer) =
@@ -233,6 +241,7 @@ impl Producer {
                 break;
             };
             pending.under_way = true;
+            pending.is_misdirected = leader_epoch < lane.leader_epoch;
             let first = pending.batch.sequence.map_or(0, |(_, _, first)| first);
             let sent = (address.clone(), topic_id, partition, first);
             self.under_way.push(Box::pin(async move { (sent, answer.await) }));
@@ -265,7 +274,7 @@ impl Producer {
                 lane.again_at = Some(now + RETRY_PAUSE);
                 // Later batches are refused while an earlier one is missing; the first must be the
                 // next.
-                let is_lost = place == 0 && error.is_some_and(is_lost);
+                let is_lost = place == 0 && !pending.is_misdirected && error.is_some_and(is_lost);
                 self.lost |= is_lost;
                 self.is_forgotten |= is_lost && may_be_forgotten;
                 self.tired |= error.is_none() && self.random.below(GIVES_UP) == 0;
