@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The most logs in one report, so that it stays far below the size of a frame.
 const LOGS_IN_REPORT: usize = 10_000;
 
-/// Interval at which a broker says whom the partitions of a takeover still wait for.
+/// Interval at which a broker says what its lost partitions still wait for.
 const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
 
 /// Reports the log ends of lost partitions.
@@ -55,7 +55,7 @@ impl LogEndReports {
             }
             if self.clock.monotonic().since(explained) >= EXPLAIN_EVERY {
                 explained = self.clock.monotonic();
-                self.explain();
+                self.explain(&logs);
             }
             // The controller keeps reports only in memory, so they are repeated while a partition
             // stays lost.
@@ -63,8 +63,23 @@ impl LogEndReports {
         }
     }
 
-    fn explain(&self) {
-        let awaited = awaited_brokers(&self.metadata.image());
+    fn explain(&self, logs: &[LogEnd]) {
+        let image = self.metadata.image();
+        let is_blank_member = |log: &&LogEnd| {
+            let partition =
+                image.topic_by_id(log.topic_id).and_then(|it| it.partition(log.partition));
+            log.last_epoch == LeaderEpoch::NONE
+                && partition.is_some_and(|it| it.last_known_elr.contains(&self.node_id))
+        };
+        let blank = logs.iter().filter(is_blank_member).count();
+        if blank > 0 {
+            tracing::warn!(
+                "this broker was last in sync for {blank} partitions, and has no records of them: is log.dirs \
+                 right, and the disk mounted? They have no leader until their other replicas run. If those are \
+                 lost, `ottla leader-election --election-type unclean` goes on without the records"
+            );
+        }
+        let awaited = awaited_brokers(&image);
         for (node, partitions) in awaited.iter().filter(|(node, _)| **node != self.node_id) {
             tracing::warn!(
                 "{partitions} partitions from Kafka have no leader until broker {node} runs: its logs may \

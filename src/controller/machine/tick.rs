@@ -117,7 +117,8 @@ fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
 /// and ELR was heard and every other active replica has reported: one that had just left the ISR
 /// may have what all others have lost. A member that came back without the directory that held the
 /// log counts as heard, unless that directory is only offline and may come back. An unregistered
-/// member was given up by an administrator. Among equals the first in the order of replicas leads.
+/// member was given up by an administrator. If all members come with blank logs, their disks are new or the wrong
+/// ones: then the replicas that are away have the records, and are awaited too. Among equals the first in the order of replicas leads.
 fn recover(
     situation: &Situation<'_>,
     draft: &mut Draft,
@@ -132,24 +133,28 @@ fn recover(
         return;
     }
     let (mut best, mut is_heard) = (None, false);
+    let (mut is_any_away, mut has_members_log) = (false, false);
     for &node in &partition.replicas {
         let Some(broker) = situation.image.broker(node) else { continue };
         let was_in_sync = partition.last_known_elr.contains(&node);
         if !election::is_active_replica(situation.image, partition, node) {
-            if was_in_sync && (!broker.is_active() || broker.has_offline_directories) {
+            let is_away = !broker.is_active() || broker.has_offline_directories;
+            if was_in_sync && is_away {
                 return;
             }
+            is_any_away |= is_away;
             continue;
         }
         is_heard |= was_in_sync;
         let end = ends.get(&node);
         let Some(end) = end.filter(|end| end.broker_epoch == broker.broker_epoch) else { return };
         let end = (end.last_epoch, end.log_end);
+        has_members_log |= was_in_sync && end != first_leaders::BLANK;
         if best.is_none_or(|(_, greatest)| end > greatest) {
             best = Some((node, end));
         }
     }
-    if let Some((leader, _)) = best.filter(|_| is_heard) {
+    if let Some((leader, _)) = best.filter(|_| is_heard && (has_members_log || !is_any_away)) {
         let mut next = election::recover(partition, leader);
         for &node in &partition.replicas {
             let Some(broker) = situation.image.broker(node) else { continue };

@@ -54,6 +54,25 @@ fn unclean_recovery_waits_for_the_last_isr_and_elects_the_longest_log() {
     }
 }
 
+#[test]
+fn rule_eligible_blank_logs_do_not_lead_while_another_replica_is_away() {
+    for is_given_up in [false, true] {
+        let mut world = all_lost();
+        report(&mut world, 1, -1, 0);
+        report(&mut world, 2, -1, 0);
+        world.pass(Duration::from_secs(1));
+        assert_eq!(world.state().0, -1, "only broker 3 can have the records");
+        if is_given_up {
+            world.run(Command::UnregisterBroker { node_id: NodeId(3) });
+            world.pass(Duration::from_millis(100));
+        } else {
+            world.start(3, PreviousRun::Unclean);
+            report(&mut world, 3, 0, 500);
+        }
+        assert_eq!(world.state().0, if is_given_up { 1 } else { 3 });
+    }
+}
+
 /// Counts the bytes that are allocated while all reports are decided, and a tick between them.
 fn recovery_work(partitions: i32) -> u64 {
     let mut world = World::of(3);
