@@ -72,7 +72,16 @@ fn begin(
                     format!("The replication factor is changed from {factor} to {}", target.len());
                 return Err(ControllerRefusal::new(ErrorCode::InvalidReplicationFactor, message));
             }
-            ReplicaSets::on_the_way(partition, &target)
+            let replica_sets = ReplicaSets::on_the_way(partition, &target);
+            if loses_records(situation, topic, partition, &replica_sets.replicas) {
+                let message = format!(
+                    "Unable to change the reassignment of {name}:{index} because only replicas that it is \
+                     adding are known to have all records: keep those in the new assignment, or wait until \
+                     another is in sync"
+                );
+                return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
+            }
+            replica_sets
         }
     };
     let cause = Cause::reassigned(situation.image.metadata_level());
@@ -136,9 +145,7 @@ pub(super) fn cancelled(
         return Err(ErrorCode::NoReassignmentInProgress.into());
     }
     let replicas = without(&partition.replicas, &partition.adding);
-    let is_lost =
-        !partition.isr.is_empty() && without(&partition.isr, &partition.adding).is_empty();
-    if is_lost && !Settings::of(situation, topic).unclean_leader_election() {
+    if loses_records(situation, topic, partition, &replicas) {
         let message = format!(
             "Unable to revert partition assignment for {} because it would require an unclean leader \
              election: none of the former replicas is in sync",
@@ -147,6 +154,23 @@ pub(super) fn cancelled(
         return Err(ControllerRefusal::new(ErrorCode::InvalidReplicaAssignment, message));
     }
     Ok(ReplicaSets { replicas, adding: Vec::new(), removing: Vec::new() })
+}
+
+/// True if the partition may lose acknowledged records by keeping only these replicas, and its topic does not allow that.
+fn loses_records(
+    situation: &Situation<'_>,
+    topic: &Topic,
+    partition: &Partition,
+    kept: &[NodeId],
+) -> bool {
+    let is_kept = |node: &NodeId| kept.contains(node);
+    let may_lose = match [&partition.isr, &partition.elr].into_iter().find(|it| !it.is_empty()) {
+        Some(complete) => !complete.iter().any(is_kept),
+        // Any of them may have the longest log, unless an administrator has given it up.
+        None => (partition.last_known_elr.iter())
+            .any(|node| !is_kept(node) && situation.image.broker(*node).is_some()),
+    };
+    may_lose && !Settings::of(situation, topic).unclean_leader_election()
 }
 
 /// Gives a partition these replicas. `place` finds a directory for a new one.

@@ -76,6 +76,29 @@ fn reassignment_is_not_cancelled_if_the_old_replicas_lack_records() {
 }
 
 #[test]
+fn rule_reassignment_never_drops_the_only_replica_with_all_records() {
+    let mut world = World::of(4);
+    world.create(&[2], &[("min.insync.replicas", "1")]);
+    reassign(&mut world, Some(&[1, 3])).unwrap();
+    world.set_isr(&[2, 1]);
+    world.liveness.live.clear();
+    world.fence(2);
+    let steps: [(&str, fn(&mut World)); 3] = [
+        ("in sync", |_| {}),
+        ("eligible", |world| world.fence(1)),
+        ("last known", |world| world.start(1, PreviousRun::Unclean)),
+    ];
+    for (broker_1_is, step) in steps {
+        step(&mut world);
+        for target in [Some(&[4][..]), None] {
+            let refusal = reassign(&mut world, target).unwrap_err();
+            assert_eq!(refusal.code, ErrorCode::InvalidReplicaAssignment, "{broker_1_is}");
+        }
+    }
+    reassign(&mut world, Some(&[1, 4])).unwrap();
+}
+
+#[test]
 fn reassignment_lowers_and_raises_the_replication_factor() {
     let mut world = World::of(3).with_topic();
     world.fence(1);
