@@ -38,7 +38,7 @@
 //! - `hostile_peers`: idle, greedy and deaf clients and decompression bombs; memory stays bounded
 //! - `first_start`: with Kafka's own file, and in folders of any name
 //! - `upgrade`: a running cluster of the last release is upgraded node by node; `old_data`: data
-//!   that the last release stored opens completely
+//!   that each release stored opens completely
 //! - `kafka_disks`: a node takes over a directory that Kafka wrote
 //! - `mirror`: a move from one cluster to another, with the same offsets
 //! - `schemas`: the schema registry while its leaders are killed
