@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::claim::{Claim, Setback};
+use super::download::Download;
 use super::reader::{ObjectError, read_producers};
-use crate::log::{ObjectWriter, ProducerSnapshot, UploadCandidate, WrittenObject};
+use crate::log::{CheckedChunk, ObjectWriter, ProducerSnapshot, UploadCandidate, WrittenObject};
 use crate::remote_store::{Bucket, StoreError};
 use crate::storage::offload_bulk;
 use crate::types::Offset;
@@ -91,7 +92,7 @@ impl Copier {
         Ok(())
     }
 
-    /// The producers as the object that ends at `offset` has them; none if there is no such object, or it is damaged.
+    /// The producers at `offset` as the objects before it show them; none if there are no such objects, or they are damaged.
     async fn producers_at(
         &mut self,
         claim: &Claim,
@@ -100,26 +101,58 @@ impl Copier {
         if let Some((_, producers)) = self.producers.as_ref().filter(|(end, _)| *end == offset) {
             return Ok(Some(producers.clone()));
         }
-        let previous = claim.view.segment_at(offset.plus(-1));
-        let ends_here = |end: Offset| end == offset;
-        let Some(previous) =
-            previous.filter(|it| ends_here(it.until) && ends_here(it.segment.next_offset))
-        else {
-            return Ok(None);
-        };
-        let bucket = &claim.context.parts.bucket;
-        match read_producers(bucket, claim.view.partition(), &previous.segment).await {
-            Ok(producers) => Ok(Some(producers)),
+        match read_producers_at(claim, offset).await {
+            Ok(producers) => Ok(producers),
             Err(ObjectError::Store(
                 error @ (StoreError::Unavailable(_) | StoreError::NoBucket(_)),
             )) => Err(failed(error)),
             Err(error) => {
-                let records = claim.records(&previous.segment.offsets());
-                tracing::warn!(%error, "{records} cannot be read: the next object knows fewer producers");
+                tracing::warn!(partition = %claim.view.name(), %error, "an object before offset {offset} cannot be read: the next one knows fewer producers");
                 Ok(None)
             }
         }
     }
+}
+
+/// Reads the producers at `offset` from the store. After an unclean election the log may leave an object in its middle,
+/// and that object's footer describes another log. The footer before it counts then, with the batches since.
+async fn read_producers_at(
+    claim: &Claim,
+    offset: Offset,
+) -> Result<Option<ProducerSnapshot>, ObjectError> {
+    let (parts, partition) = (&claim.context.parts, claim.view.partition());
+    let (mut left_early, mut at) = (Vec::new(), offset);
+    let mut producers = loop {
+        match claim.view.segment_at(at.plus(-1)).filter(|it| it.until == at) {
+            Some(whole) if whole.segment.next_offset == at => {
+                break read_producers(&parts.bucket, partition, &whole.segment).await?;
+            }
+            Some(object) if object.segment.start_offset < at => {
+                at = object.segment.start_offset;
+                left_early.push(object);
+            }
+            None if at == Offset::ZERO && !left_early.is_empty() => {
+                break ProducerSnapshot::default();
+            }
+            Some(_) | None => return Ok(None),
+        }
+    };
+    for object in left_early.iter().rev() {
+        let download = Download { bucket: &parts.bucket, partition, segment: &object.segment };
+        let footer = download.footer().await?;
+        for chunk in footer.index.chunks.iter().filter(|it| it.offsets.start < object.until) {
+            let bytes = download.section(chunk.batches, None).await?;
+            let (log, chunk) = (claim.partition.log(), chunk.clone());
+            let offsets = object.segment.start_offset..object.until;
+            let apply = move || {
+                let checked = CheckedChunk::new(&chunk, bytes.clone());
+                checked.map(|_| log.producers_after(producers, &bytes, &offsets))
+            };
+            let Ok(applied) = offload_bulk(&*parts.offload, apply).await else { return Ok(None) };
+            producers = applied?;
+        }
+    }
+    Ok(Some(producers))
 }
 
 /// The segment that is to be copied now.

@@ -1,6 +1,7 @@
 //! Makes an object from an [`UploadCandidate`], part by part. Each batch is verified on the way: the local copies are deleted
 //! afterwards, so damage that went up could never be mended.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -276,6 +277,27 @@ impl ObjectWriter {
         })?;
         self.pending.extend_from_slice(bytes);
         Ok((bytes.len() as u32, crc32c::crc32c(bytes)))
+    }
+}
+
+impl Log {
+    /// Returns `before` with the batches applied that `chunk`, which has been checked, has in `offsets`.
+    pub(crate) fn producers_after(
+        &self,
+        before: ProducerSnapshot,
+        chunk: &Bytes,
+        offsets: &Range<Offset>,
+    ) -> ProducerSnapshot {
+        let mut producers = Producers::from_parts(before.states, before.forgotten);
+        if let Some(mirrored) = self.mirrored() {
+            producers.set_mirrored(mirrored);
+        }
+        let now = self.shared.clock.wall();
+        for batch in batches(chunk).flatten().filter(|it| offsets.contains(&it.header.base_offset))
+        {
+            apply(&mut producers, &batch.header, &batch.bytes, now);
+        }
+        ProducerSnapshot { states: producers.states().clone(), forgotten: producers.forgotten() }
     }
 }
 

@@ -506,6 +506,29 @@ fn rule_sequences_a_truncation_keeps_the_producers_of_removed_segments() {
 }
 
 #[test]
+fn rule_sequences_a_truncation_among_the_remote_records_keeps_the_producers_that_it_knows() {
+    let (_directory, log) = one_log(&World::new());
+    log.set_config(tiered());
+    for records in [idempotent(7, 0, 0, 2)].into_iter().chain((0..20).map(|_| batch(4))) {
+        log.append_as_leader(records, EPOCH, AppendOrigin::Client).unwrap();
+    }
+    log.set_high_watermark(Offset(82));
+    offload(&log, 65);
+    assert!(log.local_log_start_offset() > Offset(10));
+    log.truncate_to_blocking(Offset(10)).unwrap();
+    assert_is_duplicate(&log, idempotent(7, 0, 0, 2), 0, "it has written nothing since");
+}
+
+#[test]
+fn producers_within_an_object_follow_from_its_batches_up_to_there() {
+    let (_directory, log) = written(&World::new(), tiered());
+    let chunk = log.read(Offset(0), Offset(20), usize::MAX, true).unwrap().records;
+    let found = log.producers_after(ProducerSnapshot::default(), &chunk, &(Offset(0)..Offset(10)));
+    log.truncate_to_blocking(Offset(10)).unwrap();
+    assert_eq!(Vec::from_iter(found.states), log.producer_states());
+}
+
+#[test]
 fn records_behind_a_cut_among_the_remote_ones_are_not_taken_for_committed() {
     let world = World::new();
     let (_directory, log) = half_remote(&world);

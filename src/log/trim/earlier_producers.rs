@@ -75,6 +75,21 @@ impl Log {
         add_earlier_producers(&*self.shared.disk, &self.path, self.first_base_offset(), producers);
     }
 
+    /// The producers at `offset`, below the local start, as far as `known` and the file show them. Blocks.
+    pub(crate) fn producers_at_remote(&self, known: &Producers, offset: Offset) -> Producers {
+        let (mut stored, mut producers) = (Producers::default(), Producers::default());
+        self.add_earlier_producers(&mut stored);
+        if let Some(mirrored) = known.mirrored() {
+            producers.set_mirrored(mirrored);
+        }
+        producers.add_earlier(known.states(), offset);
+        producers.add_earlier(stored.states(), offset);
+        if offset > Offset::ZERO {
+            producers.set_incomplete();
+        }
+        producers
+    }
+
     /// The producers that the batches from `base` on may not show after a truncation. One with a committed batch among
     /// those may be left out. The caller has the turn to trim. Blocks.
     pub(crate) fn producers_below(&self, base: Offset) -> ProducerStates {

@@ -58,7 +58,9 @@ impl Log {
         }
         if offset < self.local_log_start_offset() {
             tracing::info!(log = %self.topic_partition, from = %log_end, to = %offset, "truncating among the remote records");
-            return self.start_anew(&trimming, &mut writer, self.beginning_at(offset, offset));
+            let mut beginning = self.beginning_at(offset, offset);
+            beginning.producers = Some(self.producers_at_remote(&writer.producers, offset));
+            return self.start_anew(&trimming, &mut writer, beginning);
         }
         let cut = self.find_cut(offset)?;
         self.page_in_aborted(&trimming)?;
