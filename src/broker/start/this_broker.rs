@@ -13,7 +13,7 @@ use crate::controller::machine::{
     AlterPartition, AlterPartitionItem, AssignedDirectory, Command, IsrMember, Reply,
 };
 use crate::controller::{Controller, Submitter};
-use crate::metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic};
+use crate::metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic, topic_name};
 use crate::replication::leader::IsrConfirmed;
 use crate::replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Side};
 use crate::topic_config::TopicConfig;
@@ -39,7 +39,7 @@ impl ReplicaHost for ThisBroker {
         TopicConfig {
             producer_id_expiration: broker.producer_id_expiration,
             frees_space: topic.is_remote_metadata(),
-            ..config
+            ..keeping_state(&topic.name, config)
         }
     }
 
@@ -75,6 +75,26 @@ impl ReplicaHost for ThisBroker {
 
     fn may_answer(&self) -> bool {
         self.is_live() && self.lifecycle.may_answer(self.lifecycle.now()) == Some(true)
+    }
+}
+
+/// Overrules the settings with which an internal topic would lose state that is still needed. They cannot be
+/// refused instead: they also come from brokers' defaults, mirrors, takeovers and older releases.
+fn keeping_state(topic: &str, config: TopicConfig) -> TopicConfig {
+    let (cleanup_compact, cleanup_delete) = match topic {
+        // An update needs the records before it. So only the coordinator removes any.
+        topic_name::SHARE_GROUP_STATE => (false, true),
+        // Clients write here too, and compaction would drop their records without a key.
+        topic_name::SCHEMAS => (config.cleanup_compact, config.cleanup_delete),
+        _ if topic_name::is_internal(topic) => (true, false),
+        _ => return config,
+    };
+    TopicConfig {
+        cleanup_compact,
+        cleanup_delete,
+        retention_ms: None,
+        retention_bytes: None,
+        ..config
     }
 }
 
@@ -161,5 +181,34 @@ impl AlterIsr for IsrLink {
             }
         }
         .boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_setting_lets_an_internal_topic_lose_its_state() {
+        // The topic, its policy's `compact` and `delete`, and whether it is compacted in effect.
+        for (topic, cleanup_compact, cleanup_delete, is_compacted) in [
+            (topic_name::SCHEMAS, false, true, false),
+            (topic_name::SCHEMAS, true, true, true),
+            (topic_name::CONSUMER_OFFSETS, false, true, true),
+            (topic_name::TRANSACTION_STATE, true, true, true),
+            (topic_name::SHARE_GROUP_STATE, true, false, false),
+        ] {
+            let retention_bytes = Some(1);
+            let set = TopicConfig {
+                cleanup_compact,
+                cleanup_delete,
+                retention_bytes,
+                ..TopicConfig::default()
+            };
+            assert_eq!(keeping_state("orders", set.clone()), set);
+            let used = keeping_state(topic, set);
+            assert_eq!((used.deleted_after(), used.retention_bytes), (None, None), "{topic}");
+            assert_eq!(used.cleanup_compact, is_compacted, "{topic}");
+        }
     }
 }
