@@ -1,5 +1,6 @@
 //! The interface to the tiered partitions whose list of objects this broker keeps.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::remote::RemoteMachine;
@@ -8,7 +9,7 @@ use super::shard::{Perform, ShardOptions, ShardSeams, Submission};
 use super::shards::Coordinator;
 use crate::metadata::topic_name::REMOTE_LOG_METADATA;
 use crate::replication::Replicas;
-use crate::types::{ErrorCode, TopicIdPartition, TopicName};
+use crate::types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
 
 /// The tiered partitions that this broker coordinates.
 #[derive(Debug)]
@@ -65,5 +66,12 @@ impl RemoteCoordinator {
         let mut deleted = Vec::new();
         self.coordinator.look_at_all(|machine| deleted.extend(machine.deleted_partitions()));
         deleted
+    }
+
+    /// The topics whose objects stay, because the metadata has neither them nor their deletion.
+    pub fn lost_topics(&self) -> BTreeMap<TopicId, TopicName> {
+        let mut lost = BTreeMap::new();
+        self.coordinator.look_at_all(|machine| lost.extend(machine.lost_topics()));
+        lost
     }
 }

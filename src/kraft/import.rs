@@ -71,6 +71,7 @@ pub(super) fn image(
         offset: Offset::UNKNOWN,
         next_broker_epoch: BrokerEpoch(position.end.0.saturating_add(1)),
         timeline: Timeline::default(),
+        deleted_topics: Vec::new(),
     };
     let brokers = state.brokers.values().map(|broker| MetadataRecord::Broker {
         registration: Arc::new(broker.clone()),

@@ -117,6 +117,7 @@ fn golden() -> Vec<(MetadataRecord, &'static str)> {
                 offset: Offset(8),
                 next_broker_epoch: BrokerEpoch(9),
                 timeline: Timeline::default(),
+                deleted_topics: Vec::new(),
             },
             "01010000000000000000070000000000000008000000000000000900",
         ),
@@ -126,6 +127,7 @@ fn golden() -> Vec<(MetadataRecord, &'static str)> {
                 offset: Offset(8),
                 next_broker_epoch: BrokerEpoch(9),
                 timeline: timeline(),
+                deleted_topics: Vec::new(),
             },
             concat!(
                 "01010000000000000000070000000000000008000000000000000903000400000002010800000000",
@@ -141,8 +143,22 @@ fn golden() -> Vec<(MetadataRecord, &'static str)> {
                 offset: Offset(8),
                 next_broker_epoch: BrokerEpoch(9),
                 timeline: timeline_of_many(),
+                deleted_topics: Vec::new(),
             },
             GOLDEN_OF_MANY,
+        ),
+        (
+            MetadataRecord::SnapshotHeader {
+                version: 7,
+                offset: Offset(8),
+                next_broker_epoch: BrokerEpoch(9),
+                timeline: Timeline::default(),
+                deleted_topics: vec![topic_id],
+            },
+            concat!(
+                "010100000000000000000700000000000000080000000000000009",
+                "0103110200000000000000000000000000000011",
+            ),
         ),
         (MetadataRecord::ClusterFormed { cluster_id: "c".into() }, "010200026300"),
         (

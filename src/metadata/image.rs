@@ -1,7 +1,7 @@
 //! The state of the cluster at one position of the metadata log. It is persistent: a clone is cheap
 //! and shares everything that does not differ.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
@@ -24,6 +24,9 @@ use crate::types::{
     TopicPartition,
 };
 
+/// The number of deleted topics whose ids are kept, for coordinators that clean up later.
+const DELETED_TOPICS_KEPT: usize = 10_000;
+
 /// The cluster's metadata. Only records change it, see [`Image::apply`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
@@ -40,6 +43,8 @@ pub struct Image {
     pub brokers: OrdMap<NodeId, Arc<BrokerRegistration>>,
     pub topics: OrdMap<TopicName, Arc<Topic>>,
     pub(super) topic_names: OrdMap<TopicId, TopicName>,
+    /// The topics that were deleted last, the oldest first.
+    pub(super) deleted_topics: Arc<VecDeque<TopicId>>,
     /// The configurations of all resources but topics, which have their own.
     pub(super) configs: OrdMap<ConfigResource, ConfigMap>,
     /// The first producer id that was not given out yet.
@@ -101,6 +106,7 @@ impl Default for Image {
             brokers: OrdMap::new(),
             topics: OrdMap::new(),
             topic_names: OrdMap::new(),
+            deleted_topics: Arc::default(),
             configs: OrdMap::new(),
             next_producer_id: ProducerId(0),
             features: OrdMap::new(),
@@ -257,6 +263,12 @@ impl Image {
         self.topics.get(self.topic_names.get(&id)?)
     }
 
+    /// True if this cluster has committed the topic's deletion. That the image lacks a topic proves nothing: it
+    /// may lag, or have lost the topic in an unsafe recovery or a restore. False for a deletion that is forgotten.
+    pub fn has_deleted(&self, id: TopicId) -> bool {
+        !self.topic_names.contains_key(&id) && self.deleted_topics.contains(&id)
+    }
+
     pub fn topic_name(&self, id: TopicId) -> Option<&TopicName> {
         self.topic_names.get(&id)
     }
@@ -347,7 +359,13 @@ impl Image {
     /// Applies one record. Version and position do not change; see [`Image::apply_entry`].
     pub fn apply(&mut self, record: &MetadataRecord) -> Result<(), ApplyError> {
         match record {
-            MetadataRecord::SnapshotHeader { version, offset, next_broker_epoch, timeline } => {
+            MetadataRecord::SnapshotHeader {
+                version,
+                offset,
+                next_broker_epoch,
+                timeline,
+                deleted_topics,
+            } => {
                 if *self != Image::default() {
                     return Err(ApplyError::StrayHeader);
                 }
@@ -355,6 +373,7 @@ impl Image {
                 self.offset = *offset;
                 self.next_broker_epoch = *next_broker_epoch;
                 self.timeline = timeline.clone();
+                self.deleted_topics = Arc::new(deleted_topics.iter().copied().collect());
             }
             MetadataRecord::ClusterFormed { cluster_id } => {
                 self.cluster_id = Some(Arc::from(cluster_id.as_str()));
@@ -379,6 +398,11 @@ impl Image {
                 self.topics.remove(&name);
                 self.mirrors.remove_topic(*topic_id);
                 self.never_led.remove(topic_id);
+                let deleted = Arc::make_mut(&mut self.deleted_topics);
+                if deleted.len() >= DELETED_TOPICS_KEPT {
+                    deleted.pop_front();
+                }
+                deleted.push_back(*topic_id);
             }
             MetadataRecord::Config { resource, key, value } => {
                 self.put_config(resource, key, value.as_deref())?;

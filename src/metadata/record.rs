@@ -26,6 +26,8 @@ pub enum MetadataRecord {
         next_broker_epoch: BrokerEpoch,
         /// The events of the cluster until then.
         timeline: Timeline,
+        /// The topics that were deleted last, the oldest first.
+        deleted_topics: Vec<TopicId>,
     },
     /// The cluster was formed with this id, or made from a copy of another cluster.
     ClusterFormed {

@@ -13,6 +13,7 @@ impl Image {
             offset: self.offset,
             next_broker_epoch: self.next_broker_epoch,
             timeline: self.timeline.clone(),
+            deleted_topics: self.deleted_topics.iter().copied().collect(),
         }];
         records.extend(self.cluster_id.iter().map(|cluster_id| MetadataRecord::ClusterFormed {
             cluster_id: cluster_id.to_string(),

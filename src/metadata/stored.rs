@@ -62,7 +62,13 @@ impl MetadataRecord {
         writer.unsigned_varint(0);
         let w = &mut writer;
         match self {
-            Self::SnapshotHeader { version, offset, next_broker_epoch, timeline } => {
+            Self::SnapshotHeader {
+                version,
+                offset,
+                next_broker_epoch,
+                timeline,
+                deleted_topics,
+            } => {
                 let controller = timeline.controller();
                 let term =
                     controller.map_or(-1, |(_, term)| i64::try_from(term).unwrap_or(i64::MAX));
@@ -73,6 +79,7 @@ impl MetadataRecord {
                     controller: controller.map_or(NodeId::NONE, |(node, _)| node).0,
                     controller_term: term,
                     events: timeline.after(i64::MIN).map(|event| event.to_stored()).collect(),
+                    deleted_topics: deleted_topics.iter().map(|id| id.0).collect(),
                 }
                 .encode(w, 0)
             }
@@ -157,6 +164,7 @@ fn read_body(kind: u32, r: &mut Reader) -> Result<MetadataRecord, RecordError> {
                 offset: Offset(stored.offset),
                 next_broker_epoch: BrokerEpoch(stored.next_broker_epoch),
                 timeline: load_timeline(stored.controller, stored.controller_term, stored.events)?,
+                deleted_topics: stored.deleted_topics.into_iter().map(TopicId).collect(),
             }
         }
         2 => {

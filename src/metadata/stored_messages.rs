@@ -17,6 +17,8 @@ crate::message! {
         controller_term: i64 [0.., tag 1] = -1;
         /// The events of the cluster.
         events: Vec<TimelineEvent> [0.., tag 2];
+        /// The ids of the topics that were deleted last, the oldest first.
+        deleted_topics: Vec<Uuid> [0.., tag 3];
     }
 
     /// Type 2: the cluster has an id.

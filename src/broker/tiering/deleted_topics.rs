@@ -1,6 +1,6 @@
 //! Removes the objects of deleted topics. They have no leader any more, so their coordinator's broker does it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::StreamExt;
 
@@ -29,8 +29,19 @@ pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinato
     // nothing else proves their deletion.
     let mut unswept: BTreeMap<TopicIdPartition, Monotonic> = BTreeMap::new();
     let mut is_reported = false;
+    let mut reported_lost = BTreeSet::new();
     loop {
         tokio::time::sleep(parts.live.current().remote.task_interval).await;
+        for (topic_id, topic) in coordinator.lost_topics() {
+            if reported_lost.insert(topic_id) {
+                tracing::warn!(
+                    %topic,
+                    %topic_id,
+                    "the metadata has neither this tiered topic nor its deletion, so its objects stay in \
+                     the store. If nobody needs them, remove the folder with the topic's id"
+                );
+            }
+        }
         if context.is_in_initial_delay() {
             continue;
         }

@@ -19,7 +19,13 @@ pub fn first_image(kafka: &Image, cluster_id: &str, offset: Offset) -> Result<Im
     let next_broker_epoch = kafka.next_broker_epoch();
     let timeline = Timeline::default();
     let mut records = vec![
-        MetadataRecord::SnapshotHeader { version: 1, offset, next_broker_epoch, timeline },
+        MetadataRecord::SnapshotHeader {
+            version: 1,
+            offset,
+            next_broker_epoch,
+            timeline,
+            deleted_topics: Vec::new(),
+        },
         MetadataRecord::ClusterFormed { cluster_id: cluster_id.to_owned() },
         MetadataRecord::TakenOver,
     ];

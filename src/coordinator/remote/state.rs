@@ -7,8 +7,8 @@ use std::sync::Arc;
 use crate::coordinator::remote::command::{MAX_SEGMENTS, Page};
 use crate::coordinator::remote::record::{Claim, RemoteRecord};
 use crate::metadata::Image;
-use crate::types::TopicIdPartition;
 use crate::types::remote::{RemoteSegment, RemoteSegmentId};
+use crate::types::{TopicId, TopicIdPartition, TopicName};
 
 /// The number of deleted segments that a machine remembers, for requests that come late.
 const REMEMBERED: usize = 1024;
@@ -57,15 +57,23 @@ impl RemoteMachine {
         self.partitions.keys().copied().filter(|partition| self.is_deleted(*partition))
     }
 
+    /// The topic of each partition that the metadata should know by now, but has neither kept nor deleted.
+    pub fn lost_topics(&self) -> impl Iterator<Item = (TopicId, TopicName)> {
+        self.partitions.iter().filter_map(|(partition, state)| {
+            let (id, claim) = (partition.topic_id, state.claim.as_ref()?);
+            let is_lost = claim.metadata_offset <= self.image.offset()
+                && self.image.topic_name(id).is_none()
+                && !self.image.has_deleted(id);
+            is_lost.then(|| (id, claim.name.clone()))
+        })
+    }
+
     pub(super) fn claim(&self, partition: TopicIdPartition) -> Option<&Claim> {
         self.partitions.get(&partition)?.claim.as_ref()
     }
 
-    /// True if the topic is gone for good. That an image lacks it is not enough: the coordinator that
-    /// stored the claim may have had a newer one.
     pub(super) fn is_deleted(&self, partition: TopicIdPartition) -> bool {
-        self.image.topic_by_id(partition.topic_id).is_none()
-            && self.claim(partition).is_some_and(|it| it.metadata_offset <= self.image.offset())
+        self.image.has_deleted(partition.topic_id)
     }
 
     pub(super) fn apply_record(&mut self, record: &RemoteRecord) {

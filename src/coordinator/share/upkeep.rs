@@ -29,8 +29,7 @@ pub(super) fn loaded(machine: &ShareStateMachine, now: Monotonic, decision: &mut
     decision.notes.extend([
         Note::ColdSnapshotsDue(now.plus(machine.config.cold_snapshot_interval)),
         Note::PruneDue(prune_due),
-        // Topics may have been deleted while nobody coordinated. But one that is missing now may also
-        // be so new that only the last coordinator has heard of it.
+        // Topics may have been deleted while nobody coordinated. By then the metadata has caught up.
         Note::RemovalDue(Some(prune_due)),
     ]);
 }
@@ -100,7 +99,7 @@ fn next_step(machine: &ShareStateMachine, from: Offset, until: Offset) -> Option
 }
 
 fn remove_deleted(machine: &ShareStateMachine, decision: &mut ShareDecision) {
-    let deleted = machine.states.keys().filter(|key| !machine.has_partition(key));
+    let deleted = machine.states.keys().filter(|key| machine.image.has_deleted(key.topic_id));
     let tombstones = deleted.map(|key| ShareStateRecord::Tombstone(key.clone()));
     if write_some(tombstones, decision) {
         decision.notes.push(Note::RemovalDue(None));

@@ -50,8 +50,8 @@ fn image_at(offset: i64) -> Arc<Image> {
         MetadataRecord::Partition { topic_id: TOPIC, partition, state, cause }
     }));
     let mut image = Image::default();
-    let exists = (CREATED..DELETED).contains(&offset);
-    image.apply_entry(records.iter().filter(|_| exists), Offset(offset)).unwrap();
+    records.extend((offset >= DELETED).then_some(MetadataRecord::TopicRemoved { topic_id: TOPIC }));
+    image.apply_entry(records.iter().filter(|_| offset >= CREATED), Offset(offset)).unwrap();
     Arc::new(image)
 }
 

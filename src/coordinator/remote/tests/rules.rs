@@ -125,6 +125,29 @@ fn topic_that_an_older_image_lacks_is_not_deleted() {
 }
 
 #[test]
+fn topic_that_the_metadata_has_lost_is_not_deleted() {
+    let mut world = claimed();
+    world.change(3, &[start_copy(0), finish_copy(0)]).unwrap();
+    // An unsafe recovery went back behind the topic's creation, and the new history has grown since.
+    let mut recovered = Image::default();
+    recovered.apply_entry([], Offset(DELETED)).unwrap();
+    world.decide(RemoteMachine::metadata_changed(Arc::new(recovered)));
+    assert_eq!(world.machine.deleted_partitions().count(), 0);
+    assert_eq!(world.page(Operation::StartCleanup { after: None }), Err(INVALID));
+    assert!(world.machine.lost_topics().eq([(TOPIC, TopicName::new("orders"))]));
+}
+
+#[test]
+fn coordinator_finds_a_deletion_in_a_snapshot_of_the_metadata() {
+    let mut world = claimed();
+    world.machine = world.replayed();
+    let snapshot = Image::from_records(&image_at(DELETED).to_records()).unwrap();
+    world.decide(RemoteMachine::metadata_changed(Arc::new(snapshot)));
+    assert!(world.machine.deleted_partitions().eq([ORDERS]));
+    assert_eq!(world.machine.lost_topics().count(), 0);
+}
+
+#[test]
 fn deleted_partition_is_known_until_its_last_object_is_gone() {
     let mut world = claimed();
     let starts: Vec<i64> = (0..).step_by(10).take(MAX_SEGMENTS + 1).collect();

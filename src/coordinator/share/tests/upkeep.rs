@@ -6,6 +6,14 @@ fn on_topic_two(group: &str) -> SharePartitionKey {
     SharePartitionKey { topic_id: topic_id(2), ..key(group) }
 }
 
+/// Metadata that has `topics`, and has deleted the topic with the id `number`.
+fn after_deleting(number: u128, topics: &[(&str, u128)]) -> Arc<Image> {
+    let (mut image, topic_id) = (Image::clone(&image(topics)), topic_id(number));
+    image.apply(&MetadataRecord::Topic { name: "deleted".into(), topic_id }).unwrap();
+    image.apply(&MetadataRecord::TopicRemoved { topic_id }).unwrap();
+    Arc::new(image)
+}
+
 #[test]
 fn snapshot_follows_so_many_updates() {
     for (updates_per_snapshot, expected) in [(0, "SSSSSSSS"), (2, "SuuSuuSu"), (500, "Suuuuuuu")] {
@@ -56,7 +64,7 @@ fn state_of_a_topic_goes_when_it_is_deleted_or_made_again() {
         for key in [key("g"), on_topic_two("g"), on_topic_two("h")] {
             bench.submit(&key, initialize(1, None)).unwrap();
         }
-        bench.run(Command::MetadataChanged(image(topics)));
+        bench.run(Command::MetadataChanged(after_deleting(2, topics)));
         bench.pass(Duration::ZERO);
         assert_eq!(bench.kinds(), "SSSxx");
         assert!(bench.machine.states.keys().eq([&key("g")]));
@@ -64,16 +72,12 @@ fn state_of_a_topic_goes_when_it_is_deleted_or_made_again() {
 }
 
 #[test]
-fn topic_that_a_new_coordinator_does_not_know_gets_time_to_appear() {
-    for (appears, left) in [(true, 1), (false, 0)] {
+fn new_coordinator_removes_the_state_of_a_deleted_topic_but_not_of_an_unknown_one() {
+    for (metadata, left) in [(image(&[("one", 1)]), 1), (after_deleting(2, &[("one", 1)]), 0)] {
         let mut bench = Bench::new(500);
         bench.submit(&on_topic_two("g"), initialize(1, None)).unwrap();
-        bench.fail_over_with(image(&[("one", 1)]));
-        bench.pass(INTERVAL / 2);
-        if appears {
-            bench.run(Command::MetadataChanged(image(&[("one", 1), ("two", 2)])));
-        }
-        bench.pass(INTERVAL / 2);
+        bench.fail_over_with(metadata);
+        bench.pass(INTERVAL);
         assert_eq!(bench.machine.states.len(), left);
     }
 }
@@ -89,7 +93,7 @@ fn upkeep_of_many_share_partitions_is_split_into_small_batches() {
     bench.pass(INTERVAL);
     bench.pass(INTERVAL);
     assert_eq!(bench.kinds(), "S".repeat(100));
-    bench.run(Command::MetadataChanged(image(&[])));
+    bench.run(Command::MetadataChanged(after_deleting(1, &[])));
     bench.pass(Duration::ZERO);
     assert!(bench.machine.states.is_empty());
     assert!(bench.most_bytes < 200_000, "{}", bench.most_bytes);
