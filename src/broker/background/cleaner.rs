@@ -36,6 +36,8 @@ pub(crate) struct Cleaner {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) offload: Arc<dyn Offload>,
     pub(crate) live: LiveConfig,
+    /// The end of `log.initial.task.delay.ms`. In an old backup, tombstones and compaction lags have run out.
+    pub(crate) compacts_from: Monotonic,
 }
 
 /// A pass that is under way.
@@ -70,7 +72,8 @@ impl Cleaner {
             let config = this.live.current().cleaner.clone();
             let now = this.clock.monotonic();
             paused.retain(|_, until| *until > now);
-            let threads = if config.is_enabled { config.threads.min(MOST_AT_ONCE) } else { 0 };
+            let may_compact = config.is_enabled && now >= this.compacts_from;
+            let threads = if may_compact { config.threads.min(MOST_AT_ONCE) } else { 0 };
             let logs = if threads > 0 { this.compacted_logs().await } else { Vec::new() };
             this.roll_what_is_overdue(&logs).await;
             while passes.len() < threads {

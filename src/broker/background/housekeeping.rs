@@ -8,7 +8,7 @@ use crate::replication::Replicas;
 use crate::types::Clock;
 
 /// Longer pauses are cut to this, which is as good as never.
-const LONGEST_PAUSE: Duration = Duration::from_secs(365 * 24 * 3600);
+pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Runs until the node stops. The first round begins after `log.initial.task.delay.ms`.
 pub(crate) async fn run(replicas: Arc<Replicas>, clock: Arc<dyn Clock>, live: LiveConfig) {

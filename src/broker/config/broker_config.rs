@@ -86,6 +86,9 @@ pub struct BrokerConfig {
     pub producer_id_expiration: Duration,
     /// `log.initial.task.delay.ms`
     pub initial_task_delay: Duration,
+    /// The same if the key is set, and zero otherwise: Kafka's default holds back neither compaction nor the expiry
+    /// of offsets and transactional ids.
+    pub initial_expiry_delay: Duration,
     /// `log.retention.check.interval.ms`
     pub retention_check_interval: Duration,
     /// The `log.cleaner.*` keys.
@@ -225,6 +228,10 @@ impl BrokerConfig {
             snapshot_entries: review.number("ottla.quorum.snapshot.entries"),
             producer_id_expiration: review.millis("producer.id.expiration.ms"),
             initial_task_delay: review.millis("log.initial.task.delay.ms"),
+            initial_expiry_delay: match values.explicit("log.initial.task.delay.ms") {
+                Some(_) => review.millis("log.initial.task.delay.ms"),
+                None => Duration::ZERO,
+            },
             retention_check_interval: review.millis("log.retention.check.interval.ms"),
             cleaner: cleaner::read(&mut review),
             fetch_max_bytes: review.number("fetch.max.bytes"),

@@ -10,7 +10,7 @@ use crate::coordinator::shard::ShardOptions;
 use crate::metadata::share_settings::ShareDefaults;
 use crate::metadata::streams_settings::StreamsDefaults;
 use crate::record::Compression;
-use crate::types::NodeId;
+use crate::types::{Monotonic, NodeId};
 
 /// The settings of the group coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,6 +107,7 @@ fn group(review: &mut Review<'_>, share: ShareDefaults, streams: StreamsDefaults
         offset_metadata_max_bytes: review.number("offset.metadata.max.bytes"),
         offsets_retention: Duration::from_secs(minutes * 60),
         offsets_retention_check_interval: review.millis("offsets.retention.check.interval.ms"),
+        expires_from: Monotonic::default(),
         share,
         streams,
     }

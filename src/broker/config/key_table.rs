@@ -216,7 +216,8 @@ pub static KEYS: &[Key] = key_table! {
     "log.dirs" ANY, None, ReadOnly,
         "The data directories, separated by commas.";
     "log.initial.task.delay.ms" Long(0, MAX_LONG), Some("30000"), ReadOnly,
-        "How long after its start a broker looks for old segments for the first time.";
+        "How long after its start a broker looks for old segments for the first time. If it is set, compaction and the \
+         expiry of offsets and transactional ids wait as long.";
     "log.retention.check.interval.ms" Long(1, MAX_LONG), Some("300000"), ReadOnly,
         "How often old segments are looked for. A shorter retention takes effect at the next of these checks.";
     "max.connection.creation.rate" Int(0, MAX_INT), Some("2147483647"), ClusterWide,

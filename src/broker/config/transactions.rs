@@ -28,6 +28,7 @@ pub(super) fn read(review: &mut Review<'_>) -> TransactionsConfig {
             id_expiration: review.millis("transactional.id.expiration.ms"),
             id_expiration_check_interval: review
                 .millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
+            ..TransactionConfig::default()
         },
         shard: ShardOptions {
             load_buffer_bytes: review.number("transaction.state.log.load.buffer.size"),

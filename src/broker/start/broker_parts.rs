@@ -10,7 +10,7 @@ use crate::broker::background::cleaner::Cleaner;
 use crate::broker::background::failed_directories::FailedDirectories;
 use crate::broker::background::full_directories::{FullDirectories, Fullness};
 use crate::broker::background::group_lag::FarEnds;
-use crate::broker::background::housekeeping;
+use crate::broker::background::housekeeping::{self, LONGEST_PAUSE};
 use crate::broker::background::log_ends::LogEndReports;
 use crate::broker::background::mending::Mender;
 use crate::broker::background::scrubber::Scrubber;
@@ -47,13 +47,14 @@ use crate::coordinator::group::command::Effect;
 use crate::coordinator::group_coordinator::GroupCoordinator;
 use crate::coordinator::shard::ShardSeams;
 use crate::coordinator::share_coordinator::ShareCoordinator;
+use crate::coordinator::transaction::TransactionConfig;
 use crate::coordinator::transaction_coordinator::TransactionCoordinator;
 use crate::metadata::{Endpoint, features};
 use crate::net::server::Server as NetServer;
 use crate::net::{HostPort, Network};
 use crate::remote_store::Bucket;
 use crate::replication::{ReplicaOptions, Replicas, ReplicasParts};
-use crate::types::watch;
+use crate::types::{Monotonic, watch};
 
 /// The parts that only a broker has.
 pub(super) struct Broker {
@@ -287,7 +288,11 @@ impl BrokerParts<'_> {
             Arc::clone(replicas),
             shards,
             config.groups.shard.clone(),
-            GroupConfig { node_id: config.node_id, ..config.groups.group.clone() },
+            GroupConfig {
+                node_id: config.node_id,
+                expires_from: self.expires_from(),
+                ..config.groups.group.clone()
+            },
             Arc::clone(&seams.random),
             perform,
         );
@@ -327,6 +332,11 @@ impl BrokerParts<'_> {
         ShareServices { coordinator, state, partitions }
     }
 
+    /// The time before which nothing is compacted or expires, so that a restored backup keeps what it has.
+    fn expires_from(&self) -> Monotonic {
+        self.seams.clock.monotonic().plus(self.config.initial_expiry_delay.min(LONGEST_PAUSE))
+    }
+
     /// Connections to other brokers. Their client id says what they are for.
     fn connections(&self, purpose: &str) -> BrokerConnections {
         let client_id = format!("ottla-{purpose}-{}", self.config.node_id);
@@ -350,7 +360,10 @@ impl BrokerParts<'_> {
             Arc::clone(replicas),
             shards,
             config.transactions.shard.clone(),
-            config.transactions.transaction.clone(),
+            TransactionConfig {
+                expires_from: self.expires_from(),
+                ..config.transactions.transaction.clone()
+            },
             // The receiver ends with the node.
             move |marking| queue.send(marking).unwrap_or_default(),
         );
@@ -411,6 +424,7 @@ impl BrokerParts<'_> {
             random: Arc::clone(&seams.random),
             offload: Arc::clone(&seams.offload),
             live,
+            compacts_from: self.expires_from(),
         };
         tasks.spawn(cleaner.run());
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::metadata::share_settings::ShareDefaults;
 use crate::metadata::streams_settings::StreamsDefaults;
 use crate::metadata::{ConfigResource, Image};
-use crate::types::NodeId;
+use crate::types::{Monotonic, NodeId};
 
 /// The direction in which groups may change their protocol while they have members
 /// (`group.consumer.migration.policy`).
@@ -65,6 +65,8 @@ pub struct GroupConfig {
     pub offsets_retention: Duration,
     /// `offsets.retention.check.interval.ms`
     pub offsets_retention_check_interval: Duration,
+    /// The end of `log.initial.task.delay.ms`. No offset and no group expires before it.
+    pub expires_from: Monotonic,
     /// `group.share.*`
     pub share: ShareDefaults,
     /// `group.streams.*`
@@ -93,6 +95,7 @@ impl Default for GroupConfig {
             offset_metadata_max_bytes: 4096,
             offsets_retention: Duration::from_secs(10_080 * 60),
             offsets_retention_check_interval: Duration::from_secs(600),
+            expires_from: Monotonic::default(),
             share: ShareDefaults::default(),
             streams: StreamsDefaults::default(),
         }

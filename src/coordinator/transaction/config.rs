@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::types::Monotonic;
+
 /// Settings of transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionConfig {
@@ -11,6 +13,8 @@ pub struct TransactionConfig {
     pub id_expiration: Duration,
     /// `transaction.remove.expired.transaction.cleanup.interval.ms`
     pub id_expiration_check_interval: Duration,
+    /// The end of `log.initial.task.delay.ms`. No transactional id expires before it.
+    pub expires_from: Monotonic,
 }
 
 impl Default for TransactionConfig {
@@ -20,6 +24,7 @@ impl Default for TransactionConfig {
             max_timeout: Duration::from_secs(900),
             id_expiration: Duration::from_secs(7 * 24 * 3600),
             id_expiration_check_interval: Duration::from_secs(3600),
+            expires_from: Monotonic::default(),
         }
     }
 }

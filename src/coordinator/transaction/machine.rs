@@ -29,7 +29,7 @@ impl TransactionMachine {
             }
         }
         let due = draft.now.monotonic.plus(self.config.id_expiration_check_interval);
-        draft.note(Note::Expiry(due, None));
+        draft.note(Note::Expiry(due.max(self.config.expires_from), None));
     }
 }
 

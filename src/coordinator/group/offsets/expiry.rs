@@ -19,9 +19,10 @@ use crate::types::TimestampMs;
 
 /// The most groups that one decision checks.
 const GROUPS_PER_DECISION: usize = 500;
-/// Schedules the first search one interval after the log was read.
+/// Schedules the first search one interval after the log was read, and not within the initial delay.
 pub(in crate::coordinator::group) fn loaded(draft: &mut Draft<'_>) {
     let check_due = draft.now.monotonic.plus(draft.config().offsets_retention_check_interval);
+    let check_due = check_due.max(draft.config().expires_from);
     draft.put_sweep(Sweep { check_due, ..Sweep::default() });
 }
 

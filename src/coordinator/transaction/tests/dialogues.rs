@@ -240,6 +240,19 @@ fn init_with_an_open_transaction_in_the_last_epoch_gets_a_new_producer_id() {
 }
 
 #[test]
+fn no_transactional_id_expires_within_the_initial_delay() {
+    let (mut bench, week) = (Bench::new(), Duration::from_secs(7 * 24 * 3600));
+    let config = TransactionConfig { expires_from: Monotonic(week * 3), ..Default::default() };
+    bench.machine = TransactionMachine::new(Arc::new(config), (PartitionId(3), LeaderEpoch(0)));
+    bench.run(Command::Loaded);
+    bench.init(None);
+    for is_kept in [true, false] {
+        bench.advance(week * 2);
+        assert_eq!(bench.machine.transactions.contains_key(ID), is_kept);
+    }
+}
+
+#[test]
 fn unused_transactional_ids_expire() {
     let mut bench = Bench::new();
     bench.init(None);

@@ -69,6 +69,18 @@ fn extreme_timestamps_and_retentions_do_not_overflow() {
 }
 
 #[test]
+fn no_offset_expires_within_the_initial_delay() {
+    let expires_from = Monotonic(RETENTION * 3);
+    let mut bench = Bench::new(GroupConfig { expires_from, ..GroupConfig::default() });
+    bench.commit(9, commit("g", "t", &[0], 5));
+    for left in [1, 0] {
+        bench.pass(RETENTION * 2);
+        bench.tick();
+        assert_eq!(bench.offsets().len(), left);
+    }
+}
+
+#[test]
 fn offsets_of_simple_consumers_expire_by_the_time_of_their_commit() {
     let mut bench = Bench::new(GroupConfig::default());
     bench.commit(9, commit("g", "t", &[0], 5));
