@@ -6,7 +6,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use crate::controller::handle::Controller;
-use crate::types::NodeId;
+use crate::types::{NodeId, TimestampMs};
 
 /// The time between two comparisons.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -68,8 +68,26 @@ impl fmt::Display for ClockOffset {
 impl Controller {
     /// Returns the result of the last comparison; none before the first.
     pub fn clock_offset(&self) -> Option<ClockOffset> {
-        let (ahead_ms, controller) = (*self.clock_offset.lock())?;
+        let (ahead_ms, controller, _) = (*self.clock_offset.lock())?;
         Some(ClockOffset { ahead: AheadMs(ahead_ms), controller })
+    }
+
+    /// The time from which retention counts the age of records. Followers adopt their leader's log start, so one
+    /// clock that is ahead would delete on all replicas. The active controller has only its own clock to go by.
+    pub fn retention_time(&self) -> TimestampMs {
+        let (compared, wall) = (*self.clock_offset.lock(), self.clock.wall());
+        match compared {
+            Some((_, controller, _)) if controller == self.itself.node_id => wall,
+            // By the monotonic clock, so that a jump since the comparison does not count.
+            Some((_, _, origin)) => {
+                let theirs = origin.saturating_add_unsigned(self.clock.monotonic().millis());
+                let is_ahead = wall.0 >= theirs.saturating_add_unsigned(WRONG_MS);
+                if is_ahead { TimestampMs(theirs) } else { wall }
+            }
+            None if self.is_active() => wall,
+            // Nothing is old before the first comparison.
+            None => TimestampMs(0),
+        }
     }
 
     /// Compares the clocks for as long as the controller lives, and logs when they part or meet.
@@ -84,7 +102,9 @@ impl Controller {
             };
             pause = INTERVAL;
             let was_large = controller.clock_offset().is_some_and(|before| before.is_large());
-            *controller.clock_offset.lock() = Some((offset.ahead.0, offset.controller));
+            let theirs = controller.clock.wall().0.saturating_sub(offset.ahead.0);
+            let origin = theirs.saturating_sub_unsigned(controller.clock.monotonic().millis());
+            *controller.clock_offset.lock() = Some((offset.ahead.0, offset.controller, origin));
             match (was_large, offset.is_large()) {
                 (false, true) => tracing::warn!("{offset}. {WRONG_CLOCK_ADVICE} that is wrong"),
                 (true, false) => {

@@ -108,8 +108,9 @@ pub struct Controller {
     pub(super) route: Mutex<Option<(HostPort, Arc<PeerClient>)>>,
     /// The address at which a request to the active controller failed last.
     pub(super) missed: Mutex<Option<HostPort>>,
-    /// The milliseconds by which this node's clock was last found ahead, and of whose (`clocks`).
-    pub(super) clock_offset: Mutex<Option<(i64, NodeId)>>,
+    /// The milliseconds by which this node's clock was last found ahead, and of whose (`clocks`). Then
+    /// what that other clock showed when this node's monotonic clock was at zero.
+    pub(super) clock_offset: Mutex<Option<(i64, NodeId, i64)>>,
     pub(super) failed: watch::Sender<Option<String>>,
     pub(super) stopping: watch::Sender<bool>,
     pub(super) tasks: Mutex<JoinSet<()>>,

@@ -64,6 +64,21 @@ impl Clock for TwoHoursBehind {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn retention_goes_by_the_controllers_clock_on_a_node_that_is_ahead() {
+    let mut cluster = Cluster::new(1);
+    cluster.clocks.insert(1, Arc::new(TwoHoursBehind(SystemClock::new())));
+    cluster.start_all().await;
+    cluster.nodes.insert(2, Node::fresh());
+    cluster.start(2).await;
+    let lead_ms =
+        || cluster.controller(2).retention_time().0 - cluster.controller(1).retention_time().0;
+    eventually("node 2 to compare its clock", || cluster.controller(2).clock_offset().is_some())
+        .await;
+    assert!(lead_ms().abs() < 60_000, "{}", lead_ms());
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_finds_that_its_clock_is_two_hours_behind() {
     let mut cluster = Cluster::new(1);
     cluster.start_all().await;

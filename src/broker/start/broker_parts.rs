@@ -134,8 +134,8 @@ impl BrokerParts<'_> {
         tasks: &mut JoinSet<()>,
     ) -> RemoteServices {
         let Self { live, controller, directories, seams, .. } = self;
-        let (metadata, auto_create) = (controller.metadata(), parts.auto_create());
-        let remote = RemoteParts { live, seams, directories, metadata, replicas, auto_create };
+        let auto_create = parts.auto_create();
+        let remote = RemoteParts { live, seams, directories, controller, replicas, auto_create };
         remote.start(self.bucket, |purpose| self.connections(purpose), tasks)
     }
 
@@ -416,8 +416,7 @@ impl BrokerParts<'_> {
         };
         tasks.spawn(filling.run());
         let live = LiveConfig::clone(live);
-        let clock = Arc::clone(&seams.clock);
-        tasks.spawn(housekeeping::run(Arc::clone(replicas), clock, live.clone()));
+        tasks.spawn(housekeeping::run(Arc::clone(replicas), Arc::clone(controller), live.clone()));
         let cleaner = Cleaner {
             replicas: Arc::clone(replicas),
             clock: Arc::clone(&seams.clock),

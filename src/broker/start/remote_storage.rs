@@ -15,9 +15,10 @@ use crate::broker::start::start_error::StartError;
 use crate::broker::tiering::cache::ChunkCache;
 use crate::broker::tiering::metadata_client::RemoteMetadataClient;
 use crate::broker::tiering::{RemoteServices, Tiering, TieringParts, follower};
+use crate::controller::Controller;
 use crate::coordinator::remote_coordinator::RemoteCoordinator;
 use crate::coordinator::shard::{ShardOptions, ShardSeams};
-use crate::metadata::{Image, MetadataSource};
+use crate::metadata::Image;
 use crate::remote_store::{Bucket, StoreError};
 use crate::replication::Replicas;
 
@@ -42,7 +43,7 @@ pub(super) struct RemoteParts<'a> {
     pub live: &'a LiveConfig,
     pub seams: &'a Seams,
     pub directories: &'a Directories,
-    pub metadata: Arc<dyn MetadataSource>,
+    pub controller: &'a Arc<Controller>,
     pub replicas: &'a Arc<Replicas>,
     pub auto_create: AutoCreate,
 }
@@ -56,7 +57,7 @@ impl RemoteParts<'_> {
         connections: impl Fn(&str) -> BrokerConnections,
         tasks: &mut JoinSet<()>,
     ) -> RemoteServices {
-        let Self { live, seams, directories, metadata, replicas, auto_create } = self;
+        let Self { live, seams, directories, controller, replicas, auto_create } = self;
         let shards =
             ShardSeams { clock: Arc::clone(&seams.clock), offload: Arc::clone(&seams.offload) };
         let coordinator =
@@ -68,7 +69,7 @@ impl RemoteParts<'_> {
         let cache = ChunkCache::new(Arc::clone(bucket), folder, seams, live.clone());
         let client = RemoteMetadataClient::new(
             config.node_id,
-            metadata,
+            controller.metadata(),
             Arc::clone(&coordinator),
             connections("remote-metadata"),
             auto_create,
@@ -78,6 +79,7 @@ impl RemoteParts<'_> {
             bucket: Arc::clone(bucket),
             cache: Arc::clone(&cache),
             metadata: client,
+            controller: Arc::clone(controller),
             live: live.clone(),
             clock: Arc::clone(&seams.clock),
             random: Arc::clone(&seams.random),

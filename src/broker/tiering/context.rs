@@ -9,6 +9,7 @@ use tokio::sync::Semaphore;
 use super::cache::ChunkCache;
 use super::metadata_client::RemoteMetadataClient;
 use crate::broker::config::LiveConfig;
+use crate::controller::Controller;
 use crate::remote_store::Bucket;
 use crate::replication::{Pace, Replicas};
 use crate::storage::{Disk, Offload};
@@ -20,6 +21,7 @@ pub(crate) struct TieringParts {
     pub bucket: Arc<Bucket>,
     pub cache: Arc<ChunkCache>,
     pub metadata: Arc<RemoteMetadataClient>,
+    pub controller: Arc<Controller>,
     pub live: LiveConfig,
     pub clock: Arc<dyn Clock>,
     pub random: Arc<dyn Random>,

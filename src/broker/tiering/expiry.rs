@@ -20,7 +20,7 @@ const DELETIONS_AT_ONCE: usize = 4;
 /// Moves the log start as retention says, and dooms the objects below it.
 pub(super) async fn apply_retention(claim: &Claim) -> Result<(), Setback> {
     let log = claim.partition.log();
-    let (config, now) = (log.config(), claim.context.parts.clock.wall());
+    let (config, now) = (log.config(), claim.context.parts.controller.retention_time());
     let local_bytes = log.bytes_of_segments_from(claim.tiered_end());
     let retention = Retention {
         older_than: config.deleted_after().map(|age| {
