@@ -117,7 +117,8 @@ impl Replicas {
     }
 
     /// Finds the replica's log. A log of that name with another topic id belongs to a topic that is
-    /// gone. A second log is an older one that came back with its directory. Both are set aside.
+    /// gone. A second log is an older one that came back with its directory, and may be the last copy
+    /// of its records. Both are set aside.
     async fn existing_log(
         &self,
         image: &Image,
@@ -150,8 +151,11 @@ impl Replicas {
         let Some(chosen) = chosen else { return Ok(None) };
         let chosen = found.swap_remove(chosen);
         for (directory, _) in found {
-            tracing::warn!(partition = %name, directory = %directory.path().display(), "a second log is set aside");
-            directory.mark_stray(name, owner.clone()).await?;
+            tracing::warn!(
+                partition = %name, directory = %directory.path().display(), serves = %chosen.1.path().display(),
+                "the replica has a second log, which may have records that the one in use lacks"
+            );
+            directory.mark_stray(name, None).await?;
         }
         if let Some(owner) = owner {
             chosen.1.set_owner(owner)?;

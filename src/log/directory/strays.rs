@@ -124,7 +124,7 @@ impl LogDirectory {
         Ok(true)
     }
 
-    /// Sets aside a log that another cluster or another program may have written.
+    /// Sets aside a log that nobody is known to have deleted.
     pub(crate) fn keep_aside(
         &self,
         topic_partition: &TopicPartition,
@@ -133,7 +133,7 @@ impl LogDirectory {
         let renamed = self.rename(topic_partition, path, DirectoryName::STRAY)?;
         tracing::warn!(
             log = %topic_partition, path = %renamed.display(),
-            "set aside a log that this cluster does not know: it stays there until you remove it"
+            "set aside a log that may be the last copy of its records: it stays there until you remove it"
         );
         Ok(())
     }

@@ -509,6 +509,12 @@ impl Cluster {
         topic_id
     }
 
+    /// Gives the cluster an id, by which it owns the logs that it assigns from then on.
+    pub(super) fn form(&self, cluster_id: &str) {
+        self.controller.record(MetadataRecord::ClusterFormed { cluster_id: cluster_id.to_owned() });
+        self.controller.publish();
+    }
+
     /// Gives out all producer ids below `next`.
     pub(super) fn give_out_producer_ids(&self, next: i64) {
         self.controller.record(MetadataRecord::ProducerIds {

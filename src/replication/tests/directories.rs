@@ -184,13 +184,15 @@ async fn replica_waits_for_its_offline_log_dir_and_catches_up_in_it() {
 #[tokio::test]
 async fn old_log_in_returning_log_dir_does_not_replace_the_current_one() {
     let mut cluster = Cluster::start(1, settings(1)).await;
+    cluster.form("ours");
     let topic = cluster.create("orders", &[1]);
     cluster.until_leading(1).await;
     cluster.record_directories();
     cluster.produce(1, 5, -1).await.unwrap();
     let second = cluster.node(1).second.clone().unwrap();
     let config = crate::topic_config::TopicConfig::default();
-    second.create(&orders(), topic, config).unwrap();
+    let old = second.create(&orders(), topic, config).unwrap();
+    old.set_owner(cluster.log_on(1).owner().unwrap()).unwrap();
     second.checkpoint().await.unwrap();
     cluster.kill(1).await;
     cluster.run(1).await;
@@ -198,5 +200,6 @@ async fn old_log_in_returning_log_dir_does_not_replace_the_current_one() {
     until_in(&cluster, 1, DATA).await;
     let second = cluster.node(1).second.clone().unwrap();
     assert_eq!((second.logs().len(), second.strays().unwrap().len()), (0, 1));
+    assert_eq!(second.strays().unwrap()[0].since_ms, None, "it may be the last copy");
     assert_eq!(cluster.log_on(1).log_end_offset(), Offset(5));
 }
