@@ -18,12 +18,22 @@ use crate::log::read::leases::Leases;
 use crate::log::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX};
 use crate::meters::Histogram;
 use crate::storage::{Catalog, Disk, Offload, cores};
-use crate::types::{Clock, DirectoryId, Monotonic, watch};
+use crate::types::{Clock, DirectoryId, Monotonic, TimestampMs, watch};
 
 /// Interval between two searches for stray logs.
 const STRAYS_LOOKED_FOR: Duration = Duration::from_secs(60);
-/// Time for which a file that was set aside is kept.
-pub(crate) const DAMAGED_KEPT: Duration = Duration::from_secs(24 * 3600);
+
+/// What is added to the name of a file that is set aside at that time.
+pub(crate) fn damaged_ending(at: TimestampMs) -> String {
+    format!(".{at}{DAMAGED_SUFFIX}")
+}
+
+pub(crate) fn warn_of_damaged(path: &Path) {
+    tracing::warn!(
+        path = %path.display(),
+        "this file is set aside: remove it if another replica has its records, or nobody needs them"
+    );
+}
 
 impl DirectoryShared {
     pub(crate) fn new(
@@ -131,14 +141,19 @@ impl DirectoryShared {
         Ok(())
     }
 
-    /// Renames a file that is not, or no longer, part of a log, so that somebody can examine it. It
-    /// is removed after [`DAMAGED_KEPT`].
-    pub(crate) fn set_aside_file(&self, path: &Path) -> Result<PathBuf, StorageError> {
+    /// Renames a file that is not, or no longer, part of a log. It may be the last copy of its records,
+    /// so it stays until somebody removes it, or the log. That the log reaches its offsets again proves
+    /// nothing: other records may have got them.
+    pub(crate) fn set_aside_file(
+        &self,
+        path: &Path,
+        at: TimestampMs,
+    ) -> Result<PathBuf, StorageError> {
         let mut renamed = path.as_os_str().to_owned();
-        renamed.push(format!(".{}{DAMAGED_SUFFIX}", self.clock.wall()));
+        renamed.push(damaged_ending(at));
         let renamed = PathBuf::from(renamed);
         self.disk.rename(path, &renamed).map_err(StorageError::io("rename", path))?;
-        self.discard_later(renamed.clone(), DAMAGED_KEPT);
+        warn_of_damaged(&renamed);
         Ok(renamed)
     }
 
@@ -147,26 +162,23 @@ impl DirectoryShared {
         self.trash.lock().push((due, path));
     }
 
-    /// Removes the files that are due. On a full disk it removes all files except those kept for
-    /// examination. A file that cannot be removed is tried again when the directory is next opened.
+    /// Removes the files that are due. On a full disk all are. A file that cannot be removed is
+    /// tried again when the directory is next opened.
     pub(crate) fn empty_trash(&self) {
         let (now, is_full) = (self.clock.monotonic(), self.room.is_full());
         self.leases.expire(now, is_full, |log, segment| {
             !log.is_closed.load(Ordering::Acquire)
                 && log.segments.load().iter().any(|it| Arc::as_ptr(it) == segment.as_ptr())
         });
-        let is_kept = |path: &Path| path.to_string_lossy().ends_with(DAMAGED_SUFFIX);
         let due: Vec<PathBuf> = {
             let mut trash = self.trash.lock();
-            let is_due =
-                |(due, path): &(Monotonic, PathBuf)| *due <= now || (is_full && !is_kept(path));
+            let is_due = |(due, _): &(Monotonic, PathBuf)| *due <= now || is_full;
             let (due, kept) = trash.drain(..).partition(is_due);
             *trash = kept;
             due.into_iter().map(|(_, path): (_, PathBuf)| path).collect()
         };
         for path in due {
-            let name = path.to_string_lossy();
-            let is_file = name.ends_with(DELETED_SUFFIX) || name.ends_with(DAMAGED_SUFFIX);
+            let is_file = path.to_string_lossy().ends_with(DELETED_SUFFIX);
             let removed = if is_file {
                 self.disk.remove_file(&path)
             } else {

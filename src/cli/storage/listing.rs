@@ -16,7 +16,7 @@ use crate::log::{LOCK, META_PROPERTIES};
 /// node, a restored directory never counts as one whose page cache has survived (rule `unclean`).
 const LEFT_OUT: [&str; 5] =
     [LOCK, META_PROPERTIES, ".ottla_reserve", ".ottla_running", "lost+found"];
-/// The endings of what a node would remove at its start anyway.
+/// The endings of what is no part of any log.
 const DISCARDED: [&str; 4] = [".deleted", ".cleaned", ".damaged", "-delete"];
 
 /// Tells whether a file has changed, without reading it.

@@ -24,7 +24,7 @@ use crate::log::partition_log::{Log, LogParts, Starts};
 use crate::log::replace::swap::finish_swaps;
 use crate::log::segment::scan::Headers;
 use crate::log::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX, Segment, base_offset_of};
-use crate::log::shared::{DAMAGED_KEPT, DirectoryShared};
+use crate::log::shared::{DirectoryShared, warn_of_damaged};
 use crate::log::stored::format::SegmentEntry;
 use crate::log::stored::{self, StoredLog};
 use crate::log::tiered::start_file::{START_FILE, StartFile};
@@ -65,6 +65,8 @@ struct Recovery<'a> {
     /// The offset at which the log was cut, and the number of bytes that this removed.
     cut_at: Offset,
     cut_bytes: u64,
+    /// The time of all incidents, and in the names of the files that are set aside with them.
+    began: TimestampMs,
 }
 
 impl<'a> Recovery<'a> {
@@ -109,6 +111,7 @@ impl<'a> Recovery<'a> {
             incidents: Incidents::from_stored(std::mem::take(&mut stored.incidents)),
             cut_at: Offset(progress.recovery_point),
             cut_bytes: 0,
+            began: shared.clock.wall(),
             stored,
         }
     }
@@ -144,7 +147,7 @@ impl<'a> Recovery<'a> {
             }
             if self.summary.truncated.is_some() {
                 self.cut_bytes += segment.file_bytes()?;
-                self.shared.set_aside_file(segment.path())?;
+                self.shared.set_aside_file(segment.path(), self.began)?;
                 continue;
             }
             let entry = self.stored.segments.get(&base).cloned();
@@ -181,7 +184,7 @@ impl<'a> Recovery<'a> {
             if entry.name.ends_with(DELETED_SUFFIX) {
                 self.shared.discard_later(self.path.join(&entry.name), Duration::ZERO);
             } else if entry.name.ends_with(DAMAGED_SUFFIX) {
-                self.shared.discard_later(self.path.join(&entry.name), DAMAGED_KEPT);
+                warn_of_damaged(&self.path.join(&entry.name));
             } else if entry.name == START_FILE {
                 self.start_file = Some(StartFile::read(&**disk, &self.path)?);
             } else if let Some(base) = base_offset_of(&entry.name) {
@@ -273,7 +276,7 @@ impl<'a> Recovery<'a> {
     /// Sets aside a file that does not belong to the log.
     fn set_aside(&mut self, segment: &Segment, why: &str) -> Result<(), StorageError> {
         let bytes = segment.file_bytes()?;
-        let aside = self.shared.set_aside_file(segment.path())?;
+        let aside = self.shared.set_aside_file(segment.path(), self.began)?;
         let reason = format!("{}: {why}; it is now {}", segment.path().display(), aside.display());
         tracing::error!(log = %self.name, %reason, "a file is set aside");
         self.note(
@@ -287,8 +290,7 @@ impl<'a> Recovery<'a> {
     }
 
     fn note(&mut self, kind: IncidentKind, from: Offset, to: Offset, bytes: u64, reason: String) {
-        let at = self.shared.clock.wall();
-        self.incidents.add(Incident { at, kind, from, to, bytes, reason });
+        self.incidents.add(Incident { at: self.began, kind, from, to, bytes, reason });
     }
 
     /// Adds a segment: the part that the catalog knows is trusted, the rest is checked.
@@ -384,7 +386,8 @@ impl<'a> Recovery<'a> {
         }
         if self.log_end() < self.local_start {
             for segment in std::mem::take(&mut self.segments) {
-                self.shared.set_aside_file(segment.path())?;
+                // All its records lie below the start, so their removal was decided.
+                self.shared.discard_file(segment.path(), Duration::ZERO)?;
             }
             if self.summary.rebuilt {
                 // What was derived from those segments belongs to a log that was about to be emptied.

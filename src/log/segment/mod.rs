@@ -50,7 +50,7 @@ const COPY_SUFFIX: &str = ".copy.cleaned";
 pub const SWAP_SUFFIX: &str = ".swap";
 
 /// The ending that is added to the name of a file that does not belong to the log, or no longer
-/// can, and is kept for a while.
+/// can. It stays until somebody removes it.
 pub const DAMAGED_SUFFIX: &str = ".damaged";
 
 /// Returns the name of the segment that begins at `base_offset`.

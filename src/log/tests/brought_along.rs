@@ -1,7 +1,8 @@
-//! Logs that another cluster or another program wrote are never removed, however they came here.
+//! Logs that another cluster or another program wrote are never removed, however they came here. Nor is
+//! what people have changed by hand.
 
 use super::world::*;
-use crate::log::{LogOwner, NewLog, OpenError, STRAY_KEPT};
+use crate::log::{AppendOrigin, LogOwner, NewLog, OpenError, STRAY_KEPT};
 use crate::storage::{Disk, OpenMode};
 use crate::topic_config::TopicConfig;
 use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
@@ -186,4 +187,24 @@ fn kafka_log_in_place_of_a_known_log_is_set_aside_permanently() {
     assert_eq!(log.log_end_offset(), Offset::ZERO);
     look_much_later(&world, &directory);
     assert_eq!(directory.strays().unwrap().len(), 1);
+}
+
+#[test]
+fn segments_behind_a_missing_one_are_never_removed() {
+    let world = World::new();
+    let (directory, log) = one_log(&world);
+    log.set_config(small_segments());
+    for _ in 0..30 {
+        log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+    }
+    directory.close_blocking().unwrap();
+    let mut world = world.kill();
+    world.disk.remove_file(&log.path().join("00000000000000000000.log")).unwrap();
+    for _ in 0..2 {
+        look_much_later(&world, &world.open());
+        let files = world.disk.list(log.path()).unwrap();
+        let kept = files.iter().filter(|file| file.name.ends_with(".damaged")).count();
+        assert!(kept > 0 && kept == log.segment_count() - 1, "{files:?}");
+        world = world.kill();
+    }
 }
