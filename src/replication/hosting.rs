@@ -14,7 +14,7 @@ use super::throttle::ThrottledReplicas;
 use crate::controller::METADATA_TOPIC_ID;
 use crate::log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError};
 use crate::metadata::{Image, LocalReplica, RemovedReplica, Topic};
-use crate::topic_config::TopicConfig;
+use crate::topic_config::{TopicConfig, is_tiered};
 use crate::types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
 
 /// The number of logs that are deleted with the same syncs, while a checkpoint waits.
@@ -106,6 +106,10 @@ impl Replicas {
         let (directory, log) = match self.existing_log(image, replica).await? {
             Some((directory, log)) => {
                 log.set_config(config.clone());
+                // A later log start would delete the older records of followers, and in remote storage.
+                let is_only_copy =
+                    replica.partition.replicas.len() == 1 && !is_tiered(&topic.configs);
+                let log = if is_only_copy { directory.salvage(log).await? } else { log };
                 (directory, log)
             }
             None => self.create(image, replica, config.clone()).await?,

@@ -5,6 +5,7 @@
 //!   reserve
 //! - `kafkas`: recognises what Kafka wrote
 //! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is mended
+//! - `salvage`: keeps the rest of a log whose first segments are gone
 //! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own
@@ -20,6 +21,7 @@ pub(in crate::log) mod new_log;
 pub(in crate::log) mod opening;
 pub(in crate::log) mod recovery;
 pub(in crate::log) mod room;
+pub(in crate::log) mod salvage;
 pub(in crate::log) mod strays;
 pub(in crate::log) mod tail;
 pub(in crate::log) mod to_open;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, orders, settings};
+use crate::storage::Disk;
 use crate::topic_config::TopicConfig;
 use crate::types::{ErrorCode, Offset};
 
@@ -62,6 +63,29 @@ async fn logs_of_unknown_topics_are_set_aside_as_stray() {
     node.replicas.set_strays_aside().await.unwrap();
     assert_eq!(node.directory.logs().len(), 0);
     assert_eq!(node.directory.strays().unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn only_replica_keeps_the_segments_behind_a_missing_first_one() {
+    let mut cluster = Cluster::start(1, TopicConfig { segment_bytes: 2_000, ..settings(1) }).await;
+    cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    while cluster.log_on(1).segment_count() < 3 {
+        cluster.produce(1, 3, -1).await.unwrap();
+    }
+    let (folder, end) = (cluster.log_on(1).path().to_owned(), cluster.log_on(1).log_end_offset());
+    cluster.node(1).directory.checkpoint().await.unwrap();
+    cluster.kill(1).await;
+    cluster.machine(1).disk.remove_file(&folder.join("00000000000000000000.log")).unwrap();
+    for _ in 0..2 {
+        cluster.run(1).await;
+        cluster.until_leading(1).await;
+        let log = cluster.log_on(1);
+        assert_eq!((log.segment_count(), log.log_end_offset()), (2, end));
+        assert!(log.log_start_offset() > Offset(0));
+        cluster.node(1).directory.checkpoint().await.unwrap();
+        cluster.kill(1).await;
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,87 @@
+//! Keeps the later segments of a log whose first ones are gone, as when somebody has removed them from a
+//! full disk. Recovery sets them aside and leaves the log empty, so that all is fetched again: as a leader,
+//! a log that begins later would make the followers delete their older records. But a partition with one
+//! replica has nobody to fetch from, and no follower.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::LogDirectory;
+use crate::log::directory::damage::DamageNotes;
+use crate::log::directory::recovery::recover;
+use crate::log::directory::to_open::LogToOpen;
+use crate::log::error::StorageError;
+use crate::log::known::incidents::{Incident, IncidentKind};
+use crate::log::partition_log::Log;
+use crate::log::segment::base_offset_of;
+use crate::log::shared::damaged_ending;
+use crate::log::stored::StoredLog;
+use crate::storage::offload;
+use crate::topic_config::TopicConfig;
+
+impl LogDirectory {
+    /// Returns `log`, which nobody may use yet. If it is empty since its first segments were lost, returns
+    /// a log of the later ones in its place.
+    pub(crate) async fn salvage(self: &Arc<Self>, log: Arc<Log>) -> Result<Arc<Log>, StorageError> {
+        let Some(loss) = loss_that_emptied(&log) else { return Ok(log) };
+        let directory = Arc::clone(self);
+        offload(&*self.shared.offload, move || directory.salvage_blocking(log, &loss)).await?
+    }
+
+    fn salvage_blocking(&self, empty: Arc<Log>, loss: &Incident) -> Result<Arc<Log>, StorageError> {
+        let (disk, path, name) = (&*self.shared.disk, empty.path(), empty.topic_partition());
+        let ending = damaged_ending(loss.at);
+        let mut later: Vec<(PathBuf, PathBuf)> = Vec::new();
+        for file in disk.list(path).map_err(StorageError::io("list", path))? {
+            let Some(segment) = file.name.strip_suffix(ending.as_str()) else { continue };
+            if base_offset_of(segment).is_some_and(|base| base > loss.from) {
+                later.push((path.join(&file.name), path.join(segment)));
+            }
+        }
+        if later.is_empty() {
+            return Ok(empty);
+        }
+        let _none_is_made = self.shared.making.lock();
+        self.forget(std::slice::from_ref(name))?;
+        let active = empty.active();
+        disk.remove_file(active.path()).map_err(StorageError::io("remove", active.path()))?;
+        // The newest first: after a crash the log ends where it did, and the rest is still set aside.
+        for (aside, segment) in later.iter().rev() {
+            disk.rename(aside, segment).map_err(StorageError::io("rename", aside))?;
+            disk.sync_dir(path).map_err(StorageError::io("sync", path))?;
+        }
+        let to_open = LogToOpen {
+            topic_partition: name.clone(),
+            topic_id: empty.topic_id(),
+            path: path.to_owned(),
+            config: TopicConfig::clone(&empty.config()),
+            stored: Some(StoredLog { owner: empty.owner(), ..StoredLog::default() }),
+            catalog_lost: false,
+            cache_only: false,
+        };
+        let damage = DamageNotes::new(self.markers(), self.previous_run);
+        let log = recover(&self.shared, to_open, &damage)?;
+        let (from, to) = (loss.from, log.log_start_offset());
+        tracing::error!(
+            log = %name,
+            "the records from {from} up to {to} are lost, and there is no other replica: the later segments are taken back"
+        );
+        self.logs.write().insert(name.clone(), Arc::clone(&log));
+        log.note_incident(IncidentKind::Lost, from, to, 0, &loss.reason);
+        Ok(log)
+    }
+}
+
+/// Returns the loss that has left the log empty, if nothing was written since.
+fn loss_that_emptied(log: &Log) -> Option<Incident> {
+    if log.size_bytes() > 0 || log.starts().has_remote() {
+        return None;
+    }
+    let mut incidents = log.incidents();
+    let loss = incidents.pop()?;
+    // Files that never were part of the log would have the same ending.
+    let has_strangers =
+        incidents.iter().any(|other| other.kind == IncidentKind::SetAside && other.at == loss.at);
+    let is_it = loss.kind == IncidentKind::Lost && loss.from == log.log_end_offset();
+    (is_it && !has_strangers).then_some(loss)
+}
