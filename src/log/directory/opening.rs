@@ -19,13 +19,13 @@ use crate::log::directory::room::make_room_to_start;
 use crate::log::directory::to_open::LogToOpen;
 use crate::log::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::log::error::{OpenError, StorageError};
-use crate::log::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID};
+use crate::log::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, discarded_name};
 use crate::log::moving::future::futures_found;
 use crate::log::shared::DirectoryShared;
 use crate::log::stored::{self, StoredLog};
 use crate::storage::{Catalog, CatalogBatch, CatalogError, DirEntry, Disk, share_out};
 use crate::topic_config::TopicConfig;
-use crate::types::{BrokerEpoch, DirectoryId, TopicId, TopicIdPartition, TopicPartition};
+use crate::types::{BrokerEpoch, DirectoryId, Random, TopicId, TopicIdPartition, TopicPartition};
 
 /// The file in a data directory that a running broker locks.
 pub const LOCK: &str = ".lock";
@@ -79,7 +79,8 @@ pub(crate) fn open(
         Arc::clone(&environment.offload),
         catalog,
     ));
-    let (mut found, mut futures) = logs_found(&shared, stored, is_lost, &damage)?;
+    let (mut found, mut futures) =
+        logs_found(&shared, &*environment.random, stored, is_lost, &damage)?;
     for log in found.iter_mut().chain(&mut futures) {
         // Without the catalog, all of a log would have to be rewritten. That is not needed, as the
         // directory counts as unclean, except for the metadata log: a voter's records count.
@@ -284,12 +285,20 @@ type Logs = BTreeMap<TopicPartition, Arc<crate::log::partition_log::Log>>;
 /// of it. Logs that only the catalog knows are lost.
 fn logs_found(
     shared: &DirectoryShared,
+    random: &dyn Random,
     mut stored: StoredLogs,
     catalog_lost: bool,
     damage: &DamageNotes,
 ) -> Result<(Vec<LogToOpen>, Vec<LogToOpen>), OpenError> {
     let path = &shared.path;
     let topic_ids = topic_ids(&stored);
+    let names: BTreeMap<TopicIdPartition, TopicPartition> = topic_ids
+        .iter()
+        .map(|(name, &topic_id)| {
+            (TopicIdPartition { topic_id, partition: name.partition }, name.clone())
+        })
+        .collect();
+    let mut misnamed = Vec::new();
     let mut found = Vec::new();
     let mut found_futures = Vec::new();
     for entry in shared.disk.list(path).map_err(StorageError::io("list", path))? {
@@ -326,6 +335,14 @@ fn logs_found(
             }
             Some(DirectoryName::Stray { .. }) | None => continue,
         };
+        // Renamed or copied by hand. Opened, it would share the catalog's entry with the log of its id.
+        let claimed = in_file.filter(|_| known.is_none());
+        let claimed =
+            claimed.map(|topic_id| TopicIdPartition { topic_id, partition: partition.partition });
+        if let Some(original) = claimed.and_then(|id| names.get(&id)) {
+            misnamed.push((log_path, partition, original));
+            continue;
+        }
         // Without its id the metadata log would pass for a stray.
         let is_metadata = partition == TopicPartition::new(METADATA_TOPIC, 0);
         let known = known.or((is_metadata && in_file.is_none()).then_some(METADATA_TOPIC_ID));
@@ -343,6 +360,20 @@ fn logs_found(
     }
     let futures = futures_found(shared, &mut stored, found_futures, &found);
     forget_lost(shared, &stored, damage)?;
+    for (from, name, original) in misnamed {
+        let to = path.join(discarded_name(
+            &name,
+            DirectoryName::NEVER_REMOVED,
+            random,
+            DirectoryName::STRAY,
+        ));
+        shared.disk.rename(&from, &to).map_err(StorageError::io("rename", &from))?;
+        shared.disk.sync_dir(path).map_err(StorageError::io("sync", path))?;
+        tracing::warn!(
+            path = %to.display(),
+            "the folder {name} has a log of {original}: it is set aside, and stays there until you remove it"
+        );
+    }
     Ok((found, futures))
 }
 

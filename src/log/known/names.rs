@@ -67,7 +67,9 @@ impl DirectoryName {
 fn parse_log(name: &str) -> Option<TopicPartition> {
     let (topic, partition) = name.rsplit_once('-')?;
     let digits = !partition.is_empty() && partition.bytes().all(|byte| byte.is_ascii_digit());
-    let partition = partition.parse().ok().filter(|_| digits && !topic.is_empty())?;
+    // A folder `orders-01` must not pass for `orders-1`.
+    let is_padded = partition.len() > 1 && partition.starts_with('0');
+    let partition = partition.parse().ok().filter(|_| digits && !is_padded && !topic.is_empty())?;
     Some(TopicPartition::new(topic, partition))
 }
 
@@ -126,6 +128,7 @@ mod tests {
             ("-1", None),
             ("orders-", None),
             ("orders-+1", None),
+            ("orders-01", None),
         ] {
             assert_eq!(DirectoryName::parse(name), expected, "{name}");
         }

@@ -208,3 +208,31 @@ fn segments_behind_a_missing_one_are_never_removed() {
         world = world.kill();
     }
 }
+
+#[test]
+fn renamed_or_copied_log_folder_stays_and_does_not_pass_for_the_log() {
+    for is_copy in [false, true] {
+        let world = World::new();
+        let (directory, log) = one_log(&world);
+        log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
+        directory.set_broker_epoch(BrokerEpoch(3)).unwrap();
+        directory.close_blocking().unwrap();
+        let world = world.kill();
+        let other = std::path::Path::new("/data/old-orders-0");
+        if is_copy {
+            world.disk.create_dir(other).unwrap();
+            for file in world.disk.list(log.path()).unwrap() {
+                let content = world.disk.read(&log.path().join(&file.name)).unwrap();
+                world.disk.write_atomic(&other.join(&file.name), &content).unwrap();
+            }
+        } else {
+            world.disk.rename(log.path(), other).unwrap();
+        }
+        let directory = world.open();
+        assert_eq!(directory.previous_run().intact_epoch().is_some(), is_copy);
+        assert_eq!(directory.logs().len(), usize::from(is_copy));
+        assert!(directory.logs().iter().all(|log| !log.recovery().rebuilt));
+        look_much_later(&world, &directory);
+        assert_eq!(directory.strays().unwrap().len(), 1);
+    }
+}

@@ -32,7 +32,8 @@ fn too_many_open_files_is_not_a_disk_failure() {
         // The checkpoint may do what it can.
         let _ = directory.checkpoint_blocking();
         let other = TopicPartition::new("others", 0);
-        let refused = directory.create(&other, TOPIC_ID, TopicConfig::default()).unwrap_err();
+        let other_id = crate::types::TopicId(uuid::Uuid::from_u128(8));
+        let refused = directory.create(&other, other_id, TopicConfig::default()).unwrap_err();
         let is_short = matches!(refused, CreateError::Storage(StorageError::TooManyOpenFiles(_)));
         assert!(is_short, "{refused}");
         assert!(!directory.is_offline() && !log.is_poisoned(), "that passes");
@@ -40,7 +41,7 @@ fn too_many_open_files_is_not_a_disk_failure() {
 
         world.disk.set_most_open_files(None);
         append().unwrap();
-        directory.create(&other, TOPIC_ID, TopicConfig::default()).unwrap();
+        directory.create(&other, other_id, TopicConfig::default()).unwrap();
         directory.checkpoint_blocking().unwrap();
         let end = log.log_end_offset();
         assert_eq!(log.recovery_point(), end);
