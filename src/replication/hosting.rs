@@ -26,6 +26,20 @@ fn owner(image: &Image) -> Option<LogOwner> {
     Some(LogOwner { cluster_id, metadata_offset: image.offset() })
 }
 
+/// Returns the cluster if its metadata shows that it has given up `log`, which it does not assign to this
+/// node. That it lacks the topic shows nothing: it may have been restored, or formed anew under the same id.
+fn given_up_by(image: &Image, log: &Log) -> Option<LogOwner> {
+    let name = log.topic_partition();
+    let is_given_up = match image.topic_by_id(log.topic_id()) {
+        Some(topic) => topic.partition(name.partition).is_some_and(|moved| {
+            topic.name == name.topic && log.latest_epoch() <= Some(moved.leader_epoch)
+        }),
+        // The timeline has only names. A deletion before the log's records was of an earlier topic.
+        None => image.deleted_at(&name.topic).is_some_and(|at| at >= log.oldest_segment_time()),
+    };
+    owner(image).filter(|_| is_given_up)
+}
+
 /// The reason why a replica is not served.
 #[derive(Debug, thiserror::Error)]
 enum HostError {
@@ -138,7 +152,7 @@ impl Replicas {
                 }
                 found.push((Arc::clone(directory), log));
             } else {
-                directory.mark_stray(name, owner.clone()).await?;
+                directory.mark_stray(name, given_up_by(image, &log)).await?;
             }
         }
         let wanted = replica.partition.directory_of(self.context.node);
@@ -278,7 +292,7 @@ impl Replicas {
             for log in logs.filter(|log| log.topic_id() != METADATA_TOPIC_ID) {
                 let name = log.topic_partition();
                 if !is_known(&log) {
-                    directory.mark_stray(name, owner(&image)).await?;
+                    directory.mark_stray(name, given_up_by(&image, &log)).await?;
                 }
             }
         }

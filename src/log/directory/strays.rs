@@ -1,5 +1,5 @@
 //! Logs whose topics the metadata does not know. They are renamed out of the way. Those that this
-//! cluster wrote are removed a day later; all others stay: somebody may have brought them along.
+//! cluster wrote and has given up are removed a day later; all others stay: they may be the last copy.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::log::known::owner::LogOwner;
 use crate::log::partition_log::Log;
 use crate::log::stored;
 use crate::storage::offload;
-use crate::types::{BrokerEpoch, TopicId, TopicPartition};
+use crate::types::{BrokerEpoch, TimestampMs, TopicId, TopicPartition};
 
 /// Time for which a stray log that this cluster wrote is kept before it is removed.
 pub const STRAY_KEPT: Duration = Duration::from_secs(24 * 3600);
@@ -25,11 +25,16 @@ pub struct StrayLog {
     /// The name of its directory.
     pub name: String,
     /// Time at which it became stray, in milliseconds since 1970. None if nobody knows whether this
-    /// cluster wrote it: then it stays until somebody removes it.
+    /// cluster has given it up: then it stays until somebody removes it.
     pub since_ms: Option<i64>,
 }
 
 impl Log {
+    /// The largest timestamp in the oldest segment; [`TimestampMs::NONE`] if that has none.
+    pub(crate) fn oldest_segment_time(&self) -> TimestampMs {
+        self.segments.load().first().map_or(TimestampMs::NONE, |oldest| oldest.max_timestamp())
+    }
+
     /// Notes that the log belongs to a cluster, if it did not before. A crash may lose the note:
     /// the next start makes it again.
     ///
@@ -93,8 +98,9 @@ impl LogDirectory {
         Ok(())
     }
 
-    /// Sets aside the log of a topic that the metadata does not know. If it belongs to the cluster
-    /// `now`, it is removed after [`STRAY_KEPT`]; anything else stays until somebody removes it.
+    /// Sets aside the log of a topic that the metadata does not know. `now` is the cluster, if that
+    /// has deleted the topic or moved the replica. Its own log is then removed after [`STRAY_KEPT`];
+    /// anything else stays until somebody removes it.
     /// Returns false if there is no such log.
     pub async fn mark_stray(
         self: &Arc<Self>,
@@ -117,7 +123,7 @@ impl LogDirectory {
         let is_ours = log.owner().zip(now).is_some_and(|(owner, now)| owner.is_known_to(now));
         if is_ours {
             let renamed = self.rename(topic_partition, log.path(), DirectoryName::GONE)?;
-            tracing::warn!(log = %topic_partition, path = %renamed.display(), "set aside a log whose topic is gone: it is removed after 24 hours");
+            tracing::warn!(log = %topic_partition, path = %renamed.display(), "set aside a log whose topic was deleted, or whose replica was moved: it is removed after 24 hours");
         } else {
             self.keep_aside(topic_partition, log.path())?;
         }

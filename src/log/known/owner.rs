@@ -21,8 +21,8 @@ impl LogOwner {
         Self { cluster_id: "".into(), metadata_offset: Offset(-1) }
     }
 
-    /// True if that cluster, whose metadata is at an offset now, would know the log's topic if it
-    /// still existed.
+    /// False if `now` is another cluster, or its metadata is older than the log. True is no evidence
+    /// of a deletion: metadata that was restored soon passes any offset.
     pub fn is_known_to(&self, now: &LogOwner) -> bool {
         self.cluster_id == now.cluster_id && self.metadata_offset <= now.metadata_offset
     }

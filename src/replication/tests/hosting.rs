@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, orders, settings};
+use crate::log::{AppendOrigin, LogOwner};
 use crate::storage::Disk;
 use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, Offset};
+use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 #[tokio::test]
 async fn recreated_topic_begins_empty() {
@@ -63,6 +64,36 @@ async fn logs_of_unknown_topics_are_set_aside_as_stray() {
     node.replicas.set_strays_aside().await.unwrap();
     assert_eq!(node.directory.logs().len(), 0);
     assert_eq!(node.directory.strays().unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn stray_log_is_removed_only_if_the_metadata_shows_its_deletion_or_move() {
+    let mut cluster = Cluster::start(2, settings(1)).await;
+    cluster.form("ours");
+    let ids = ["deleted", "earlier", "moved", "ahead"].map(|name| cluster.create(name, &[2]));
+    cluster.remove(ids[0]);
+    cluster.remove(ids[1]);
+    let unheard = |number| TopicId(uuid::Uuid::from_u128(number));
+    let node = cluster.node(1);
+    for (name, topic_id, written_in, is_removed) in [
+        ("deleted", ids[0], None, true),
+        ("moved", ids[2], Some(0), true),
+        // The metadata was restored from a backup, and has passed the log's offset since.
+        ("unheard", unheard(900), None, false),
+        ("earlier", unheard(901), Some(0), false),
+        ("ahead", ids[3], Some(5), false),
+    ] {
+        let partition = TopicPartition::new(name, 0);
+        let log = node.directory.create(&partition, topic_id, settings(1)).unwrap();
+        log.set_owner(LogOwner { cluster_id: "ours".into(), metadata_offset: Offset(0) }).unwrap();
+        if let Some(epoch) = written_in {
+            log.append_as_leader(batch(1), LeaderEpoch(epoch), AppendOrigin::Client).unwrap();
+        }
+        node.replicas.set_strays_aside().await.unwrap();
+        let strays = node.directory.strays().unwrap();
+        let stray = strays.iter().find(|stray| stray.name.starts_with(name)).unwrap();
+        assert_eq!(stray.since_ms.is_some(), is_removed, "{name}");
+    }
 }
 
 #[tokio::test]
