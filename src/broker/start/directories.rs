@@ -80,8 +80,13 @@ pub(crate) async fn open(
         .map_err(|error| StartError::Directories(error.to_string()))?;
     for directory in &opened {
         // What an interrupted `storage to-kafka` left would keep deleted segments on the disk.
-        if let Err(error) = Staging::of(&seams.disk, directory.path()).remove() {
-            tracing::warn!("{error}");
+        match Staging::of(&seams.disk, directory.path()).remove_if_ours() {
+            Ok(true) => {}
+            Ok(false) => tracing::warn!(
+                directory = %directory.path().display(),
+                "the folder to-kafka may be somebody's, and stays: remove it if `storage to-kafka` left it"
+            ),
+            Err(error) => tracing::warn!("{error}"),
         }
         directory.start_checkpoints();
     }

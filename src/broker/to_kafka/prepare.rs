@@ -85,7 +85,7 @@ async fn stage_and_close(
 fn remove_staging(opened: &[Opened], seams: &Seams) {
     for (_, directory) in opened {
         // Where segments had to be copied, it may fill the disk. The next start tries again.
-        let _ = Staging::of(&seams.disk, directory.path()).remove();
+        let _ = Staging::of(&seams.disk, directory.path()).remove_if_ours();
     }
 }
 

@@ -47,21 +47,30 @@ impl DirectoryName {
     pub(crate) fn parse(name: &str) -> Option<DirectoryName> {
         if let Some(rest) = name.strip_suffix(Self::GONE) {
             let (_, unique) = rest.rsplit_once('.')?;
-            let since_ms = unique.get(..12).and_then(|hex| i64::from_str_radix(hex, 16).ok());
+            let time = unique.get(..12).filter(|_| has_unique_digits(rest));
+            let since_ms = time.and_then(|hex| i64::from_str_radix(hex, 16).ok());
             return Some(DirectoryName::Stray { since_ms });
         }
         if let Some(rest) = name.strip_suffix(Self::STRAY) {
             return rest.contains('.').then_some(DirectoryName::Stray { since_ms: None });
         }
-        if name.ends_with(Self::DELETED) && name.contains('.') {
+        if name.strip_suffix(Self::DELETED).is_some_and(has_unique_digits) {
             return Some(DirectoryName::Deleted);
         }
         if let Some(rest) = name.strip_suffix(Self::FUTURE) {
-            let (log, _unique) = rest.rsplit_once('.')?;
+            let (log, _unique) = rest.rsplit_once('.').filter(|_| has_unique_digits(rest))?;
             return parse_log(log).map(DirectoryName::Future);
         }
         parse_log(name).map(DirectoryName::Log)
     }
+}
+
+/// True if `name` ends as Kafka and Ottla make it end before a suffix. People's folders do not, such as
+/// `backup.do-not-delete`.
+pub(crate) fn has_unique_digits(name: &str) -> bool {
+    name.rsplit_once('.').is_some_and(|(_, unique)| {
+        unique.len() == UNIQUE_DIGITS && unique.bytes().all(|byte| byte.is_ascii_hexdigit())
+    })
 }
 
 fn parse_log(name: &str) -> Option<TopicPartition> {
@@ -120,7 +129,10 @@ mod tests {
             ("__cluster_metadata-0", log("__cluster_metadata", 0)),
             ("catalog", None),
             ("orders-3.0123456789abcdef0123456789abcdef-future", future("orders", 3)),
-            ("a.b-c-0.x-future", future("a.b-c", 0)),
+            ("a.b-c-0.0123456789abcdef0123456789abcdef-future", future("a.b-c", 0)),
+            ("orders-0.any-future", None),
+            ("backup.do-not-delete", None),
+            ("orders-0.202601010000-gone-stray", Some(DirectoryName::Stray { since_ms: None })),
             ("a.b-future-0", log("a.b-future", 0)),
             ("orders-future", None),
             ("orders.x-future", None),

@@ -685,8 +685,8 @@ fn survey_tells_kafkas_folders_apart() {
     for name in [
         "__cluster_metadata-0",
         "__cluster_metadata-1",
-        "a-1.00-future",
-        "a-2.00-delete",
+        "a-1.0123456789abcdef0123456789abcdef-future",
+        "a-2.0123456789abcdef0123456789abcdef-delete",
         "a-3.00-stray",
         "remote-log-index-cache",
     ] {
@@ -702,7 +702,7 @@ fn survey_tells_kafkas_folders_apart() {
         logs,
         [(TopicPartition::new("a", 1), true, None), (orders(), false, Some(TOPIC_ID))]
     );
-    assert_eq!(found.left_out, ["a-2.00-delete", "a-3.00-stray"]);
+    assert_eq!(found.left_out, ["a-2.0123456789abcdef0123456789abcdef-delete", "a-3.00-stray"]);
     assert_eq!((found.is_clean, found.broker_epoch), (true, Some(BrokerEpoch(12))));
 }
 

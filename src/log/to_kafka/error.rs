@@ -23,6 +23,6 @@ pub enum StageError {
          the topic into one without tiering"
     )]
     Remote { log: TopicPartition, from: Offset, last: Offset },
-    #[error("{0} is no log of this cluster, and has folders in it: move it elsewhere")]
+    #[error("{0} is no log of this cluster, and is in the way: move it elsewhere")]
     ForeignFolder(PathBuf),
 }

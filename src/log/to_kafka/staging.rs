@@ -23,6 +23,8 @@ use crate::storage::{Disk, share_out};
 use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
 
 pub(super) const STAGING: &str = "to-kafka";
+/// The first file in the folder, and the last to go. It tells the folder from somebody's of that name.
+pub(super) const STAGING_MARKER: &str = ".ottla_staging";
 
 /// The folder for one data directory.
 #[derive(Debug, Clone)]
@@ -41,20 +43,46 @@ impl Staging {
         self.disk.exists(&self.path)
     }
 
-    /// Removes the folder, if it is there.
+    /// Removes the folder of a prepared node, if it is there.
     pub fn remove(&self) -> Result<(), StorageError> {
-        if self.exists() {
-            self.disk.remove_dir_all(&self.path).map_err(StorageError::io("remove", &self.path))?;
+        if !self.exists() {
+            return Ok(());
         }
-        Ok(())
+        let (disk, own) = (&*self.disk, &self.path);
+        let entries = disk.list(own).map_err(StorageError::io("list", own))?;
+        for entry in entries.iter().filter(|entry| entry.name != STAGING_MARKER) {
+            let path = own.join(&entry.name);
+            let removed =
+                if entry.is_dir { disk.remove_dir_all(&path) } else { disk.remove_file(&path) };
+            removed.map_err(StorageError::io("remove", &path))?;
+        }
+        disk.sync_dir(own).map_err(StorageError::io("sync", own))?;
+        disk.remove_dir_all(own).map_err(StorageError::io("remove", own))
+    }
+
+    /// Removes what an unfinished [`Staging::build`] has left. Returns false if the folder is somebody
+    /// else's: then it stays.
+    pub fn remove_if_ours(&self) -> Result<bool, StorageError> {
+        if self.exists() {
+            let entries =
+                self.disk.list(&self.path).map_err(StorageError::io("list", &self.path))?;
+            if !entries.is_empty() && entries.iter().all(|entry| entry.name != STAGING_MARKER) {
+                return Ok(false);
+            }
+        }
+        self.remove().map(|()| true)
     }
 
     /// Builds the folder anew from the logs of `directory`, which nobody may write to, durably. `named` is
     /// its [`LogDirectory::named_path`]: after a takeover Kafka's old files lie there. Blocks.
     pub fn build(directory: &LogDirectory, named: &Path) -> Result<Vec<LogEnd>, StageError> {
         let staging = Staging::of(&directory.shared.disk, directory.path());
-        staging.remove()?;
+        if !staging.remove_if_ours()? {
+            return Err(StageError::ForeignFolder(staging.path));
+        }
         let folder = Folder::create(&*staging.disk, &staging.path)?;
+        folder.write(STAGING_MARKER, b"")?;
+        folder.sync()?;
         let mut logs = directory.logs();
         if let Some(log) = logs.iter().find(|log| log.moving_to().is_some()) {
             return Err(StageError::Moving(log.topic_partition().clone()));

@@ -17,7 +17,7 @@ use crate::log::error::StorageError;
 use crate::log::known::names::{DirectoryName, NEST};
 use crate::log::takeover::formats::EPOCH_CHECKPOINT;
 use crate::log::to_kafka::barrier::Barrier;
-use crate::log::to_kafka::staging::STAGING;
+use crate::log::to_kafka::staging::{STAGING, STAGING_MARKER};
 use crate::storage::{DirEntry, Disk};
 
 const MOVING: &str = "to-kafka.moving";
@@ -66,7 +66,9 @@ pub fn switch(disk: &dyn Disk, directory: &Path, nested_root: &Path) -> Result<(
     if has(MOVING)? {
         let has_barrier = Barrier::read(disk, directory)?.is_some();
         for entry in list(disk, &moving)? {
-            if !(has_barrier && entry.name == META_PROPERTIES) {
+            let stays =
+                entry.name == STAGING_MARKER || (has_barrier && entry.name == META_PROPERTIES);
+            if !stays {
                 rename(&moving.join(&entry.name), &directory.join(&entry.name))?;
             }
         }

@@ -118,13 +118,16 @@ fn kafka_finds_what_the_catalog_knew_of_a_log() {
 fn switch_that_loses_power_at_any_step_ends_with_the_same_files() {
     let world = World::new();
     let (directory, _log) = history(&world);
-    for folder in ["catalog", "gone-0.x-delete", "photos"] {
+    for folder in ["catalog", "gone-0.0123456789abcdef0123456789abcdef-delete", "photos"] {
         world.disk.create_dir_all(&data(folder)).unwrap();
     }
     commit(&world, &directory);
     let whole = world.disk.copy();
     assert!(switch_data(&whole));
-    assert!(!whole.exists(&data("catalog")) && !whole.exists(&data("gone-0.x-delete")));
+    assert!(
+        !whole.exists(&data("catalog"))
+            && !whole.exists(&data("gone-0.0123456789abcdef0123456789abcdef-delete"))
+    );
     assert_eq!(foreign_folders(&whole, Path::new(DATA)).unwrap(), ["photos"]);
     let expected = files(&whole, Path::new(DATA));
     for step in 1.. {
@@ -202,4 +205,18 @@ fn barrier_stops_a_start_and_leaves_the_file_as_it_was() {
     assert!(error.contains("ottla storage to-kafka"), "{error}");
     Barrier::remove(&*world.disk, Path::new(DATA)).unwrap();
     assert_eq!(world.disk.read(&data("meta.properties")).unwrap(), before);
+}
+
+#[test]
+fn somebodys_folder_with_the_name_of_the_staging_folder_stays() {
+    let world = World::new();
+    let (directory, _log) = history(&world);
+    let staging = Staging::of(&world.environment().disk, Path::new(DATA));
+    Staging::build(&directory, Path::new(DATA)).unwrap();
+    assert!(staging.remove_if_ours().unwrap() && !staging.exists());
+    world.disk.create_dir_all(&data("to-kafka")).unwrap();
+    world.disk.write_atomic(&data("to-kafka/notes"), b"precious").unwrap();
+    assert!(!staging.remove_if_ours().unwrap());
+    assert!(Staging::build(&directory, Path::new(DATA)).is_err());
+    assert!(world.disk.exists(&data("to-kafka/notes")));
 }
