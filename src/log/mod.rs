@@ -80,6 +80,7 @@ pub use integrity::verify::SegmentCheck;
 pub use known::epochs::{EpochEnd, EpochStart};
 pub use known::incidents::{Incident, IncidentKind, KEPT_INCIDENTS};
 pub use known::index::FoundByTime;
+pub(crate) use known::names::has_unique_digits;
 pub use known::names::{
     METADATA_TOPIC, METADATA_TOPIC_ID, NEST, NESTED_ROOT, is_too_long_for_a_future,
 };

@@ -46,6 +46,10 @@ pub fn finish(
         kafka_files::delete(disk, path)?;
         let freed = size(available().saturating_sub(before));
         lines.push(format!("Deleted Kafka's files in {}; that has freed {freed}.", path.display()));
+        for name in kafka_files::kept_logs(disk, path)? {
+            let kept = path.join(name);
+            lines.push(format!("Kept {}: remove it if nobody needs its records.", kept.display()));
+        }
     }
     lines.push("The node moves its own files into their place at its next start.".to_owned());
     Ok(lines)

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::broker::takeover::error::TakeoverError;
-use crate::log::{META_PROPERTIES, NEST};
+use crate::log::{META_PROPERTIES, NEST, has_unique_digits};
 use crate::storage::{DirEntry, Disk};
 use crate::types::random::mix;
 
@@ -32,7 +32,8 @@ pub(super) fn delete(disk: &dyn Disk, directory: &Path) -> Result<(), TakeoverEr
     for entry in list(disk, directory)? {
         let path = directory.join(&entry.name);
         let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);
-        if BESIDE_LOGS.contains(&name) || (is_log_folder(&entry) && holds_a_log(disk, &path)?) {
+        let is_log = is_log_folder(&entry) && !is_set_aside(&entry.name);
+        if BESIDE_LOGS.contains(&name) || (is_log && holds_a_log(disk, &path)?) {
             let removed =
                 if entry.is_dir { disk.remove_dir_all(&path) } else { disk.remove_file(&path) };
             removed.map_err(TakeoverError::io("remove", &path))?;
@@ -47,6 +48,18 @@ pub(super) fn is_log_folder(entry: &DirEntry) -> bool {
     let is_number = !end.is_empty() && end.bytes().all(|byte| byte.is_ascii_digit());
     let is_marked = ["delete", "future", "stray"].contains(&end) && entry.name.contains('.');
     entry.is_dir && entry.name != NEST && (is_number || is_marked)
+}
+
+/// True for a log folder that Kafka, Ottla or a person has set aside. No takeover has its records.
+fn is_set_aside(name: &str) -> bool {
+    let marked = name.strip_suffix("-delete").or(name.strip_suffix("-future"));
+    name.ends_with("-stray") || marked.is_some_and(|rest| !has_unique_digits(rest))
+}
+
+/// Returns the names of the logs that [`delete`] leaves.
+pub(super) fn kept_logs(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, TakeoverError> {
+    let logs = list(disk, directory)?.into_iter().filter(is_log_folder);
+    Ok(logs.map(|entry| entry.name).filter(|name| is_set_aside(name)).collect())
 }
 
 pub(super) fn is_segment(entry: &DirEntry) -> bool {

@@ -200,6 +200,21 @@ fn kafkas_metadata_version_is_known_before_and_after_the_finish() {
 }
 
 #[test]
+fn finish_keeps_and_names_logs_that_were_set_aside() {
+    let disk = joined();
+    let kept = ["/two/old-0.0123456789abcdef0123456789abcdef-stray", "/two/old-1.do-not-delete"];
+    for folder in kept {
+        put(&disk, Path::new(folder).join(SEGMENT), "the last copy");
+    }
+    let said = finish(&config(), &seams(&disk), true).unwrap().join("\n");
+    start(&disk).unwrap();
+    for folder in kept {
+        assert!(said.contains(folder), "{said}");
+        assert!(disk.exists(&Path::new(folder).join(SEGMENT)), "{folder}");
+    }
+}
+
+#[test]
 fn future_log_counts_only_where_its_move_has_ended() {
     let future = |name: &str| format!("/one/{name}.0123456789abcdef0123456789abcdef-future");
     let disk = kafkas();

@@ -30,6 +30,10 @@ pub fn trace_of_kafka(disk: &dyn Disk, directory: &Path) -> Option<String> {
         return Some((*name).to_owned());
     }
     let entries = disk.list(directory).unwrap_or_default().into_iter();
-    let mut logs = entries.filter(|it| it.is_dir && DirectoryName::parse(&it.name).is_some());
+    // Kafka's stray logs stay in a directory that has become Ottla's.
+    let is_log = |name: &str| {
+        !matches!(DirectoryName::parse(name), Some(DirectoryName::Stray { .. }) | None)
+    };
+    let mut logs = entries.filter(|it| it.is_dir && is_log(&it.name));
     logs.find(|log| is_kafkas_log(disk, &directory.join(&log.name))).map(|log| log.name)
 }
