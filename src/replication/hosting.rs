@@ -200,6 +200,12 @@ impl Replicas {
     ) -> Result<LogInDirectory, HostError> {
         let directory = Arc::clone(self.directory_for(image, replica).ok_or(HostError::Offline)?);
         let topic_partition = replica.topic_partition.clone();
+        for other in self.online_directories() {
+            // Its move would go on from the new log, and empty it.
+            if other.future(&topic_partition).is_some() {
+                other.keep_future_aside(&topic_partition).await?;
+            }
+        }
         // A replica that is added later learns from the others which producers have written to the
         // topic. Where there was no such topic before, every producer begins with its first batch.
         let may_know_older = replica.partition.partition_epoch == PartitionEpoch(0)
@@ -286,7 +292,12 @@ impl Replicas {
         };
         for directory in self.online_directories() {
             for future in directory.futures().iter().filter(|future| !is_known(future)) {
-                directory.discard_future(future.topic_partition()).await?;
+                let name = future.topic_partition();
+                if given_up_by(&image, future).is_some() {
+                    directory.discard_future(name).await?;
+                } else {
+                    directory.keep_future_aside(name).await?;
+                }
             }
             let logs = directory.logs().into_iter();
             for log in logs.filter(|log| log.topic_id() != METADATA_TOPIC_ID) {

@@ -92,9 +92,9 @@ impl LogDirectory {
     /// Returns the existing log, or a new one whose files exist and that nobody may use yet.
     fn begin_log(&self, new: NewLog, fresh: &mut BTreeMap<TopicPartition, Arc<Log>>) -> Made {
         let NewLog { topic_partition, topic_id, config, older_producers, owner } = new;
-        // A future log that was on its way here is not needed any more.
+        // A future log that was on its way here has lost its source.
         if self.future(&topic_partition).is_some() {
-            self.discard_future_blocking(&topic_partition)?;
+            self.keep_future_aside_blocking(&topic_partition)?;
         }
         let known = self.log(&topic_partition).or_else(|| fresh.get(&topic_partition).cloned());
         if let Some(log) = known {

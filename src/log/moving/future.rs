@@ -94,22 +94,48 @@ impl LogDirectory {
         &self,
         topic_partition: &TopicPartition,
     ) -> Result<bool, StorageError> {
-        let future = {
-            // No checkpoint may store the log again while it is being deleted.
-            let _checkpoint = self.checkpointing.lock();
-            let Some(future) = self.futures.write().remove(topic_partition) else {
-                return Ok(false);
-            };
-            future.close();
-            let (topic_id, partition) = (future.topic_id, topic_partition.partition);
-            let id = TopicIdPartition { topic_id, partition };
-            let catalog = self.shared.gate.catalog();
-            self.shared.gate.durably(|batch| stored::delete_log(catalog, batch, id))??;
-            future
-        };
+        let Some(future) = self.forget_future(topic_partition)? else { return Ok(false) };
         let renamed = self.rename(topic_partition, future.path(), DirectoryName::DELETED)?;
         self.shared.discard_later(renamed, Duration::ZERO);
         Ok(true)
+    }
+
+    /// Sets aside a future log whose source is gone: its records may be the last copy.
+    pub(crate) async fn keep_future_aside(
+        self: &Arc<Self>,
+        topic_partition: &TopicPartition,
+    ) -> Result<(), StorageError> {
+        let (directory, topic_partition) = (Arc::clone(self), topic_partition.clone());
+        let job = move || directory.keep_future_aside_blocking(&topic_partition);
+        offload(&*self.shared.offload, job).await?
+    }
+
+    /// As [`LogDirectory::keep_future_aside`], on the caller's thread.
+    pub(crate) fn keep_future_aside_blocking(
+        &self,
+        topic_partition: &TopicPartition,
+    ) -> Result<(), StorageError> {
+        if self.future(topic_partition).is_some_and(|future| future.size_bytes() == 0) {
+            return self.discard_future_blocking(topic_partition).map(drop);
+        }
+        let future = self.forget_future(topic_partition)?;
+        future.map_or(Ok(()), |future| self.keep_aside(topic_partition, future.path()))
+    }
+
+    /// Removes a future log from the directory's list and from the catalog.
+    fn forget_future(
+        &self,
+        topic_partition: &TopicPartition,
+    ) -> Result<Option<Arc<Log>>, StorageError> {
+        // No checkpoint may store the log again while it is being deleted.
+        let _checkpoint = self.checkpointing.lock();
+        let Some(future) = self.futures.write().remove(topic_partition) else { return Ok(None) };
+        future.close();
+        let (topic_id, partition) = (future.topic_id, topic_partition.partition);
+        let id = TopicIdPartition { topic_id, partition };
+        let catalog = self.shared.gate.catalog();
+        self.shared.gate.durably(|batch| stored::delete_log(catalog, batch, id))??;
+        Ok(Some(future))
     }
 }
 

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::cluster::{Cluster, batch, eventually, orders, records, settings};
+use crate::storage::Disk;
 use crate::types::{ErrorCode, Offset, TopicPartition};
 
 const DATA: &str = "/data";
@@ -129,6 +130,24 @@ async fn log_dir_move_resumes_after_restart_and_ends_with_its_topic() {
     let second = cluster.node(1).second.clone().unwrap();
     eventually("the topic to be gone", || second.logs().is_empty()).await;
     assert!(cluster.node(1).directory.logs().is_empty() && second.futures().is_empty());
+}
+
+#[tokio::test]
+async fn copy_of_a_log_dir_move_stays_if_its_source_is_gone() {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    let topic = cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    cluster.produce(1, 20, -1).await.unwrap();
+    let (second, log) = (cluster.node(1).second.clone().unwrap(), cluster.log_on(1));
+    let future = second.create_future_blocking(&orders(), topic, settings(1), Offset(0)).unwrap();
+    assert!(future.copy_from(&log, 1 << 20).unwrap() > 0);
+    second.checkpoint().await.unwrap();
+    cluster.kill(1).await;
+    cluster.machine(1).disk.remove_dir_all(log.path()).unwrap();
+    cluster.run(1).await;
+    cluster.until_leading(1).await;
+    let strays = cluster.node(1).second.as_ref().unwrap().strays().unwrap();
+    assert_eq!(strays.iter().map(|stray| stray.since_ms).collect::<Vec<_>>(), [None]);
 }
 
 #[tokio::test]
