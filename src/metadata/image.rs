@@ -24,7 +24,7 @@ use crate::types::{
     TopicPartition,
 };
 
-/// The number of deleted topics whose ids are kept, for coordinators that clean up later.
+/// The number of deleted topics whose ids are kept, for coordinators and brokers that clean up later.
 const DELETED_TOPICS_KEPT: usize = 10_000;
 
 /// The cluster's metadata. Only records change it, see [`Image::apply`].

@@ -34,8 +34,7 @@ fn given_up_by(image: &Image, log: &Log) -> Option<LogOwner> {
         Some(topic) => topic.partition(name.partition).is_some_and(|moved| {
             topic.name == name.topic && log.latest_epoch() <= Some(moved.leader_epoch)
         }),
-        // The timeline has only names. A deletion before the log's records was of an earlier topic.
-        None => image.deleted_at(&name.topic).is_some_and(|at| at >= log.oldest_segment_time()),
+        None => image.has_deleted(log.topic_id()),
     };
     owner(image).filter(|_| is_given_up)
 }

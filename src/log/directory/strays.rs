@@ -14,7 +14,7 @@ use crate::log::known::owner::LogOwner;
 use crate::log::partition_log::Log;
 use crate::log::stored;
 use crate::storage::offload;
-use crate::types::{BrokerEpoch, TimestampMs, TopicId, TopicPartition};
+use crate::types::{BrokerEpoch, TopicId, TopicPartition};
 
 /// Time for which a stray log that this cluster wrote is kept before it is removed.
 pub const STRAY_KEPT: Duration = Duration::from_secs(24 * 3600);
@@ -30,11 +30,6 @@ pub struct StrayLog {
 }
 
 impl Log {
-    /// The largest timestamp in the oldest segment; [`TimestampMs::NONE`] if that has none.
-    pub(crate) fn oldest_segment_time(&self) -> TimestampMs {
-        self.segments.load().first().map_or(TimestampMs::NONE, |oldest| oldest.max_timestamp())
-    }
-
     /// Notes that the log belongs to a cluster, if it did not before. A crash may lose the note:
     /// the next start makes it again.
     ///

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::metadata::timeline::sentence::Leads;
 use crate::metadata::timeline::{Event, FEW, Fact, InBurst, Timeline, Whose};
 use crate::metadata::{Image, Topic};
-use crate::types::{LeaderEpoch, NodeId, PartitionId, TimestampMs};
+use crate::types::{LeaderEpoch, NodeId, PartitionId};
 
 /// A query of the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,14 +84,6 @@ impl Image {
     /// True if a topic of that name was deleted, as far as the events go back.
     pub fn had_another(&self, topic: &str) -> bool {
         self.timeline.deletions().any(|(_, deleted)| deleted.as_str() == topic)
-    }
-
-    /// The time at which a topic of that name was last deleted, as far as the events go back.
-    pub fn deleted_at(&self, name: &str) -> Option<TimestampMs> {
-        self.timeline.newest_first().find_map(|event| match &event.fact {
-            Fact::TopicDeleted { topic, .. } if topic.as_str() == name => Some(event.at),
-            _ => None,
-        })
     }
 
     /// The events of a topic, the newest first, reduced to it. An event whose partitions are no
