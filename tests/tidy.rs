@@ -172,6 +172,11 @@ fn every_function_that_the_architecture_names_exists() {
 }
 
 #[test]
+fn every_function_that_the_list_of_deletions_names_exists() {
+    hold_against_the_source("docs/deletion.md", checks::named_functions);
+}
+
+#[test]
 fn architecture_lists_the_rooms_by_floor() {
     hold_against_the_source("ARCHITECTURE.md", |guide, _| pages::floors(guide));
 }
