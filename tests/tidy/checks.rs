@@ -339,7 +339,7 @@ pub fn rules(manual: &str, sources: &[Source]) -> Vec<String> {
     complaints
 }
 
-/// Every function that ARCHITECTURE.md names, as `path/file.rs::function` or
+/// Every function that a page names, as `path/file.rs::function` or
 /// `path/file.rs::Type::method`, is in that file.
 pub fn named_functions(guide: &str, sources: &[Source]) -> Vec<String> {
     let mut complaints = Vec::new();
@@ -351,7 +351,7 @@ pub fn named_functions(guide: &str, sources: &[Source]) -> Vec<String> {
         let file = sources.iter().find(|source| source.path == path);
         if !file.is_some_and(|file| has_function(&file.shipped, name)) {
             let line = line_of(guide, at);
-            complaints.push(format!("ARCHITECTURE.md:{line}: src/{path} has no function '{name}'"));
+            complaints.push(format!("line {line}: src/{path} has no function '{name}'"));
         }
     }
     complaints
