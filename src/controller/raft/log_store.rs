@@ -265,11 +265,12 @@ impl LogStore {
         let Some((first, last)) = entries.first().zip(entries.last()) else { return Ok(()) };
         let (begin, last_id) = (first.log_id.index, last.log_id);
         let log_end = index(self.log.log_end_offset());
-        if log_end != begin {
-            // A log with a gap would never open again. Only openraft's tests begin a new log elsewhere than at 0.
-            if log_end > 0 {
-                return Err(LogStoreError::Gap { first: begin, log_end });
-            }
+        // A log with a gap would never open again.
+        if begin > log_end && log_end > 0 {
+            return Err(LogStoreError::Gap { first: begin, log_end });
+        }
+        // Only openraft's tests have an empty log go on elsewhere.
+        if begin != log_end && self.log.log_start_offset() == self.log.log_end_offset() {
             self.start_at(offset(begin)).await?;
         }
         let mut rest = &entries[..];

@@ -121,7 +121,8 @@ fn log_name_differing_only_in_case_leaves_the_other_log_alone() {
         let directory = world.open();
         let make = |topic: &str| {
             let topic_partition = TopicPartition::new(topic, 0);
-            directory.create_all(vec![NewLog { topic_partition, ..new_log(0) }]).remove(0)
+            let topic_id = TopicId(Uuid::from_u128(topic.as_bytes()[0].into()));
+            directory.create_all(vec![NewLog { topic_partition, topic_id, ..new_log(0) }]).remove(0)
         };
         let log = make("orders").unwrap();
         log.append_as_follower(batch_at(Offset::ZERO, EPOCH, 3), EPOCH).unwrap();
