@@ -1,12 +1,14 @@
-//! Compares this node's wall clock with the active controller's. Leadership and sessions do not
-//! depend on it, but retention, the checks of timestamps, tokens and certificates do.
+//! Compares this node's wall clock with the active controller's, and finds the time that most nodes
+//! agree on. Leadership and sessions do not depend on it, but retention, the checks of timestamps, tokens and
+//! certificates do.
 
 use std::fmt;
 use std::sync::Weak;
 use std::time::Duration;
 
 use crate::controller::handle::Controller;
-use crate::types::{NodeId, TimestampMs};
+use crate::controller::peer::message::{PeerRequest, PeerResponse};
+use crate::types::{ErrorCode, Monotonic, NodeId, TimestampMs};
 
 /// The time between two comparisons.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -14,6 +16,9 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// The time limit for one comparison, and the pause after one that has failed. Half of it is the
 /// largest error of the result.
 const PATIENCE: Duration = Duration::from_secs(1);
+
+/// A node's time counts for so long after it was told. The active controller waits as long for a second clock.
+const MEMORY: Duration = Duration::from_secs(30);
 
 /// Clocks that differ by this much are reported.
 const WRONG_MS: u64 = 5_000;
@@ -68,43 +73,65 @@ impl fmt::Display for ClockOffset {
 impl Controller {
     /// Returns the result of the last comparison; none before the first.
     pub fn clock_offset(&self) -> Option<ClockOffset> {
-        let (ahead_ms, controller, _) = (*self.clock_offset.lock())?;
+        let (ahead_ms, controller) = (*self.clock_offset.lock())?;
         Some(ClockOffset { ahead: AheadMs(ahead_ms), controller })
     }
 
     /// The time from which retention counts the age of records. Followers adopt their leader's log start, so one
-    /// clock that is ahead would delete on all replicas. The active controller has only its own clock to go by.
+    /// clock that is ahead would delete on all replicas. It is never later than this node's own clock, which
+    /// stamps records too.
     pub fn retention_time(&self) -> TimestampMs {
-        let (compared, wall) = (*self.clock_offset.lock(), self.clock.wall());
-        match compared {
-            Some((_, controller, _)) if controller == self.itself.node_id => wall,
-            // By the monotonic clock, so that a jump since the comparison does not count.
-            Some((_, _, origin)) => {
-                let theirs = origin.saturating_add_unsigned(self.clock.monotonic().millis());
-                let is_ahead = wall.0 >= theirs.saturating_add_unsigned(WRONG_MS);
-                if is_ahead { TimestampMs(theirs) } else { wall }
-            }
-            None if self.is_active() => wall,
-            // Nothing is old before the first comparison.
-            None => TimestampMs(0),
+        let wall = self.clock.wall();
+        if self.is_only_member() {
+            return wall;
         }
+        // Nothing is old before the first comparison.
+        let Some(learned) = *self.agreed_time.lock() else { return TimestampMs(0) };
+        let agreed = carried_on(learned, self.clock.monotonic());
+        if wall.0 >= agreed.0.saturating_add_unsigned(WRONG_MS) { agreed } else { wall }
+    }
+
+    fn is_only_member(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow();
+        let members = metrics.membership_config.membership().nodes();
+        members.filter(|(_, node)| !node.is_given_up()).map(|(id, _)| *id).eq([metrics.id])
+    }
+
+    /// Notes a node's time, as the active controller, and returns the cluster's.
+    pub(super) fn agree_on_time(
+        &self,
+        node: NodeId,
+        wall: TimestampMs,
+    ) -> Result<Option<TimestampMs>, ErrorCode> {
+        if !self.is_active() {
+            return Err(ErrorCode::NotController);
+        }
+        let (now, is_only_member) = (self.clock.monotonic(), self.is_only_member());
+        let mut told = self.told_times.lock();
+        told.insert(node, (wall, now));
+        told.insert(self.itself.node_id, (self.clock.wall(), now));
+        told.retain(|_, (_, at)| now.since(*at) < MEMORY);
+        let times = told.values().map(|time| carried_on(*time, now)).collect();
+        Ok(reached_by_most(times).filter(|_| told.len() > 1 || is_only_member))
     }
 
     /// Compares the clocks for as long as the controller lives, and logs when they part or meet.
     pub(super) async fn watch_clocks(this: Weak<Self>) {
-        let mut pause = PATIENCE;
+        let (mut pause, mut alone_since) = (PATIENCE, None);
         loop {
             tokio::time::sleep(pause).await;
+            pause = PATIENCE;
             let Some(controller) = this.upgrade() else { return };
-            let Some(offset) = controller.compare_clocks().await else {
-                pause = PATIENCE;
-                continue;
-            };
-            pause = INTERVAL;
+            let Some(offset) = controller.compare_clocks().await else { continue };
+            let theirs = TimestampMs(controller.clock.wall().0.saturating_sub(offset.ahead.0));
+            let theirs = (theirs, controller.clock.monotonic());
+            if let Some(agreed) = controller.ask_for_time(theirs, &mut alone_since).await {
+                *controller.agreed_time.lock() = Some(agreed);
+                pause = INTERVAL;
+            }
             let was_large = controller.clock_offset().is_some_and(|before| before.is_large());
-            let theirs = controller.clock.wall().0.saturating_sub(offset.ahead.0);
-            let origin = theirs.saturating_sub_unsigned(controller.clock.monotonic().millis());
-            *controller.clock_offset.lock() = Some((offset.ahead.0, offset.controller, origin));
+            *controller.clock_offset.lock() = Some((offset.ahead.0, offset.controller));
             match (was_large, offset.is_large()) {
                 (false, true) => tracing::warn!("{offset}. {WRONG_CLOCK_ADVICE} that is wrong"),
                 (true, false) => {
@@ -112,6 +139,30 @@ impl Controller {
                 }
                 (false, false) | (true, true) => {}
             }
+        }
+    }
+
+    /// Tells the active controller this node's time, and returns the cluster's. That is `theirs`, the
+    /// controller's own, if its release is too old or no other node tells it a time.
+    async fn ask_for_time(
+        &self,
+        theirs: (TimestampMs, Monotonic),
+        alone_since: &mut Option<Monotonic>,
+    ) -> Option<(TimestampMs, Monotonic)> {
+        let node_id = self.itself.node_id;
+        let request = |_: Duration| PeerRequest::AgreeOnTime { node_id, wall: self.clock.wall() };
+        let response = self.call_active(self.clock.monotonic().plus(PATIENCE), request).await;
+        let now = self.clock.monotonic();
+        match response {
+            Ok(PeerResponse::AgreedTime(Ok(Some(agreed)))) => {
+                *alone_since = None;
+                Some((agreed, now))
+            }
+            Ok(PeerResponse::AgreedTime(Ok(None))) => {
+                (now.since(*alone_since.get_or_insert(now)) >= MEMORY).then_some(theirs)
+            }
+            Err(ErrorCode::UnsupportedVersion) => Some(theirs),
+            Ok(_) | Err(_) => None,
         }
     }
 
@@ -130,9 +181,33 @@ impl Controller {
     }
 }
 
+/// Returns what a clock shows `now` that showed `time` at `at`. A jump since then does not count.
+fn carried_on((time, at): (TimestampMs, Monotonic), now: Monotonic) -> TimestampMs {
+    TimestampMs(time.0.saturating_add_unsigned(now.millis().saturating_sub(at.millis())))
+}
+
+/// Returns the latest time that more than half of the clocks have reached.
+fn reached_by_most(mut times: Vec<TimestampMs>) -> Option<TimestampMs> {
+    times.sort_unstable_by_key(|time| time.0);
+    times.get(times.len().checked_sub(1)? / 2).copied()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_wrong_clock_of_three_does_not_count_and_of_two_the_earlier_does() {
+        for (times, expected) in [
+            (vec![900, 50, 51], 51),
+            (vec![50, 1, 51], 50),
+            (vec![900, 50], 50),
+            (vec![900, 900, 50, 51], 51),
+        ] {
+            let times = times.into_iter().map(TimestampMs).collect();
+            assert_eq!(reached_by_most(times), Some(TimestampMs(expected)));
+        }
+    }
 
     #[test]
     fn clock_offsets_are_rounded_to_what_people_say() {

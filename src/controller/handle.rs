@@ -1,5 +1,6 @@
 //! The controller's interface to the rest of the broker.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -35,7 +36,7 @@ use crate::metadata::MetadataSource;
 use crate::net::transport::{HostPort, Network};
 use crate::storage::Offload;
 use crate::types::{
-    Clock, DirectoryId, ErrorCode, IncarnationId, Monotonic, NodeId, Random, watch,
+    Clock, DirectoryId, ErrorCode, IncarnationId, Monotonic, NodeId, Random, TimestampMs, watch,
 };
 
 /// Pause between two attempts to reach the active controller.
@@ -108,9 +109,12 @@ pub struct Controller {
     pub(super) route: Mutex<Option<(HostPort, Arc<PeerClient>)>>,
     /// The address at which a request to the active controller failed last.
     pub(super) missed: Mutex<Option<HostPort>>,
-    /// The milliseconds by which this node's clock was last found ahead, and of whose (`clocks`). Then
-    /// what that other clock showed when this node's monotonic clock was at zero.
-    pub(super) clock_offset: Mutex<Option<(i64, NodeId, i64)>>,
+    /// The milliseconds by which this node's clock was last found ahead, and of whose (`clocks`).
+    pub(super) clock_offset: Mutex<Option<(i64, NodeId)>>,
+    /// The cluster's time, and when this node learned it.
+    pub(super) agreed_time: Mutex<Option<(TimestampMs, Monotonic)>>,
+    /// The times that other nodes have told this one as the active controller, and when.
+    pub(super) told_times: Mutex<BTreeMap<NodeId, (TimestampMs, Monotonic)>>,
     pub(super) failed: watch::Sender<Option<String>>,
     pub(super) stopping: watch::Sender<bool>,
     pub(super) tasks: Mutex<JoinSet<()>>,
@@ -326,7 +330,7 @@ impl Controller {
 
     /// Asks one possible active controller after another, until one answers anything but
     /// NOT_CONTROLLER or time is up.
-    async fn call_active(
+    pub(super) async fn call_active(
         &self,
         deadline: Monotonic,
         request: impl Fn(Duration) -> PeerRequest + Send + Sync,
@@ -447,6 +451,7 @@ fn is_not_controller(response: &PeerResponse) -> bool {
         response,
         PeerResponse::Submit(Err(ErrorCode::NotController))
             | PeerResponse::DescribeQuorum(Err(ErrorCode::NotController))
+            | PeerResponse::AgreedTime(Err(ErrorCode::NotController))
             | PeerResponse::ChangeQuorum(Err(ControllerRefusal {
                 code: ErrorCode::NotController,
                 ..

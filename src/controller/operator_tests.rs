@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use crate::controller::QuorumChange;
@@ -50,31 +51,59 @@ async fn timeline_has_changes_of_the_voters_and_blames_no_connection_for_them() 
     cluster.stop().await;
 }
 
-#[derive(Debug)]
-struct TwoHoursBehind(SystemClock);
+const TWO_HOURS_MS: i64 = 7_200_000;
 
-impl Clock for TwoHoursBehind {
+/// A clock that is ahead by so many milliseconds.
+#[derive(Debug)]
+struct Skewed(SystemClock, AtomicI64);
+
+fn skewed(ahead_ms: i64) -> Arc<Skewed> {
+    Arc::new(Skewed(SystemClock::new(), AtomicI64::new(ahead_ms)))
+}
+
+impl Clock for Skewed {
     fn monotonic(&self) -> Monotonic {
         self.0.monotonic()
     }
 
     fn wall(&self) -> TimestampMs {
-        TimestampMs(self.0.wall().0 - 7_200_000)
+        TimestampMs(self.0.wall().0 + self.1.load(Ordering::Relaxed))
     }
 }
 
+/// Waits until the node has a time for retention, and returns how far that is ahead of the machine's.
+async fn retention_ahead_ms(cluster: &Cluster, node: i32) -> i64 {
+    let time = || cluster.controller(node).retention_time().0;
+    eventually("a time for retention", || time() > 0).await;
+    time() - SystemClock::new().wall().0
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn retention_goes_by_the_controllers_clock_on_a_node_that_is_ahead() {
+async fn retention_goes_by_the_earlier_clock_of_two_nodes() {
     let mut cluster = Cluster::new(1);
-    cluster.clocks.insert(1, Arc::new(TwoHoursBehind(SystemClock::new())));
+    cluster.clocks.insert(1, skewed(-TWO_HOURS_MS));
     cluster.start_all().await;
     cluster.nodes.insert(2, Node::fresh());
     cluster.start(2).await;
-    let lead_ms =
-        || cluster.controller(2).retention_time().0 - cluster.controller(1).retention_time().0;
-    eventually("node 2 to compare its clock", || cluster.controller(2).clock_offset().is_some())
-        .await;
-    assert!(lead_ms().abs() < 60_000, "{}", lead_ms());
+    let ahead_ms = retention_ahead_ms(&cluster, 2).await;
+    assert!((ahead_ms + TWO_HOURS_MS).abs() < 60_000, "{ahead_ms}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn retention_ignores_an_active_controllers_clock_that_is_ahead() {
+    let mut cluster = Cluster::new(3);
+    let clocks = [skewed(0), skewed(0), skewed(0)];
+    for (node, clock) in (1..).zip(&clocks) {
+        cluster.clocks.insert(node, Arc::<Skewed>::clone(clock));
+    }
+    cluster.start_all().await;
+    let active = usize::try_from(cluster.active().await).unwrap();
+    clocks[active - 1].1.store(TWO_HOURS_MS, Ordering::Relaxed);
+    for node in 1..=3 {
+        let ahead_ms = retention_ahead_ms(&cluster, node).await;
+        assert!(ahead_ms.abs() < 60_000, "node {node}: {ahead_ms}");
+    }
     cluster.stop().await;
 }
 
@@ -83,7 +112,7 @@ async fn node_finds_that_its_clock_is_two_hours_behind() {
     let mut cluster = Cluster::new(1);
     cluster.start_all().await;
     cluster.nodes.insert(2, Node::fresh());
-    cluster.clocks.insert(2, Arc::new(TwoHoursBehind(SystemClock::new())));
+    cluster.clocks.insert(2, skewed(-TWO_HOURS_MS));
     cluster.start(2).await;
     let offset = |node| cluster.controller(node).clock_offset();
     eventually("both to compare their clocks", || offset(1).and(offset(2)).is_some()).await;

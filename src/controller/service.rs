@@ -227,6 +227,9 @@ impl Controller {
             PeerRequest::Heartbeat(request) => {
                 PeerResponse::Heartbeat(self.leadership.heartbeat(&request))
             }
+            PeerRequest::AgreeOnTime { node_id, wall } => {
+                PeerResponse::AgreedTime(self.agree_on_time(node_id, wall))
+            }
             PeerRequest::DescribeQuorum => PeerResponse::DescribeQuorum(
                 self.is_active().then(|| self.quorum()).ok_or(ErrorCode::NotController),
             ),

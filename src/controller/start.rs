@@ -293,6 +293,8 @@ impl Controller {
             route: Mutex::default(),
             missed: Mutex::default(),
             clock_offset: Mutex::default(),
+            agreed_time: Mutex::default(),
+            told_times: Mutex::default(),
             failed: watch::Sender::new(None),
             stopping: watch::Sender::new(false),
             tasks: Mutex::new(JoinSet::new()),

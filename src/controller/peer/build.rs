@@ -45,6 +45,11 @@ pub const VERSIONS: &[Version] = &[
         release: Some("0.3.0"),
         brought: "a cluster begins with Kafka's metadata; mirrors",
     },
+    Version {
+        number: AGREED_TIME,
+        release: None,
+        brought: "nodes agree on the time for retention",
+    },
 ];
 
 /// The only version of release 0.1.0, whose nodes say nothing about their build.
@@ -55,6 +60,9 @@ pub const TAKEOVER: u16 = 7;
 
 /// The first version with commands about mirrors.
 pub const MIRRORS: u16 = 7;
+
+/// The first version in which nodes tell the active controller their time.
+pub const AGREED_TIME: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -208,7 +216,8 @@ mod tests {
     #[test]
     fn two_nodes_speak_the_newest_version_that_both_know() {
         for (ours, theirs, agreed) in [
-            (Build::this(), Build::this(), 7),
+            (Build::this(), Build::this(), 8),
+            (Build::this(), speaks(5, 7), 7),
             (Build::this(), speaks(5, 6), 6),
             (Build::this(), Build::first_release(), 5),
             (Build::first_release(), Build::this(), 5),

@@ -4,7 +4,7 @@
 use std::io;
 
 use crate::controller::machine::Command;
-use crate::controller::peer::build::{FIRST, MIRRORS, TAKEOVER};
+use crate::controller::peer::build::{AGREED_TIME, FIRST, MIRRORS, TAKEOVER};
 use crate::controller::peer::frame::{self, frame};
 use crate::controller::peer::message::{PeerRequest, PeerResponse, Submission};
 use crate::controller::peer::version5;
@@ -29,6 +29,7 @@ pub fn since(request: &PeerRequest) -> u16 {
         | PeerRequest::ChangeQuorum { .. }
         | PeerRequest::WhoLeads => 6,
         PeerRequest::DescribeTakeover | PeerRequest::FetchKafkaMetadata { .. } => TAKEOVER,
+        PeerRequest::AgreeOnTime { .. } => AGREED_TIME,
     }
 }
 

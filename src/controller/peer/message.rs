@@ -20,7 +20,9 @@ use crate::controller::machine::{Command, ControllerRefusal, Reply};
 use crate::controller::quorum_info::QuorumInfo;
 use crate::controller::raft::types::{MemberNode, TypeConfig};
 use crate::types::text::client_name;
-use crate::types::{BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, NodeId, Offset};
+use crate::types::{
+    BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, NodeId, Offset, TimestampMs,
+};
 
 /// A request to another node.
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,13 +65,15 @@ pub enum PeerRequest {
     },
     /// A node that is not a member yet asks who leads the quorum.
     WhoLeads,
-    /// Asks what the node has of Kafka's metadata. Since version 7, like all that follow.
+    /// Asks what the node has of Kafka's metadata. Since version 7, like the next.
     DescribeTakeover,
     /// The controller that forms the cluster asks for a piece of Kafka's metadata.
     FetchKafkaMetadata {
         /// The number of bytes that it has.
         from: u64,
     },
+    /// A node tells the active controller its time, and asks for the cluster's. Since version 8.
+    AgreeOnTime { node_id: NodeId, wall: TimestampMs },
 }
 
 /// The answer to the [`PeerRequest`] of the same name.
@@ -101,6 +105,8 @@ pub enum PeerResponse {
     Takeover(TakeoverState),
     /// The piece, or the reason why there is none.
     KafkaMetadata(Result<KafkaPiece, String>),
+    /// The time that most clocks have reached; none while the controller knows only its own.
+    AgreedTime(Result<Option<TimestampMs>, ErrorCode>),
 }
 
 /// What a node has of Kafka's metadata.

@@ -71,7 +71,8 @@ impl From<PeerResponse> for Response {
             | PeerResponse::ChangeQuorum(_)
             | PeerResponse::Leader(_)
             | PeerResponse::Takeover(_)
-            | PeerResponse::KafkaMetadata(_) => Response::Pong,
+            | PeerResponse::KafkaMetadata(_)
+            | PeerResponse::AgreedTime(_) => Response::Pong,
         }
     }
 }
