@@ -13,7 +13,7 @@ use super::replicas::{Hosted, Replicas};
 use super::throttle::ThrottledReplicas;
 use crate::controller::METADATA_TOPIC_ID;
 use crate::log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError};
-use crate::metadata::{Image, LocalReplica, RemovedReplica, Topic};
+use crate::metadata::{Image, LeaderRecoveryState, LocalReplica, RemovedReplica, Topic};
 use crate::topic_config::{TopicConfig, is_tiered};
 use crate::types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
 
@@ -131,6 +131,30 @@ impl Replicas {
         let partition = Partition::new(log, context, proposals, &config, &throttled);
         partition.follow_mirror(&image.mirrors).await;
         Ok((directory, partition))
+    }
+
+    /// The log of an unclean election's winner becomes the partition's. If it is empty since its first segments
+    /// were lost, the later ones are all that is left.
+    pub(super) async fn salvage_if_elected(
+        &self,
+        image: &Image,
+        replica: &LocalReplica,
+        partition: &Partition,
+    ) {
+        let (state, log) = (&replica.partition, partition.log());
+        let is_elected = state.leader == Some(self.context.node)
+            && state.recovery == LeaderRecoveryState::Recovering;
+        if !is_elected || log.salvageable_end().is_none() {
+            return;
+        }
+        if image.topic_by_id(replica.topic_id).is_some_and(|topic| is_tiered(&topic.configs)) {
+            return;
+        }
+        let directory =
+            self.online_directories().find(|it| it.directory_id() == log.directory_id());
+        if let Some(directory) = directory {
+            partition.salvage(directory).await;
+        }
     }
 
     /// Finds the replica's log. A log of that name with another topic id belongs to a topic that is

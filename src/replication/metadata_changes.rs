@@ -110,6 +110,7 @@ impl Replicas {
         let lies_in = hosted.as_ref().map(|partition| partition.log().directory_id());
         self.misplaced.note(self.context.node, &replica, lies_in);
         let Some(partition) = hosted else { return };
+        self.salvage_if_elected(image, &replica, &partition).await;
         partition.apply(Registration::of(image, &replica.partition)).await;
         let index = replica.topic_partition.partition;
         if let Some(end) = image.mirrors.mirrored_end(replica.topic_id, index) {

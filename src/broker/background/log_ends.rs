@@ -100,7 +100,11 @@ impl LogEndReports {
                 Some((directory.directory_id(), log))
             });
             let (directory, last_epoch, log_end) = match hosting {
-                Some((directory, log)) => (directory, log.latest_epoch(), log.log_end_offset()),
+                Some((directory, log)) => match log.salvageable_end() {
+                    // Without an epoch it loses to every whole log, whose older records it would delete.
+                    Some(end) => (directory, None, end),
+                    None => (directory, log.latest_epoch(), log.log_end_offset()),
+                },
                 None if partition.last_known_elr.contains(&self.node_id) => return None,
                 None => (partition.directory_of(self.node_id)?, None, Offset::ZERO),
             };

@@ -8,7 +8,7 @@ use crate::metadata::{Cause, Image, LeaderRecoveryState, Partition, Topic, elect
 use crate::types::{LeaderEpoch, NodeId, Offset};
 
 /// The end of a log that has never had a leader or a record.
-pub(super) const BLANK: (LeaderEpoch, Offset) = (LeaderEpoch::NONE, Offset::ZERO);
+const BLANK: (LeaderEpoch, Offset) = (LeaderEpoch::NONE, Offset::ZERO);
 
 /// Elects the replica with the greatest (last epoch, log end), once all that were in sync or eligible
 /// in Kafka have reported, and all others that run. An unregistered broker was given up by an

@@ -9,7 +9,7 @@ use crate::controller::machine::{
     alter_configs, elect_leaders, features, first_leaders, reassign, replicas, tokens,
 };
 use crate::metadata::{Cause, MetadataRecord, Partition, Topic, election};
-use crate::types::{BrokerEpoch, ErrorCode, NodeId, PartitionId};
+use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
 
 /// Notes which brokers are unfenced, makes up for elections that were left undone, removes eligible
 /// leaders that the minimum no longer asks for, gives leadership back to preferred leaders, recovers
@@ -117,8 +117,9 @@ fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
 /// and ELR was heard and every other active replica has reported: one that had just left the ISR
 /// may have what all others have lost. A member that came back without the directory that held the
 /// log counts as heard, unless that directory is only offline and may come back. An unregistered
-/// member was given up by an administrator. If all members come with blank logs, their disks are new or the wrong
-/// ones: then the replicas that are away have the records, and are awaited too. Among equals the first in the order of replicas leads.
+/// member was given up by an administrator. If all members come without an epoch, their disks are new or the wrong
+/// ones, or their first segments are gone: then the replicas that are away have the records, and are awaited too.
+/// Among equals the first in the order of replicas leads.
 fn recover(
     situation: &Situation<'_>,
     draft: &mut Draft,
@@ -148,8 +149,8 @@ fn recover(
         is_heard |= was_in_sync;
         let end = ends.get(&node);
         let Some(end) = end.filter(|end| end.broker_epoch == broker.broker_epoch) else { return };
+        has_members_log |= was_in_sync && end.last_epoch != LeaderEpoch::NONE;
         let end = (end.last_epoch, end.log_end);
-        has_members_log |= was_in_sync && end != first_leaders::BLANK;
         if best.is_none_or(|(_, greatest)| end > greatest) {
             best = Some((node, end));
         }

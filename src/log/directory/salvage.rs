@@ -1,7 +1,7 @@
 //! Keeps the later segments of a log whose first ones are gone, as when somebody has removed them from a
 //! full disk. Recovery sets them aside and leaves the log empty, so that all is fetched again: as a leader,
-//! a log that begins later would make the followers delete their older records. But a partition with one
-//! replica has nobody to fetch from, and no follower.
+//! a log that begins later would make the followers delete their older records. But a partition's only
+//! replica has nobody to fetch from, and neither has the winner of an unclean election.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,9 +18,17 @@ use crate::log::shared::damaged_ending;
 use crate::log::stored::StoredLog;
 use crate::storage::offload;
 use crate::topic_config::TopicConfig;
+use crate::types::Offset;
+
+impl Log {
+    /// Returns where this log would end with the segments that were set aside, if a loss has left it empty.
+    pub(crate) fn salvageable_end(&self) -> Option<Offset> {
+        loss_that_emptied(self).map(|loss| if loss.bytes > 0 { loss.to } else { loss.from })
+    }
+}
 
 impl LogDirectory {
-    /// Returns `log`, which nobody may use yet. If it is empty since its first segments were lost, returns
+    /// Returns `log`, to which nobody may write meanwhile. If it is empty since its first segments were lost, returns
     /// a log of the later ones in its place.
     pub(crate) async fn salvage(self: &Arc<Self>, log: Arc<Log>) -> Result<Arc<Log>, StorageError> {
         let Some(loss) = loss_that_emptied(&log) else { return Ok(log) };
@@ -64,7 +72,7 @@ impl LogDirectory {
         let (from, to) = (loss.from, log.log_start_offset());
         tracing::error!(
             log = %name,
-            "the records from {from} up to {to} are lost, and there is no other replica: the later segments are taken back"
+            "the records from {from} up to {to} are lost, and no other replica offers them: the later segments are taken back"
         );
         self.logs.write().insert(name.clone(), Arc::clone(&log));
         log.note_incident(IncidentKind::Lost, from, to, 0, &loss.reason);

@@ -118,7 +118,9 @@ impl Controller {
             may_lead: &|_| true,
         };
         let state = match election::change(&known, &reported) {
-            Some(outcome) => outcome.partition,
+            Some(outcome) => {
+                Registered { recovery: LeaderRecoveryState::Recovered, ..outcome.partition }
+            }
             None => (*known).clone(),
         };
         let (leader_epoch, partition_epoch) = (state.leader_epoch, state.partition_epoch);
@@ -573,6 +575,20 @@ impl Cluster {
             state: Arc::new(state),
             cause: Cause::ElectionRequested,
         });
+    }
+
+    /// Makes `leader` the whole ISR of `orders`, as an unclean recovery does, and publishes it.
+    pub(super) fn recover(&self, leader: i32) {
+        let image = self.controller.image.lock().clone();
+        let topic = image.topic("orders").unwrap();
+        let state = election::recover(topic.partition(PartitionId(0)).unwrap(), NodeId(leader));
+        self.controller.record(MetadataRecord::Partition {
+            topic_id: topic.id,
+            partition: PartitionId(0),
+            state: Arc::new(state),
+            cause: Cause::UncleanRecovery(NodeId(leader)),
+        });
+        self.publish();
     }
 
     /// Configures `orders` and publishes it.

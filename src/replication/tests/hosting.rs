@@ -120,6 +120,37 @@ async fn only_replica_keeps_the_segments_behind_a_missing_first_one() {
 }
 
 #[tokio::test]
+async fn unclean_leader_keeps_the_later_segments_if_all_replicas_lack_the_first() {
+    let mut cluster = Cluster::start(2, TopicConfig { segment_bytes: 2_000, ..settings(1) }).await;
+    cluster.create("orders", &[1, 2]);
+    cluster.until_leading(1).await;
+    while cluster.log_on(1).segment_count() < 3 {
+        cluster.produce(1, 3, -1).await.unwrap();
+    }
+    cluster.until_same(&[1, 2]).await;
+    let end = cluster.log_on(1).log_end_offset();
+    for node in [1, 2] {
+        let first = cluster.log_on(node).path().join("00000000000000000000.log");
+        cluster.node(node).directory.checkpoint().await.unwrap();
+        cluster.kill(node).await;
+        cluster.machine(node).disk.remove_file(&first).unwrap();
+    }
+    cluster.change(None, &[]);
+    for node in [1, 2] {
+        cluster.run(node).await;
+        let is_hosted = || cluster.node(node).replicas.partition(&orders()).is_ok();
+        eventually("the replica to be hosted", is_hosted).await;
+        assert_eq!(cluster.log_on(node).log_end_offset(), Offset(0));
+        assert!(cluster.log_on(node).salvageable_end() > Some(Offset(0)));
+    }
+    cluster.recover(2);
+    cluster.until_leading(2).await;
+    assert_eq!(cluster.produce(2, 3, -1).await, Ok(end));
+    cluster.until_same(&[1, 2]).await;
+    assert!(cluster.log_on(1).log_start_offset() > Offset(0));
+}
+
+#[tokio::test]
 async fn a_failed_disk_takes_its_replicas_offline() {
     let cluster = Cluster::with_orders(1).await;
     cluster.produce(1, 1, -1).await.unwrap();

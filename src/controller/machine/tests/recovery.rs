@@ -73,6 +73,20 @@ fn rule_eligible_blank_logs_do_not_lead_while_another_replica_is_away() {
     }
 }
 
+#[test]
+fn logs_without_their_first_segments_lead_only_if_no_whole_one_is_left() {
+    for (last_epoch, leader) in [(0, 3), (-1, 2)] {
+        let mut world = all_lost();
+        report(&mut world, 1, -1, 500);
+        report(&mut world, 2, -1, 600);
+        world.pass(Duration::from_secs(1));
+        assert_eq!(world.state().0, -1, "broker 3 may have all records");
+        world.start(3, PreviousRun::Unclean);
+        report(&mut world, 3, last_epoch, 550);
+        assert_eq!(world.state().0, leader);
+    }
+}
+
 /// Counts the bytes that are allocated while all reports are decided, and a tick between them.
 fn recovery_work(partitions: i32) -> u64 {
     let mut world = World::of(3);
