@@ -119,10 +119,11 @@ impl Replicas {
         let (directory, log) = match self.existing_log(image, replica).await? {
             Some((directory, log)) => {
                 log.set_config(config.clone());
-                // A later log start would delete the older records of followers, and in remote storage.
-                let is_only_copy =
-                    replica.partition.replicas.len() == 1 && !is_tiered(&topic.configs);
-                let log = if is_only_copy { directory.salvage(log).await? } else { log };
+                // A later log start would delete the older records of followers.
+                let log = match replica.partition.replicas.len() {
+                    1 => directory.salvage(log, is_tiered(&topic.configs)).await?,
+                    _ => log,
+                };
                 (directory, log)
             }
             None => self.create(image, replica, config.clone()).await?,
@@ -147,13 +148,11 @@ impl Replicas {
         if !is_elected || log.salvageable_end().is_none() {
             return;
         }
-        if image.topic_by_id(replica.topic_id).is_some_and(|topic| is_tiered(&topic.configs)) {
-            return;
-        }
+        let Some(topic) = image.topic_by_id(replica.topic_id) else { return };
         let directory =
             self.online_directories().find(|it| it.directory_id() == log.directory_id());
         if let Some(directory) = directory {
-            partition.salvage(directory).await;
+            partition.salvage(directory, is_tiered(&topic.configs)).await;
         }
     }
 

@@ -12,7 +12,7 @@ use crate::log::directory::recovery::recover;
 use crate::log::directory::to_open::LogToOpen;
 use crate::log::error::StorageError;
 use crate::log::known::incidents::{Incident, IncidentKind};
-use crate::log::partition_log::Log;
+use crate::log::partition_log::{Log, Starts};
 use crate::log::segment::base_offset_of;
 use crate::log::shared::damaged_ending;
 use crate::log::stored::StoredLog;
@@ -29,25 +29,39 @@ impl Log {
 
 impl LogDirectory {
     /// Returns `log`, to which nobody may write meanwhile. If it is empty since its first segments were lost, returns
-    /// a log of the later ones in its place.
-    pub(crate) async fn salvage(self: &Arc<Self>, log: Arc<Log>) -> Result<Arc<Log>, StorageError> {
+    /// a log of the later ones in its place. A tiered log keeps its start: a later one would delete its objects.
+    pub(crate) async fn salvage(
+        self: &Arc<Self>,
+        log: Arc<Log>,
+        is_tiered: bool,
+    ) -> Result<Arc<Log>, StorageError> {
         let Some(loss) = loss_that_emptied(&log) else { return Ok(log) };
         let directory = Arc::clone(self);
-        offload(&*self.shared.offload, move || directory.salvage_blocking(log, &loss)).await?
+        offload(&*self.shared.offload, move || directory.salvage_blocking(log, &loss, is_tiered))
+            .await?
     }
 
-    fn salvage_blocking(&self, empty: Arc<Log>, loss: &Incident) -> Result<Arc<Log>, StorageError> {
+    fn salvage_blocking(
+        &self,
+        empty: Arc<Log>,
+        loss: &Incident,
+        is_tiered: bool,
+    ) -> Result<Arc<Log>, StorageError> {
         let (disk, path, name) = (&*self.shared.disk, empty.path(), empty.topic_partition());
         let ending = damaged_ending(loss.at);
         let mut later: Vec<(PathBuf, PathBuf)> = Vec::new();
+        let mut first_base: Option<Offset> = None;
         for file in disk.list(path).map_err(StorageError::io("list", path))? {
             let Some(segment) = file.name.strip_suffix(ending.as_str()) else { continue };
-            if base_offset_of(segment).is_some_and(|base| base > loss.from) {
+            if let Some(base) = base_offset_of(segment).filter(|base| *base > loss.from) {
+                first_base = Some(first_base.map_or(base, |first| first.min(base)));
                 later.push((path.join(&file.name), path.join(segment)));
             }
         }
-        if later.is_empty() {
-            return Ok(empty);
+        let Some(local) = first_base else { return Ok(empty) };
+        if is_tiered || empty.starts().has_remote() {
+            let starts = Starts { log: empty.log_start_offset(), local };
+            empty.prepare_start_file(starts, || empty.epochs.read().clone())?;
         }
         let _none_is_made = self.shared.making.lock();
         self.forget(std::slice::from_ref(name))?;
@@ -69,10 +83,10 @@ impl LogDirectory {
         };
         let damage = DamageNotes::new(self.markers(), self.previous_run);
         let log = recover(&self.shared, to_open, &damage)?;
-        let (from, to) = (loss.from, log.log_start_offset());
+        let (from, to) = (loss.from, log.local_log_start_offset());
         tracing::error!(
             log = %name,
-            "the records from {from} up to {to} are lost, and no other replica offers them: the later segments are taken back"
+            "the records from {from} up to {to} are gone from the disk, and no other replica offers them: the later segments are taken back"
         );
         self.logs.write().insert(name.clone(), Arc::clone(&log));
         log.note_incident(IncidentKind::Lost, from, to, 0, &loss.reason);
@@ -82,7 +96,7 @@ impl LogDirectory {
 
 /// Returns the loss that has left the log empty, if nothing was written since.
 fn loss_that_emptied(log: &Log) -> Option<Incident> {
-    if log.size_bytes() > 0 || log.starts().has_remote() {
+    if log.size_bytes() > 0 {
         return None;
     }
     let mut incidents = log.incidents();

@@ -40,7 +40,11 @@ impl Partition {
 
     /// Takes back the segments that were set aside behind missing ones, before this replica begins to lead.
     /// If that fails it goes offline, as its empty log would give out their offsets again.
-    pub(in crate::replication) async fn salvage(&self, directory: &Arc<LogDirectory>) {
+    pub(in crate::replication) async fn salvage(
+        &self,
+        directory: &Arc<LogDirectory>,
+        is_tiered: bool,
+    ) {
         let _changing = self.changing.lock().await;
         {
             let mut standing = self.role.write();
@@ -50,7 +54,7 @@ impl Partition {
             // Nothing is appended in this role.
             standing.role = Role::Elected;
         }
-        match directory.salvage(self.log()).await {
+        match directory.salvage(self.log(), is_tiered).await {
             Ok(log) => {
                 let _standing = self.role.write();
                 self.log.store(log);

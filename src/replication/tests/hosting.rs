@@ -98,6 +98,15 @@ async fn stray_log_is_removed_only_if_the_metadata_shows_its_deletion_or_move() 
 
 #[tokio::test]
 async fn only_replica_keeps_the_segments_behind_a_missing_first_one() {
+    remove_first_segment_of_only_replica(false).await;
+}
+
+#[tokio::test]
+async fn tiered_replica_keeps_its_log_start_when_its_first_segment_is_missing() {
+    remove_first_segment_of_only_replica(true).await;
+}
+
+async fn remove_first_segment_of_only_replica(is_tiered: bool) {
     let mut cluster = Cluster::start(1, TopicConfig { segment_bytes: 2_000, ..settings(1) }).await;
     cluster.create("orders", &[1]);
     cluster.until_leading(1).await;
@@ -108,12 +117,14 @@ async fn only_replica_keeps_the_segments_behind_a_missing_first_one() {
     cluster.node(1).directory.checkpoint().await.unwrap();
     cluster.kill(1).await;
     cluster.machine(1).disk.remove_file(&folder.join("00000000000000000000.log")).unwrap();
+    cluster.configure("remote.storage.enable", &is_tiered.to_string());
     for _ in 0..2 {
         cluster.run(1).await;
         cluster.until_leading(1).await;
         let log = cluster.log_on(1);
         assert_eq!((log.segment_count(), log.log_end_offset()), (2, end));
-        assert!(log.log_start_offset() > Offset(0));
+        assert!(log.local_log_start_offset() > Offset(0));
+        assert_eq!(log.log_start_offset() == Offset(0), is_tiered);
         cluster.node(1).directory.checkpoint().await.unwrap();
         cluster.kill(1).await;
     }
