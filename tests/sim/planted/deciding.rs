@@ -37,8 +37,8 @@ pub const BUGS: &[Bug] = &[
                  of its last members (rule `unclean`)",
         edits: &[(
             "src/controller/machine/tick.rs",
-            "was_in_sync && (!broker.is_active()",
-            "was_in_sync && !PLANTED && (!broker.is_active()",
+            "was_in_sync && is_away",
+            "was_in_sync && !PLANTED && is_away",
         )],
     },
     Bug {
