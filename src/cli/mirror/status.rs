@@ -72,12 +72,12 @@ async fn wait(cluster: &Cluster, args: &StatusArgs) -> anyhow::Result<(MirrorSta
     let (began, progress) = (cluster.clock().monotonic(), Progress::new(cluster.clock()));
     let mut goals = Goals::default();
     loop {
+        let waited = cluster.clock().monotonic().since(began);
         let status = selected(cluster, args).await?;
         if status.sources.is_empty() && status.topics.is_empty() {
             anyhow::bail!("nothing is mirrored, so there is nothing to wait for");
         }
-        let Some(awaited) = goals.awaited(&status) else { return Ok((status, false)) };
-        let waited = cluster.clock().monotonic().since(began);
+        let Some(awaited) = goals.awaited(&status, waited) else { return Ok((status, false)) };
         if args.timeout.is_some_and(|limit| waited.as_secs() >= u64::from(limit)) {
             return Ok((status, true));
         }
@@ -93,8 +93,9 @@ async fn wait(cluster: &Cluster, args: &StatusArgs) -> anyhow::Result<(MirrorSta
 struct Goals(BTreeMap<TopicPartition, Offset>);
 
 impl Goals {
-    /// Says what is still to come; none if nothing is, or if waiting is in vain.
-    fn awaited(&mut self, status: &MirrorStatus) -> Option<String> {
+    /// Says what is still to come; none if nothing is, or if waiting is in vain. What the source said before the
+    /// command began, `waited` ago, sets no goal: the link may have stalled since.
+    fn awaited(&mut self, status: &MirrorStatus, waited: Duration) -> Option<String> {
         let (mut records, mut unknown) = (0, 0);
         let mirrored = || status.topics.iter().filter(|(_, topic)| topic.phase != Phase::Promoted);
         for (name, topic) in mirrored() {
@@ -103,7 +104,8 @@ impl Goals {
                 if partition.is_some_and(|it| it.is_halted) {
                     return None;
                 }
-                let compared = partition.filter(|it| it.is_compared);
+                let compared = partition
+                    .filter(|it| it.is_compared && it.source_age.is_none_or(|age| age <= waited));
                 let Some((here, there)) = compared.and_then(|it| Some((it, it.source_end?))) else {
                     unknown += 1;
                     continue;
@@ -305,17 +307,25 @@ mod tests {
             ([(9, 20), (5, 8)], Some("1 record")),
             ([(12, 30), (5, 9)], None),
         ] {
-            assert_eq!(goals.awaited(&mirroring(&ends)).as_deref(), awaited, "{ends:?}");
+            assert_eq!(goals.awaited(&mirroring(&ends), Duration::ZERO).as_deref(), awaited, "{ends:?}");
         }
+    }
+
+    #[test]
+    fn wait_takes_no_goal_from_an_answer_that_is_older_than_the_command() {
+        let (mut status, second) = (mirroring(&[(5, 5)]), Duration::from_secs(1));
+        orders(&mut status).partitions.values_mut().for_each(|it| it.source_age = Some(second));
+        assert!(Goals::default().awaited(&status, second / 2).is_some());
+        assert_eq!(Goals::default().awaited(&status, second), None);
     }
 
     #[test]
     fn wait_trusts_no_partition_that_is_not_compared_and_ends_at_a_halted_one() {
         let mut status = mirroring(&[(5, 5)]);
         orders(&mut status).partitions.values_mut().for_each(|it| it.is_compared = false);
-        let awaited = Goals::default().awaited(&status);
+        let awaited = Goals::default().awaited(&status, Duration::ZERO);
         assert_eq!(awaited.as_deref(), Some("the source's answer for 1 partition"));
         orders(&mut status).partitions.values_mut().for_each(|it| it.is_halted = true);
-        assert_eq!(Goals::default().awaited(&status), None);
+        assert_eq!(Goals::default().awaited(&status, Duration::ZERO), None);
     }
 }

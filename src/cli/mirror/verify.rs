@@ -337,7 +337,8 @@ impl Scan {
         } else if is_promoted && self.tally.deleted > 0 {
             let offsets = offsets(self.tally.deleted);
             Some(format!(
-                "the log here begins {offsets} earlier: these are deleted only at the source"
+                "the log here begins {offsets} earlier: these are deleted only at the source, and nothing \
+                 is missing here. Since the promotion, retention runs on each side"
             ))
         } else {
             None

@@ -140,8 +140,8 @@ pub enum Obstacle {
     )]
     Gone(TopicPartition, Offset),
     #[error(
-        "it has only headers, and the record at offset {1} of {0} is newer than the letter: the \
-         topic was probably created anew; the letter can be sent back with a value that you give"
+        "it has only headers, and the record at offset {1} of {0} may be another: its topic was \
+         created anew, or it is newer than the letter; the letter can be sent back with a value that you give"
     )]
     Replaced(TopicPartition, Offset),
     #[error(

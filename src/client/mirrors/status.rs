@@ -108,6 +108,8 @@ pub struct PartitionStatus {
     pub source_start: Option<Offset>,
     pub source_stable: Option<Offset>,
     pub source_end: Option<Offset>,
+    /// The age of that answer. Leaders of 0.3.0 do not tell it.
+    pub source_age: Option<Duration>,
     /// The time by which the records here are behind the source's.
     pub behind: Option<Duration>,
     /// What keeps records from coming, or which ones never came.
@@ -300,6 +302,7 @@ fn partition(leader: NodeId, described: &DescribedMirroredPartition) -> Partitio
         source_start: known(described.source_start_offset),
         source_stable: known(described.source_stable_offset),
         source_end: known(described.source_end_offset),
+        source_age: duration(described.source_age_ms),
         behind: duration(described.behind_ms),
         problem: described.problem.as_deref().map(str::to_owned),
         is_halted: described.is_halted,

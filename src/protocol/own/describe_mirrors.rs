@@ -96,5 +96,7 @@ message! {
         mirrored_end: i64 [0..] = -1;
         /// True if the leader takes records from producers.
         is_writable: bool [0..];
+        /// The age of the source's offsets; -1: unknown.
+        source_age_ms: i64 [0.., tag 0] = -1;
     }
 }

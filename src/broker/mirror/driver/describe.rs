@@ -131,6 +131,7 @@ fn fetched_partition(status: &PartitionStatus) -> DescribedMirroredPartition {
         seal: sealed.and_then(|it| i64::try_from(it.seal).ok()).unwrap_or(-1),
         mirrored_end: offset(sealed.map(|it| it.end)),
         is_writable: false,
+        source_age_ms: millis(status.heard_ago),
     }
 }
 

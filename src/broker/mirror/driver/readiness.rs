@@ -227,6 +227,7 @@ mod tests {
             source_start: None,
             source_stable: None,
             source_end: None,
+            source_age: None,
             behind: None,
             problem: None,
             is_halted: false,

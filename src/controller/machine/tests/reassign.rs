@@ -83,7 +83,8 @@ fn rule_reassignment_never_drops_the_only_replica_with_all_records() {
     world.set_isr(&[2, 1]);
     world.liveness.live.clear();
     world.fence(2);
-    let steps: [(&str, fn(&mut World)); 3] = [
+    type Step = fn(&mut World);
+    let steps: [(&str, Step); 3] = [
         ("in sync", |_| {}),
         ("eligible", |world| world.fence(1)),
         ("last known", |world| world.start(1, PreviousRun::Unclean)),

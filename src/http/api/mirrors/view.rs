@@ -286,6 +286,7 @@ pub(crate) mod tests {
             source_start: Some(Offset(0)),
             source_stable: Some(Offset(there)),
             source_end: Some(Offset(there)),
+            source_age: Some(Duration::ZERO),
             behind: Some(Duration::from_millis(100 * there.abs_diff(here))),
             problem: None,
             is_halted: false,
