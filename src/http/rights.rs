@@ -34,6 +34,11 @@ impl UserRights {
         self.require(Operation::Read, ResourceType::Topic, topic)
     }
 
+    /// The same by the ACLs of this moment, for a request that has waited for records.
+    pub fn require_read_still(&self, topic: &str) -> Result<(), ApiError> {
+        UserRights(self.0.as_ref().map(Rights::current)).require_read(topic)
+    }
+
     /// Fails if an ACL denies it. This is for what the console grants with Alter on the cluster.
     pub fn require_not_denied(
         &self,

@@ -307,7 +307,11 @@ mod tests {
             ([(9, 20), (5, 8)], Some("1 record")),
             ([(12, 30), (5, 9)], None),
         ] {
-            assert_eq!(goals.awaited(&mirroring(&ends), Duration::ZERO).as_deref(), awaited, "{ends:?}");
+            assert_eq!(
+                goals.awaited(&mirroring(&ends), Duration::ZERO).as_deref(),
+                awaited,
+                "{ends:?}"
+            );
         }
     }
 

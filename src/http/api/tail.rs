@@ -14,6 +14,7 @@ use crate::http::api::message::{MAX_SHOWN_BYTES, Message};
 use crate::http::error::{ApiError, Refused};
 use crate::http::extract::{Named, Params};
 use crate::http::node::Node;
+use crate::http::rights::UserRights;
 use crate::http::stream::{StreamEvent, respond};
 
 /// The selection of messages.
@@ -60,6 +61,7 @@ pub(super) async fn follow(
     State(node): State<Arc<Node>>,
     Named(name): Named<String>,
     Params(params): Params<TailParams>,
+    rights: UserRights,
 ) -> Result<Response, ApiError> {
     let partitions = node.partitions(&name, params.partition)?;
     let cluster = node.cluster()?;
@@ -67,17 +69,18 @@ pub(super) async fn follow(
     let from_now = ends.into_iter().map(|(partition, end)| (partition, Start::At(end))).collect();
     let consumer = Consumer::start(cluster, node.reading.clone(), from_now).await?;
     // The consumer fetches no faster than the client reads, and ends with the stream.
-    let state = Some((consumer, node.schemas.reader(), Arc::clone(&node)));
+    let state = Some((consumer, node.schemas.reader(), Arc::clone(&node), rights));
     let events = futures::stream::unfold(state, |state| async {
-        let (mut consumer, mut reader, node) = state?;
-        match consumer.next().await {
+        let (mut consumer, mut reader, node, rights) = state?;
+        let next = consumer.next().await.map_err(ApiError::from);
+        match next.and_then(|it| rights.require_read_still(it.topic.as_str()).map(|()| it)) {
             Ok(record) => {
                 reader.renew(node.schemas.view());
                 let message = Message::of(record, MAX_SHOWN_BYTES).decoded(&mut reader);
                 let message = message.with_delay(node.clock.wall());
-                Some((TailEvent::Message(message), Some((consumer, reader, node))))
+                Some((TailEvent::Message(message), Some((consumer, reader, node, rights))))
             }
-            Err(failure) => Some((TailEvent::Failed(ApiError::from(failure).body()), None)),
+            Err(error) => Some((TailEvent::Failed(error.body()), None)),
         }
     });
     respond(&node, events.boxed())

@@ -23,6 +23,7 @@ use crate::http::rest::error::RestError;
 use crate::http::rest::extract::{InPath, InQuery, RestBody, whole};
 use crate::http::rest::media::Format;
 use crate::http::rest::schemas::SchemaReader;
+use crate::http::rights::UserRights;
 
 /// The most records in a response, and the most receipts in a request.
 const MAX_RECORDS: usize = 500;
@@ -112,14 +113,16 @@ pub(super) async fn fetch(
     check_queue(&node, &topic)?;
     let session =
         node.queues.open((&group, &topic), (node.id(), node.cluster()?, &node.reading))?;
-    let user = user(rights);
+    let (user, rights) = (user(rights.clone()), UserRights(rights.map(|it| it.0)));
     // The response is counted from the moment at which it is returned.
     let (delivery, written) = Delivery::new(node.memory.responses.charge(0));
     let mut fetched = session.fetch(&user, limits, written).await?.into_iter();
+    let allowed = rights.require_read_still(&topic);
 
     let (mut records, mut size_bytes) = (Vec::new(), 0);
     let mut reservation = node.memory.responses.charge(0);
-    while size_bytes < MAX_JSON_BYTES
+    while allowed.is_ok()
+        && size_bytes < MAX_JSON_BYTES
         && let Some((receipt, record)) = fetched.next()
     {
         let row = to_raw_value(&converter.row(&receipt, &record).await).map_err(unwritable)?;
@@ -129,6 +132,7 @@ pub(super) async fn fetch(
     }
     let rest: Vec<Receipt> = fetched.map(|(receipt, _)| receipt).collect();
     session.release_undelivered(&user, &rest).await;
+    allowed?;
 
     let fetched = Fetched {
         lock_ms: (!records.is_empty()).then(|| session.lock_duration().as_millis()),

@@ -189,6 +189,39 @@ async fn consumer_instance_gives_no_record_of_a_denied_topic() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn open_tail_ends_when_its_topic_is_denied() {
+    let served = with_records().await;
+    let pay = (Operation::Read, ResourceType::Topic, "pay");
+    served
+        .with_user("ada", &[(Operation::Describe, ResourceType::Cluster, Acl::CLUSTER), pay])
+        .await;
+    let tailing = async {
+        let mut stream = TcpNetwork.connect(&served.address).await.unwrap();
+        let request = format!(
+            "GET /api/v1/topics/pay/tail HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{}\r\n",
+            served.address,
+            signed_in("ada", "secret")
+        );
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let mut status = [0; 12];
+        stream.read_exact(&mut status).await.unwrap();
+        assert_eq!(&status, b"HTTP/1.1 200");
+        served.with_acls("ada", Permission::Deny, &[pay]).await;
+        let dialogue = [
+            ("ada", "GET /api/v1/topics/pay/messages", "", 403, ""),
+            ("root", "POST /topics/pay", r#"{"records": [{"value": "bonus"}]}"#, 200, ""),
+        ];
+        talk_as_users(&served, &dialogue).await;
+        let mut events = String::new();
+        stream.read_to_string(&mut events).await.unwrap();
+        events
+    };
+    let events = tokio::time::timeout(PATIENCE, tailing).await.expect("the end of the stream");
+    assert!(events.contains("Read on the Topic pay") && !events.contains("bonus"), "{events}");
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
     let served = with_records().await;
     served.with_user("ops", &[(Operation::Alter, ResourceType::Cluster, Acl::CLUSTER)]).await;

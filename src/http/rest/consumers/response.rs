@@ -168,7 +168,7 @@ impl Response {
             TopicPartition { topic: record.topic.clone(), partition: record.partition };
         // Another user may have subscribed, and the ACLs may have changed since.
         if !self.firsts.contains_key(&topic_partition) {
-            self.rights.require_read(record.topic.as_str())?;
+            self.rights.require_read_still(record.topic.as_str())?;
         }
         let row = Row {
             topic: record.topic.as_str(),
