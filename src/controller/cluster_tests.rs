@@ -170,6 +170,24 @@ async fn learner_whose_disk_is_restored_catches_up_with_entries_or_a_snapshot() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_quorum_leader_whose_disk_is_restored_does_not_go_on_in_its_term() {
+    let mut cluster = Cluster::new(3);
+    cluster.start_all().await;
+    cluster.bring_up(1).await;
+    let leader = cluster.active().await;
+    let backup = cluster.nodes[&leader].copied();
+    assert!(created(&cluster.submit(leader, create_topic("later")).await));
+    cluster.all_images("the topic", has_topic("later")).await;
+    for id in 1..=3 {
+        cluster.kill(id).await;
+    }
+    cluster.nodes.insert(leader, backup);
+    cluster.start_all().await;
+    cluster.all_images("the topic on the restored node too", has_topic("later")).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn entries_behind_a_gap_are_refused_and_the_node_goes_on() {
     let mut cluster = Cluster::new(3);
     cluster.start_all().await;

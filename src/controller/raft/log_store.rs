@@ -439,7 +439,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        Ok(self.quorum_state.lock().state().vote)
+        // openraft would go on leading in the old term. With a disk that was restored it would then give
+        // other entries the ids of those that its followers have. So a leader is elected anew (rule `quorum`).
+        let is_own = |vote: &Vote| vote.leader_id.voted_for == Some(self.log.directory_id());
+        let vote = self.quorum_state.lock().state().vote;
+        Ok(vote.map(|vote| Vote { committed: vote.committed && !is_own(&vote), ..vote }))
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
