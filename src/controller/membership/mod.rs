@@ -31,6 +31,9 @@ pub use view::MembershipOptions;
 /// Pause between two looks whether a change can be made.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
+/// A node that wants to join asks five times a second. After this long a pause it has joined, or was stopped.
+const CLAIM_LAPSES: Duration = Duration::from_secs(2);
+
 /// The reason why the voters cannot change while there is a joint configuration.
 const HALF_DONE: &str = "the last change of voters is not completed yet";
 
@@ -48,13 +51,23 @@ pub struct Membership {
 #[derive(Debug, Default)]
 struct State {
     leader_since: Option<(u64, Monotonic)>,
-    claims: BTreeMap<DirectoryId, Monotonic>,
+    /// The first and the last request to join of each directory.
+    claims: BTreeMap<DirectoryId, (Monotonic, Monotonic)>,
     /// Time of this process's last replacement. After a change of leader, the time between two
     /// replacements counts from the new leader's own last one.
     last_replacement: Option<Monotonic>,
 }
 
 impl State {
+    /// Notes a request to join, and returns the time of the first in this row. Another directory that has answered
+    /// since an earlier row, as after one start with a wrong `log.dirs`, need not be alive now.
+    fn claim(&mut self, directory: DirectoryId, now: Monotonic) -> Monotonic {
+        self.claims.retain(|_, (_, last)| now.since(*last) < CLAIM_LAPSES);
+        let (first, last) = self.claims.entry(directory).or_insert((now, now));
+        *last = now;
+        *first
+    }
+
     /// Forgets what was known in an earlier term.
     fn begin_term(&mut self, term: u64, now: Monotonic) {
         if self.leader_since.is_none_or(|(known, _)| known != term) {
@@ -211,11 +224,11 @@ impl Membership {
         }
     }
 
-    /// Returns when the node that asks to join did so first under this leader.
+    /// Returns since when the node has been asking this leader to join.
     fn claimed(&self, now: Monotonic, metrics: &Metrics, request: &JoinRequest) -> Monotonic {
         let mut state = self.state.lock();
         state.begin_term(metrics.current_term, now);
-        *state.claims.entry(request.directory_id).or_insert(now)
+        state.claim(request.directory_id, now)
     }
 
     fn view(&self, metrics: &Metrics, now: Monotonic) -> View {
@@ -247,4 +260,16 @@ impl Membership {
 
 fn one(request: &JoinRequest) -> BTreeMap<DirectoryId, MemberNode> {
     BTreeMap::from([(request.directory_id, request.node.clone())])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claim_to_a_node_id_begins_anew_after_a_pause() {
+        let (mut state, at) = (State::default(), |ms| Monotonic(Duration::from_millis(ms)));
+        let claims = [0, 1_500, 3_000, 9_000].map(|ms| state.claim(DirectoryId::from(1), at(ms)));
+        assert_eq!(claims, [0, 0, 0, 9_000].map(at));
+    }
 }
