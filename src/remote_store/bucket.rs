@@ -1,5 +1,6 @@
 //! The store as brokers use it: below the cluster's folder, with timeouts, retries and counts.
 
+use std::fmt::Display;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -11,8 +12,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::paging::{below, join};
 use super::settings::StoreUrl;
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
+use crate::types::Random;
 use crate::types::remote::ObjectKey;
-use crate::types::{DirectoryId, Random};
 
 /// The longest pauses before the second attempt and the later ones. They are short: callers come back with pauses of their own.
 const PAUSES_MS: [u64; 3] = [100, 400, 1600];
@@ -180,7 +181,7 @@ impl Bucket {
 
     /// The folder in which a data directory and its copies leave their markers. It has the cluster's id in its name,
     /// so markers do not count in a folder that was copied for another cluster.
-    pub fn marker_folder(&self, directory: DirectoryId) -> Result<String, StoreError> {
+    pub fn marker_folder(&self, directory: impl Display) -> Result<String, StoreError> {
         Ok(format!("{}/{}.{directory}", Self::OWNERS, self.folder()?))
     }
 

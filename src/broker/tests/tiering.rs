@@ -581,7 +581,14 @@ async fn broker_deletes_no_object_while_a_copy_of_its_disk_has_a_marker_in_the_s
     assert_eq!(delete(&world.queue.admin, TOPIC, &[(0, 1)]).await, [(1, 0)]);
     until_notice(&world.queue.node, "1", "a copy of this broker's disk").await;
     assert_eq!(world.objects(), [0, 1]);
+    // Another broker has found a copy of its own disk.
+    let (owners, _) = first.rsplit_once('.').unwrap();
+    let conflict = format!("{owners}.conflicts/other");
+    store.tamper(&conflict, Some(Bytes::new()));
     store.tamper(&of_copy, None);
+    until_notice(&world.queue.node, "1", "the broker with the directory other").await;
+    assert_eq!(world.objects(), [0, 1]);
+    store.tamper(&conflict, None);
     world.until_objects(&[1]).await;
 
     world.delete_topic().await;

@@ -4,6 +4,9 @@
 //! Whatever is on a disk is copied with it. So each run of a broker draws a random id, adds it to a file on its disk, and
 //! then writes a *marker* of that name into the store. A marker of this directory that the file lacks is a copy's. While
 //! there is one, this broker deletes no object. The copy finds this broker's marker, and does the same.
+//!
+//! A broker that was added to one of the two clusters has no copy. It learns of the other cluster from the *conflicts*:
+//! one object for each directory that has found a copy's marker.
 
 use std::io;
 use std::sync::Arc;
@@ -35,17 +38,7 @@ struct Markers {
 impl Markers {
     async fn read(parts: &TieringParts) -> Result<Self, String> {
         let folder = parts.bucket.marker_folder(parts.directory_id).map_err(in_store)?;
-        let (mut found, mut page) = (Vec::new(), None);
-        loop {
-            let listing = parts.bucket.list(&folder, page).await.map_err(in_store)?;
-            for object in &listing.objects {
-                found.extend(object.key.rsplit('/').next().map(str::to_owned));
-            }
-            page = listing.next_page;
-            if page.is_none() {
-                break;
-            }
-        }
+        let found = names_in(parts, &folder).await?;
         // After the listing: an id is in the file before its marker is in the store.
         let (disk, path) = (Arc::clone(&parts.disk), parts.directory.join(FILE));
         let read = offload(&*parts.offload, move || disk.read(&path)).await;
@@ -85,7 +78,47 @@ impl Markers {
 
 /// Fails, with the reason for people, unless the store has just shown that no copy of this broker needs its objects.
 pub(super) async fn check(context: &TieringContext) -> Result<(), String> {
-    Markers::read(&context.parts).await?.check()
+    let parts = &context.parts;
+    Markers::read(parts).await?.check()?;
+    let (folder, own) = (conflict_folder(parts)?, parts.directory_id.to_string());
+    match names_in(parts, &folder).await?.into_iter().find(|directory| *directory != own) {
+        None => Ok(()),
+        Some(directory) => Err(format!(
+            "the broker with the directory {directory} has found that a copy of this cluster uses the same \
+             objects: see its log. If that broker is gone for good, remove {folder}/{directory} from the \
+             cluster's folder"
+        )),
+    }
+}
+
+/// Tells the other brokers whether this one has found a copy's marker.
+async fn publish_conflict(parts: &TieringParts, has_copy: bool) -> Result<(), String> {
+    let (folder, own) = (conflict_folder(parts)?, parts.directory_id.to_string());
+    let key = format!("{folder}/{own}");
+    match (names_in(parts, &folder).await?.contains(&own), has_copy) {
+        (false, true) => parts.bucket.write_marker(&key, Bytes::from_static(CONTENT)).await,
+        (true, false) => parts.bucket.remove_marker(&key).await,
+        (false, false) | (true, true) => Ok(()),
+    }
+    .map_err(in_store)
+}
+
+fn conflict_folder(parts: &TieringParts) -> Result<String, String> {
+    parts.bucket.marker_folder("conflicts").map_err(in_store)
+}
+
+async fn names_in(parts: &TieringParts, folder: &str) -> Result<Vec<String>, String> {
+    let (mut names, mut page) = (Vec::new(), None);
+    loop {
+        let listing = parts.bucket.list(folder, page).await.map_err(in_store)?;
+        for object in &listing.objects {
+            names.extend(object.key.rsplit('/').next().map(str::to_owned));
+        }
+        page = listing.next_page;
+        if page.is_none() {
+            return Ok(names);
+        }
+    }
 }
 
 /// Keeps this run's marker in the store while any topic is tiered, until the node stops.
@@ -106,7 +139,11 @@ pub(super) async fn keep_marker(context: &TieringContext) {
                 if failures == 8 {
                     tracing::warn!(store = %parts.bucket.url(), "this broker cannot keep its marker in the store: {reason}");
                 }
-                tokio::time::sleep(context.backoff(failures)).await;
+                // New metadata may bring the cluster's id.
+                let pause = tokio::time::timeout(context.backoff(failures), applied.changed());
+                if let Ok(Err(_)) = pause.await {
+                    return;
+                }
                 continue;
             }
             (looked, failures) = (parts.clock.monotonic(), 0);
@@ -130,6 +167,7 @@ impl RunMarker {
         if let Err(reason) = markers.check() {
             tracing::error!(store = %parts.bucket.url(), "this broker deletes no objects: {reason}");
         }
+        publish_conflict(parts, markers.check().is_err()).await?;
         if self.is_written && !(is_needed && markers.in_store.contains(&self.id)) {
             // A clone that has removed the marker knows its id.
             *self = Self { id: new_id(parts), is_written: false };
