@@ -144,7 +144,18 @@ impl Admission {
         }
         self.raft.runtime_config().elect(true);
         self.place_is_ours.send_replace(true);
+        if self.is_only_voter_without_leader() {
+            // openraft would wait for its next tick.
+            let elected = self.raft.trigger().elect().await;
+            elected.map_err(|error| AdmissionError::Raft(error.to_string()))?;
+        }
         Ok(())
+    }
+
+    fn is_only_voter_without_leader(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow();
+        metrics.current_leader.is_none() && metrics.membership_config.voter_ids().eq([metrics.id])
     }
 
     async fn is_initialised(&self) -> Result<bool, AdmissionError> {

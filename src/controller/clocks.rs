@@ -108,12 +108,12 @@ impl Controller {
             return Err(ErrorCode::NotController);
         }
         let (now, is_only_member) = (self.clock.monotonic(), self.is_only_member());
-        let mut told = self.told_times.lock();
-        told.insert(node, (wall, now));
-        told.insert(self.itself.node_id, (self.clock.wall(), now));
-        told.retain(|_, (_, at)| now.since(*at) < MEMORY);
-        let times = told.values().map(|time| carried_on(*time, now)).collect();
-        Ok(reached_by_most(times).filter(|_| told.len() > 1 || is_only_member))
+        let mut reported = self.reported_times.lock();
+        reported.insert(node, (wall, now));
+        reported.insert(self.itself.node_id, (self.clock.wall(), now));
+        reported.retain(|_, (_, at)| now.since(*at) < MEMORY);
+        let times = reported.values().map(|time| carried_on(*time, now)).collect();
+        Ok(reached_by_most(times).filter(|_| reported.len() > 1 || is_only_member))
     }
 
     /// Compares the clocks for as long as the controller lives, and logs when they part or meet.

@@ -114,7 +114,7 @@ pub struct Controller {
     /// The cluster's time, and when this node learned it.
     pub(super) agreed_time: Mutex<Option<(TimestampMs, Monotonic)>>,
     /// The times that other nodes have told this one as the active controller, and when.
-    pub(super) told_times: Mutex<BTreeMap<NodeId, (TimestampMs, Monotonic)>>,
+    pub(super) reported_times: Mutex<BTreeMap<NodeId, (TimestampMs, Monotonic)>>,
     pub(super) failed: watch::Sender<Option<String>>,
     pub(super) stopping: watch::Sender<bool>,
     pub(super) tasks: Mutex<JoinSet<()>>,

@@ -294,7 +294,7 @@ impl Controller {
             missed: Mutex::default(),
             clock_offset: Mutex::default(),
             agreed_time: Mutex::default(),
-            told_times: Mutex::default(),
+            reported_times: Mutex::default(),
             failed: watch::Sender::new(None),
             stopping: watch::Sender::new(false),
             tasks: Mutex::new(JoinSet::new()),
