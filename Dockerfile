@@ -12,19 +12,29 @@ ARG RUN_IMAGE=debian:bookworm-slim
 # sooner, and docker-compose.yml asks for it.
 ARG PROFILE=dist
 
+# The workspace without its code.
+FROM ${BUILD_IMAGE} AS manifests
+WORKDIR /src
+COPY Cargo.toml Cargo.lock ./
+COPY benches/micro/Cargo.toml benches/micro/
+COPY tests/features/Cargo.toml tests/features/
+COPY tests/sim/Cargo.toml tests/sim/
+COPY tests/tidy/Cargo.toml tests/tidy/
+COPY src src
+RUN find src -mindepth 2 -maxdepth 2 ! -name Cargo.toml -exec rm -r {} + \
+    && for crate in src/ src/*/; do : > "${crate}lib.rs"; done && echo 'fn main() {}' > src/main.rs
+
 # The dependencies are a stage of their own, so that a change of the source builds only the source.
 FROM ${BUILD_IMAGE} AS dependencies
 ARG PROFILE
 WORKDIR /src
-COPY Cargo.toml Cargo.lock ./
-RUN sed -i '/^\[\[bench\]\]/,/^$/d' Cargo.toml \
-    && mkdir src && echo 'fn main() {}' > src/main.rs && touch src/lib.rs \
-    && cargo build --profile "$PROFILE" --locked --bin ottla && rm -rf src "target/$PROFILE/ottla"
+COPY --from=manifests /src ./
+RUN cargo build --profile "$PROFILE" --locked --bin ottla && rm -rf src "target/$PROFILE/ottla"
 
 FROM dependencies AS build
 ARG PROFILE
 COPY src src
-RUN touch src/lib.rs src/main.rs \
+RUN touch src/*.rs src/*/lib.rs \
     && cargo build --profile "$PROFILE" --locked --bin ottla && mv "target/$PROFILE/ottla" /ottla
 
 FROM ${RUN_IMAGE} AS assembly

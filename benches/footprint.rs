@@ -8,10 +8,10 @@
 mod harness;
 
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use harness::{Cluster, free_port};
+use harness::{ChildProcess, Cluster, free_port, ottla_command};
 
 /// How long a broker is left alone before its memory is read.
 const IDLE: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ fn main() {
         println!("three idle brokers, {name}: {}", sizes.join(", "));
     }
 
-    let binary = std::fs::metadata(env!("CARGO_BIN_EXE_ottla")).unwrap().len();
+    let binary = std::fs::metadata(harness::OTTLA).unwrap().len();
     println!("binary: {:.1} MB", binary as f64 / 1e6);
 }
 
@@ -42,19 +42,19 @@ fn dev_start() -> Duration {
     let directory = tempfile::tempdir().unwrap();
     let port = free_port();
     let started = Instant::now();
-    let mut dev = Command::new(env!("CARGO_BIN_EXE_ottla"))
-        .args(["dev", "--port", &port.to_string(), "--data-dir"])
-        .arg(directory.path())
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+    let mut dev = ChildProcess::spawn(
+        ottla_command()
+            .args(["dev", "--port", &port.to_string(), "--data-dir"])
+            .arg(directory.path())
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null()),
+    );
     let lines = BufReader::new(dev.stdout.take().unwrap()).lines();
     let ready = lines.map_while(Result::ok).find(|line| line.starts_with("ready: "));
     let elapsed = started.elapsed();
     ready.expect("ottla dev becomes ready");
-    Command::new("kill").args(["-TERM", &dev.id().to_string()]).status().unwrap();
+    dev.signal("-TERM");
     dev.wait().unwrap();
     elapsed
 }

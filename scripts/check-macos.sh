@@ -30,4 +30,4 @@ HEADER
 fi
 export PATH=$tools/bin:$tools/zigbuild/bin:$PATH CARGO_TARGET_DIR=$tools/built
 export CFLAGS_aarch64_apple_darwin=-I$tools/headers
-exec cargo-zigbuild check --locked --target aarch64-apple-darwin --lib --bins
+exec cargo-zigbuild check --locked --target aarch64-apple-darwin --bin ottla

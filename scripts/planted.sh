@@ -23,13 +23,15 @@ done
 
 target=${CARGO_TARGET_DIR:-$PWD/target}
 export OTTLA_PLANTED_COPY="$target/planted"
-cargo test --quiet --locked --test sim planted::plant::write_the_copy -- --ignored --exact >/dev/null
+# As sim.sh has it, so that both share what is built.
+export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
+cargo test --quiet --locked -p ottla-sim planted::plant::write_the_copy -- --ignored --exact >/dev/null
 if [ "$seeds" = 0 ]; then
   cut -f 1,2 "$OTTLA_PLANTED_COPY/bugs.tsv" | column -t -s "$(printf '\t')"
   exit
 fi
 built=$(CARGO_TARGET_DIR="$target" cargo test --manifest-path "$OTTLA_PLANTED_COPY/Cargo.toml" \
-  --test sim --no-run --message-format json-render-diagnostics)
+  -p ottla-sim --no-run --message-format json-render-diagnostics)
 simulation=$(printf '%s\n' "$built" | sed -n 's/.*"executable":"\([^"]*\)".*/\1/p' | tail -1)
 [ ${#names[@]} -gt 0 ] || mapfile -t names < <(cut -f 1 "$OTTLA_PLANTED_COPY/bugs.tsv")
 

@@ -53,4 +53,4 @@ done
 [ -n "${OTTLA_SIM_SEEDS:-}${OTTLA_SIM_SEED:-}" ] || usage
 # Optimised a little, with all assertions: four times as many seeds in the same time.
 export CARGO_PROFILE_TEST_OPT_LEVEL=${CARGO_PROFILE_TEST_OPT_LEVEL:-1}
-exec cargo test --locked --test sim "$test" -- --nocapture
+exec cargo test --locked -p ottla-sim "$test" -- --nocapture

@@ -60,7 +60,9 @@ class Cargo:
 
     def passes(self, test: str) -> bool:
         *target, name = shlex.split(test)
-        status, said = run(["cargo", "test", "--locked", *target, "--", "--exact", name])
+        # A package by itself would be built anew, with fewer features.
+        features = ["-p", "ottla-features"] if "-p" in target else []
+        status, said = run(["cargo", "test", "--locked", *features, *target, "--", "--exact", name])
         return status == 0 and "test result: ok. 1 passed;" in said
 
 

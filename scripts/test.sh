@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs every check and test of the project.
+# Runs the checks and tests of the project, in three sizes.
 #
 # Needs: a Rust toolchain, a C compiler, make and Python 3. The clients' libraries and some tools are fetched into target/.
 # System packages (kcat, chromium, tmux, bubblewrap and what goes into the image) are installed only with
@@ -9,8 +9,11 @@
 # A test that fails runs twice more, by itself (scripts/steady.py). If it passes both times the run goes on, and shows
 # the test in the end as unsteady: mend such a test before anything else.
 #
-#   ./scripts/test.sh            everything
-#   ./scripts/test.sh NAME...    only these parts: format lint scripts unit console kafka java packages cluster clients tiering schemas deny containers compose
+#   ./scripts/test.sh changed    the crates that a change touches (scripts/changed.sh)
+#   ./scripts/test.sh            what CI runs: format lint scripts unit console kafka java packages cluster clients tiering
+#                                schemas deny containers compose
+#   ./scripts/test.sh long       what takes hours: seeds planted takeover mirror docs kubernetes installs modules kafka_suite
+#   ./scripts/test.sh NAME...    only these parts
 set -uo pipefail
 cd "$(dirname "$0")/.."
 . tests/system_packages.sh
@@ -20,21 +23,26 @@ export CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
 quick=(format lint scripts)
 left_lane=(unit console kafka java packages)
 right_lane=(cluster clients tiering schemas deny containers compose)
-known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}")
-parts=("$@")
-[ ${#parts[@]} -gt 0 ] || parts=("${known[@]}")
+long=(seeds planted takeover mirror docs kubernetes installs modules kafka_suite)
+known=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}" "${long[@]}")
+case ${1:-} in
+  changed) shift; exec ./scripts/changed.sh "$@" ;;
+  long) parts=("${long[@]}" "${@:2}") ;;
+  '') parts=("${quick[@]}" "${left_lane[@]}" "${right_lane[@]}") ;;
+  *) parts=("$@") ;;
+esac
 
 say() { printf '\n== %s\n' "$*"; }
 skip() { printf 'skipped: %s\n' "$*"; return 99; }
 
-format() { cargo fmt --check; }
+format() { cargo fmt --all --check; }
 
 lint() { cargo clippy --locked --all-targets --quiet -- -D warnings; }
 
-# What the scripts do when a test fails.
+# The scripts' linters, and what the scripts do when a test fails.
 scripts() {
   command -v python3 >/dev/null || { skip 'scripts: no python3 on this machine'; return; }
-  ./tests/steady_test.py
+  ./scripts/lint-scripts.sh && ./tests/steady_test.py
 }
 
 # Runs tests; those that fail, twice more.
@@ -45,14 +53,8 @@ steady() {
 # Everything that `cargo test` knows but the tests that start real processes. The simulation would run four
 # times as fast with a little optimisation, and cost more than that to build.
 unit() {
-  local targets=(--lib) test
-  for test in tests/*.rs tests/*/main.rs; do
-    [ -e "$test" ] || continue
-    test=${test%/main.rs}; test=$(basename "${test%.rs}")
-    [ "$test" = cluster ] || targets+=(--test "$test")
-  done
   # Many tests wait more than they work.
-  steady cargo test --locked "${targets[@]}" --quiet -- --test-threads=8
+  steady cargo test --locked --lib --test protocol --test sim --test tidy --quiet -- --test-threads=8
 }
 
 # Real broker processes, with the checks of a debug build. Clusters under load run one at a time; those that wait more
@@ -125,6 +127,24 @@ deny() {
   fi
 }
 
+# Seeds that nobody has chosen, of each kind of simulation.
+seeds() {
+  local failed=0 from=$((RANDOM * 32768 + RANDOM)) kind
+  for kind in seeds tiering queues streams mirror kafka; do
+    ./scripts/sim.sh "--$kind" 300 --from "$from" || failed=1
+  done
+  return $failed
+}
+
+planted() { ./scripts/planted.sh; }
+takeover() { ./tests/takeover/run.sh; }
+mirror() { ./tests/mirror/run.sh; }
+docs() { steady ./tests/docs/run.sh; }
+kubernetes() { ./tests/kubernetes/run.sh; }
+installs() { ./tests/packages/run.sh; }
+modules() { ./tests/containers/real_modules.sh; }
+kafka_suite() { ./scripts/kafka-suite.sh; }
+
 for part in "${parts[@]}"; do
   [[ " ${known[*]} " == *" $part "* ]] || { echo "test.sh: no part is called '$part'; there are: ${known[*]}" >&2; exit 2; }
 done
@@ -166,6 +186,7 @@ else
   wait
   cat "$results/right_lane"
 fi
+run_lane "${long[@]}"
 
 passed=0 skipped=0 failures=()
 for part in "${parts[@]}"; do

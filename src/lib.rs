@@ -1,7 +1,6 @@
 //! Ottla: a Raft-replicated, Kafka-compatible event broker in one binary.
 //!
-//! The rooms, from the roof down; each imports only rooms below it (`tests/tidy.rs`
-//! enforces that):
+//! Each of these is a crate in a folder of `src`, and depends only on crates below it:
 //!
 //! - [`cli`]: the command line: broker, dev, and Kafka's tools by their names and flags
 //! - [`http`]: the console, its API and health over HTTP
@@ -24,23 +23,29 @@
 //! - [`storage`]: files, the catalog, blocking work, and their twins in memory
 //! - [`types`]: ids, offsets, epochs, error codes, clocks, randomness
 
-pub mod broker;
-pub mod cli;
-pub mod client;
-pub mod controller;
-pub mod coordinator;
-pub mod http;
-pub mod kraft;
-pub mod log;
-pub mod metadata;
-pub mod meters;
-pub mod net;
-pub mod protocol;
-pub mod record;
-pub mod remote_store;
-pub mod replication;
-pub mod schema;
-pub mod security;
-pub mod storage;
-pub mod topic_config;
-pub mod types;
+pub use ottla_broker as broker;
+pub use ottla_cli as cli;
+pub use ottla_client as client;
+pub use ottla_controller as controller;
+pub use ottla_coordinator as coordinator;
+pub use ottla_http as http;
+pub use ottla_kraft as kraft;
+pub use ottla_log as log;
+pub use ottla_metadata as metadata;
+pub use ottla_meters as meters;
+pub use ottla_net as net;
+pub use ottla_protocol as protocol;
+pub use ottla_protocol::message;
+pub use ottla_record as record;
+pub use ottla_remote_store as remote_store;
+pub use ottla_schema as schema;
+pub use ottla_security as security;
+pub use ottla_storage as storage;
+pub use ottla_topic_config as topic_config;
+pub use ottla_types as types;
+
+/// The replicas of this node: leaders and followers, and what is committed.
+pub mod replication {
+    pub use ottla_replication::*;
+    pub use ottla_shares::in_flight as share;
+}

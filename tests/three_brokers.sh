@@ -15,8 +15,8 @@ target=${CARGO_TARGET_DIR:-target}
 mkdir -p "$target"
 target=$(cd "$target" && pwd)
 if [ -z "${OTTLA:-}" ]; then
-  # As all other tests have it. `cargo build` would build every dependency once more, with fewer features.
-  cargo test --locked --quiet --test tidy --no-run
+  # As all other tests have it. Without a test among the targets, every dependency would be built once more, with fewer features.
+  cargo build --locked --quiet --bin ottla --test tidy
   OTTLA=$target/debug/ottla
 fi
 export OTTLA

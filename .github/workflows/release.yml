@@ -98,7 +98,7 @@ jobs:
           mkdir -p target/packages wheels
           for part in parts/*; do cp "$part"/* target/packages; done
           cp target/packages/*.whl wheels
-          ./scripts/package.sh chart formula --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --image "${IMAGE:?set the variable IMAGE}"
+          ./scripts/package.sh chart formula source --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --image "${IMAGE:?set the variable IMAGE}"
           cosign sign-blob --yes --bundle target/packages/SHA256SUMS.sigstore.json target/packages/SHA256SUMS
       - name: Publish and sign the image and the chart
         env:
@@ -132,12 +132,16 @@ jobs:
             [ -n "$(npm view "$name@$VERSION" version)" ] || npm publish --access public "$package"
           done
       # cargo binstall finds the archives by the crate's repository.
-      - name: Publish the crate
+      - name: Publish the crates
         env:
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
         run: |
-          sed -i "s|^publish = false|repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"|" Cargo.toml
-          (cd / && cargo info "ottla@$VERSION") || cargo publish --locked --allow-dirty --no-verify
+          sed -i -e 's|^publish = false|publish = true|' -e "/^default-run/a repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"" Cargo.toml
+          missing=()
+          for crate in $(cargo metadata --no-deps --format-version 1 | jq -r '.packages[] | select(.publish == null).name'); do
+            (cd / && cargo info "$crate@$VERSION") || missing+=("--package=$crate")
+          done
+          [ ${#missing[@]} -eq 0 ] || cargo publish --locked --allow-dirty --no-verify "${missing[@]}"
       - name: Publish the formula
         if: vars.HOMEBREW_TAP
         env:

@@ -1,15 +1,15 @@
 //! A cluster of Ottla or of Kafka, started from the same properties.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 
-use crate::harness::{PATIENCE, cpu_seconds_of, eventually_within, free_port};
+use crate::harness::{ChildProcess, PATIENCE, cpu_seconds_of, eventually_within, free_port};
 
 /// The topic that producers write to.
 pub const TOPIC: &str = "load";
@@ -75,7 +75,7 @@ impl Product {
 pub struct Brokers {
     pub is_kafka: bool,
     servers: String,
-    processes: Vec<Child>,
+    processes: Vec<ChildProcess>,
     _root: tempfile::TempDir,
 }
 
@@ -98,10 +98,10 @@ impl Brokers {
             );
             let properties = node.with_extension("properties");
             fs::write(&properties, text).unwrap();
-            let log = File::create(node.with_extension("log")).unwrap();
-            let mut command = product.command(&properties);
-            command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
-            command.spawn().expect("a broker's process")
+            ChildProcess::spawn_logged(
+                &mut product.command(&properties),
+                &node.with_extension("log"),
+            )
         };
         let processes = (1..).zip(&ports).map(spawn).collect();
         let servers: Vec<String> =
@@ -143,14 +143,6 @@ impl Brokers {
 
     /// The processor time of all brokers so far.
     pub fn cpu_seconds(&self) -> f64 {
-        self.processes.iter().map(Child::id).map(cpu_seconds_of).sum()
-    }
-}
-
-impl Drop for Brokers {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            process.kill().and_then(|()| process.wait()).expect("the end of a broker");
-        }
+        self.processes.iter().map(|process| cpu_seconds_of(process.id())).sum()
     }
 }

@@ -67,7 +67,7 @@ enum Part {
 
 fn main() {
     let options = Options::parse();
-    let programs = std::env::var_os("OTTLA").unwrap_or(env!("CARGO_BIN_EXE_ottla").into());
+    let programs = std::env::var_os("OTTLA").unwrap_or(harness::OTTLA.into());
     let mut products: Vec<Product> = std::env::split_paths(&programs).map(Product::Ottla).collect();
     if !options.without_kafka {
         products.push(Product::kafka());

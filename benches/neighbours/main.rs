@@ -54,8 +54,7 @@ fn main() {
         panic!("there is no case {unknown}; there are: {}", names.join(" "));
     }
     ottla::broker::start::open_files::raise_limit();
-    let program =
-        std::env::var_os("OTTLA").map_or(env!("CARGO_BIN_EXE_ottla").into(), PathBuf::from);
+    let program = std::env::var_os("OTTLA").map_or(harness::OTTLA.into(), PathBuf::from);
     let _apart = std::env::args().any(|it| it == "--apart").then(|| {
         let cluster = Cluster::start_program(&program, "");
         wire::create(&cluster, yardstick::TOPIC, &[&[1, 2, 3]], &[]);

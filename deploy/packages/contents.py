@@ -12,11 +12,12 @@ LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice)", re.IGNORECAS
 
 
 def crates(target: Target) -> list[dict]:
-    """Cargo's description of each crate in the binary. `cargo metadata` alone would add those that only tests enable."""
-    tree = run("cargo", "tree", "--locked", "--target", target.triple, "--edges", "normal,no-proc-macro", "--prefix", "none")
+    """Cargo's description of each library in the binary. `cargo metadata` alone would add those that only tests enable."""
+    tree = run("cargo", "tree", "--locked", "--package", "ottla", "--target", target.triple, "--edges", "normal,no-proc-macro", "--prefix", "none")
     used = {tuple(line.split()[:2]) for line in tree.splitlines()[1:]}
     known = json.loads(run("cargo", "metadata", "--locked", "--format-version", "1", "--filter-platform", target.triple))
-    return sorted((it for it in known["packages"] if (it["name"], f"v{it['version']}") in used), key=lambda it: it["id"])
+    libraries = (it for it in known["packages"] if it["source"])
+    return sorted((it for it in libraries if (it["name"], f"v{it['version']}") in used), key=lambda it: it["id"])
 
 
 def sbom(target: Target, parts: list[dict]) -> str:

@@ -2,7 +2,7 @@
 
 - `project`: the version, the targets, and how tools are run
 - `binaries`: builds them; `contents`: lists what they are made of; `payload`: the files that go with a binary
-- `system`: deb, rpm, tar; `image`; `languages`: wheel, npm; `catalogues`: the Helm chart and Homebrew's formula
+- `system`: deb, rpm, tar; `image`; `languages`: wheel, npm; `catalogues`: the Helm chart and Homebrew's formula; `source`
 - `files/`: what is copied into packages
 """
 
@@ -19,6 +19,7 @@ import catalogues
 import image
 import languages
 import project
+import source
 import system
 from payload import Payload
 from project import TARGETS, PackagingError, Target
@@ -33,7 +34,7 @@ OF_BINARY = {
     "npm": (languages.npm, {}),
 }
 ONLY_LINUX = {"deb", "rpm", "image"}
-OTHERS = {"chart": catalogues.chart, "formula": catalogues.formula}
+OTHERS = {"chart": catalogues.chart, "formula": catalogues.formula, "source": source.archive}
 
 
 def options() -> argparse.Namespace:

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use crate::broker::background::full_directories::Fullness;
-use crate::broker::config::BrokerConfig;
-use crate::broker::tiering::Tiering;
-use crate::controller::Controller;
-use crate::controller::lifecycle::{BrokerLifecycle, BrokerState};
-use crate::log::LogDirectory;
-use crate::metadata::{Image, MetadataSource};
-use crate::types::{NodeId, Offset, watch};
+use ottla_config::BrokerConfig;
+use ottla_controller::Controller;
+use ottla_controller::lifecycle::{BrokerLifecycle, BrokerState};
+use ottla_log::LogDirectory;
+use ottla_metadata::{Image, MetadataSource};
+use ottla_node::background::full_directories::Fullness;
+use ottla_tiering::Tiering;
+use ottla_types::{NodeId, Offset, watch};
 
 /// A node's health at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -239,7 +239,7 @@ fn is_in_sync(image: &Image, node: NodeId) -> bool {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::types::BrokerEpoch;
+    use ottla_types::BrokerEpoch;
 
     #[test]
     fn a_broker_is_ready_only_in_service_live_and_caught_up() {

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use crate::broker::config::BrokerConfig;
-use crate::broker::start::directories::open_one;
-use crate::broker::start::seams::Seams;
-use crate::broker::start::start_error::StartError;
-use crate::broker::takeover::own_root;
-use crate::controller::unsafe_recovery::{RecoveryError, Survivor};
-use crate::controller::{Environment, METADATA_TOPIC, MemberNode};
-use crate::log::LogDirectory;
+use crate::start::directories::open_one;
+use crate::start::start_error::StartError;
+use ottla_config::BrokerConfig;
+use ottla_controller::unsafe_recovery::{RecoveryError, Survivor};
+use ottla_controller::{Environment, METADATA_TOPIC, MemberNode};
+use ottla_log::LogDirectory;
+use ottla_node::seams::Seams;
+use ottla_takeover::own_root;
 
 /// The reason why a node cannot be recovered.
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +28,7 @@ pub enum Error {
     Recovery(#[from] RecoveryError),
     /// The metadata directory cannot be closed.
     #[error("the metadata directory cannot be closed: {0}")]
-    Close(#[from] crate::log::StorageError),
+    Close(#[from] ottla_log::StorageError),
 }
 
 /// A stopped node's metadata directory, open and locked.
@@ -52,14 +52,7 @@ impl StoppedNode {
         let directory = open_one(config, path, seams).await?;
         let itself =
             MemberNode { node_id: config.node_id, host: address.host.clone(), port: address.port };
-        let environment = Environment {
-            network: Arc::clone(&seams.network),
-            clock: Arc::clone(&seams.clock),
-            random: Arc::clone(&seams.random),
-            offload: Arc::clone(&seams.quorum_offload),
-            disk: Arc::clone(&seams.disk),
-        };
-        Ok(StoppedNode { directory, itself, environment })
+        Ok(StoppedNode { directory, itself, environment: seams.quorum_environment() })
     }
 
     /// The metadata directory.

@@ -14,19 +14,22 @@ use tokio::net::unix::pipe;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::broker::config::{kafka_environment, misspelt};
-use crate::broker::health::Health;
-use crate::broker::logging::log_lines::{LogFormat, LogLines, WINDOW};
-use crate::broker::logging::loggers;
-use crate::broker::logging::loggers::DEFAULT_DIRECTIVES;
-use crate::broker::start::open_files;
-use crate::broker::{BrokerConfig, Loggers, Seams, Server};
-use crate::cli::container;
-use crate::http::server::BoundHttp;
-use crate::http::{HttpServer, Node};
-use crate::net::HostPort;
-use crate::storage::read_text;
-use crate::types::clock::SystemClock;
+use crate::container;
+use ottla_broker::Server;
+use ottla_broker::health::Health;
+use ottla_config::BrokerConfig;
+use ottla_config::{kafka_environment, misspelt};
+use ottla_http::server::BoundHttp;
+use ottla_http::{HttpServer, Node};
+use ottla_net::HostPort;
+use ottla_node::logging::log_lines::{LogFormat, LogLines, WINDOW};
+use ottla_node::logging::loggers;
+use ottla_node::logging::loggers::DEFAULT_DIRECTIVES;
+use ottla_node::logging::loggers::Loggers;
+use ottla_node::open_files;
+use ottla_node::seams::Seams;
+use ottla_storage::read_text;
+use ottla_types::clock::SystemClock;
 
 /// Flag that ties a broker started by `ottla dev` to it: the broker stops when `ottla dev` ends.
 pub(super) const STOP_WITH_STDIN: &str = "stop-with-stdin";
@@ -296,7 +299,7 @@ fn init_logging(lines: &LogLines) -> anyhow::Result<Loggers> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::cli::dev::plan::{FirstPorts, Plan};
+    use crate::dev::plan::{FirstPorts, Plan};
 
     #[test]
     fn override_flag_takes_key_value_pairs_in_utf8() {

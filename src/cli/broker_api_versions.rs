@@ -7,12 +7,12 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::options::Endpoints;
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
-use crate::net::transport::HostPort;
-use crate::protocol::ApiKey;
-use crate::protocol::messages::describe_cluster::DescribeClusterBroker;
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::options::Endpoints;
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_net::transport::HostPort;
+use ottla_protocol::ApiKey;
+use ottla_protocol::messages::describe_cluster::DescribeClusterBroker;
 
 /// Show which requests each broker understands, in which versions
 #[derive(Debug, Clone, Args)]

@@ -8,11 +8,11 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 
-use crate::cli::broker_api_versions;
-use crate::cli::connection::NodesArgs;
-use crate::client::options::Endpoints;
-use crate::protocol::messages::describe_cluster::DescribeClusterResponse;
-use crate::types::NodeId;
+use crate::broker_api_versions;
+use crate::connection::NodesArgs;
+use ottla_client::options::Endpoints;
+use ottla_protocol::messages::describe_cluster::DescribeClusterResponse;
+use ottla_types::NodeId;
 
 /// Show the cluster's id or its nodes, or remove a node for good
 #[derive(Debug, Clone, Args)]
@@ -99,7 +99,7 @@ fn table(response: &DescribeClusterResponse, endpoints: Endpoints) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::messages::describe_cluster::DescribeClusterBroker;
+    use ottla_protocol::messages::describe_cluster::DescribeClusterBroker;
 
     #[test]
     fn endpoints_table_matches_kafka() {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use anyhow::bail;
 use clap::Args;
 
-use crate::client::options::{Endpoints, unknown_keys};
-use crate::client::properties::Properties;
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
-use crate::net::secure::ClientSecurity;
-use crate::security::tls::TlsSettings;
+use ottla_client::options::{Endpoints, unknown_keys};
+use ottla_client::properties::Properties;
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_net::secure::ClientSecurity;
+use ottla_security::tls::TlsSettings;
 
 /// The server used when none is given.
 pub const DEFAULT_BOOTSTRAP: &str = "localhost:9092";

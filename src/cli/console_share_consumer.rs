@@ -11,19 +11,19 @@ use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cli::connection::{ConnectionArgs, connect};
-use crate::cli::console_consumer::group::named_group;
-use crate::cli::console_consumer::printer::{FormatterArgs, Printer};
-use crate::cli::missing_topic;
-use crate::client::ClusterOptions;
-use crate::client::options::{ConsumerOptions, unknown_keys};
-use crate::client::properties::Properties;
-use crate::client::shares::consumer::{
+use crate::connection::{ConnectionArgs, connect};
+use crate::console_consumer::group::named_group;
+use crate::console_consumer::printer::{FormatterArgs, Printer};
+use crate::missing_topic;
+use ottla_client::ClusterOptions;
+use ottla_client::options::{ConsumerOptions, unknown_keys};
+use ottla_client::properties::Properties;
+use ottla_client::shares::consumer::{
     Acknowledgement, AcquireMode, Delivery, ShareConsumer, ShareOptions,
 };
-use crate::types::TopicName;
-use crate::types::random::SystemRandom;
-use crate::types::text::printable;
+use ottla_types::TopicName;
+use ottla_types::random::SystemRandom;
+use ottla_types::text::printable;
 
 /// Kafka's name for the group and for the client, if the user gives none.
 const DEFAULT_NAME: &str = "console-share-consumer";

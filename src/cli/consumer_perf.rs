@@ -8,18 +8,18 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::console_consumer::source::{Source, Wanted};
-use crate::cli::date_format::DateFormat;
-use crate::cli::perf::{
+use crate::connection::{ConnectionArgs, connect, warn_of_unknown};
+use crate::console_consumer::source::{Source, Wanted};
+use crate::date_format::DateFormat;
+use crate::perf::{
     Consumed, consumer_header, consumer_line, consumer_progress_line, metrics_table,
 };
-use crate::client::ClusterOptions;
-use crate::client::consumer::Start;
-use crate::client::consumer::group::GroupOptions;
-use crate::client::options::ConsumerOptions;
-use crate::client::properties::Properties;
-use crate::types::Clock;
+use ottla_client::ClusterOptions;
+use ottla_client::consumer::Start;
+use ottla_client::consumer::group::GroupOptions;
+use ottla_client::options::ConsumerOptions;
+use ottla_client::properties::Properties;
+use ottla_types::Clock;
 
 /// Measure how fast records can be read
 #[derive(Debug, Clone, Args)]

@@ -9,10 +9,10 @@ use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{getegid, geteuid};
 
-use crate::broker::BrokerConfig;
-use crate::broker::config::kafka_environment::Container;
-use crate::storage::read_text;
-use crate::types::NodeId;
+use ottla_config::BrokerConfig;
+use ottla_config::kafka_environment::Container;
+use ottla_storage::read_text;
+use ottla_types::NodeId;
 
 /// Returns the container of this process.
 pub(super) fn this_one() -> Container<'static> {

@@ -3,7 +3,7 @@
 
 use std::str::FromStr;
 
-use crate::types::TimestampMs;
+use ottla_types::TimestampMs;
 
 /// A parsed pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]

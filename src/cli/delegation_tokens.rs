@@ -9,12 +9,12 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::date_format::DateFormat;
-use crate::client::tokens::KnownToken;
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
-use crate::types::text::printable;
-use crate::types::{ErrorCode, TimestampMs};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::date_format::DateFormat;
+use ottla_client::tokens::KnownToken;
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_types::text::printable;
+use ottla_types::{ErrorCode, TimestampMs};
 
 const DATES: &str = "yyyy-MM-dd'T'HH:mm";
 

@@ -11,10 +11,10 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::error::Category;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::ClusterOptions;
-use crate::client::deletions::Deleted;
-use crate::types::{Offset, TopicPartition};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::ClusterOptions;
+use ottla_client::deletions::Deleted;
+use ottla_types::{Offset, TopicPartition};
 
 /// Delete the records of partitions below given offsets
 #[derive(Debug, Clone, Args)]
@@ -32,7 +32,7 @@ pub struct DeleteRecordsArgs {
 /// Deletes the records, and prints each partition's new low watermark.
 pub(super) async fn run(args: DeleteRecordsArgs) -> anyhow::Result<ExitCode> {
     let path = &args.offset_json_file;
-    let text = crate::storage::read_text(path)
+    let text = ottla_storage::read_text(path)
         .with_context(|| format!("Unable to read file {}", path.display()))?;
     let offsets = parse(&text).with_context(|| path.display().to_string())?;
     let properties = args.config_file.properties()?;
@@ -111,8 +111,8 @@ fn report(deleted: &Deleted) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::ClientFailure;
-    use crate::types::ErrorCode;
+    use ottla_client::ClientFailure;
+    use ottla_types::ErrorCode;
 
     #[test]
     fn offset_json_file_is_parsed_as_in_kafka() {

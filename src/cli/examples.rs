@@ -194,7 +194,7 @@ mod tests {
     use clap::{CommandFactory, Parser};
 
     use super::*;
-    use crate::cli::Cli;
+    use crate::Cli;
 
     /// Splits a shell line into `ottla` commands and their words: quotes group, and a pipe or `&&`
     /// ends a command.

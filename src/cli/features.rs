@@ -8,16 +8,16 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail};
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::NodesArgs;
-use crate::cli::kafka_name;
-use crate::client::features::{Direction, Features};
-use crate::kraft;
-use crate::metadata::features::{
+use crate::connection::NodesArgs;
+use crate::kafka_name;
+use ottla_client::features::{Direction, Features};
+use ottla_kraft as kraft;
+use ottla_metadata::features::{
     self, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED,
     NEWEST_METADATA_LEVEL, SHARE_VERSION, STREAMS_VERSION, level_name, metadata_level,
     metadata_level_names,
 };
-use crate::types::NodeId;
+use ottla_types::NodeId;
 
 /// The client id that brokers see.
 const CLIENT: &str = "ottla-features";
@@ -283,7 +283,7 @@ pub(super) fn dependencies(features: &[String]) -> anyhow::Result<String> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::features::FeatureDescription;
+    use ottla_client::features::FeatureDescription;
 
     #[test]
     fn features_output_matches_kafka() {

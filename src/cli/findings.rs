@@ -7,8 +7,8 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use parking_lot::Mutex;
 
-use crate::types::text::printable;
-use crate::types::{Clock, Monotonic};
+use ottla_types::text::printable;
+use ottla_types::{Clock, Monotonic};
 
 /// The exit code if a command has found a problem.
 pub(super) const PROBLEM: u8 = 2;

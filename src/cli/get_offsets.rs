@@ -8,12 +8,12 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::topics::TopicFilter;
-use crate::client::log_offsets::LogPoint;
-use crate::client::{ClusterOptions, Metadata};
-use crate::metadata::topic_name::is_internal;
-use crate::types::{PartitionId, TimestampMs, TopicPartition};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::topics::TopicFilter;
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::{ClusterOptions, Metadata};
+use ottla_metadata::topic_name::is_internal;
+use ottla_types::{PartitionId, TimestampMs, TopicPartition};
 
 /// Show the last offset of partitions, their first one, or that of a time
 #[derive(Debug, Clone, Args)]

@@ -6,11 +6,11 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::ClusterOptions;
-use crate::client::groups::listing::AnyGroup;
-use crate::protocol::consumer_protocol::CONSUMER;
-use crate::types::text::printable;
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::ClusterOptions;
+use ottla_client::groups::listing::AnyGroup;
+use ottla_protocol::consumer_protocol::CONSUMER;
+use ottla_types::text::printable;
 
 /// List the groups of every kind
 #[derive(Debug, Clone, Args)]

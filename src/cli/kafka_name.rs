@@ -5,8 +5,8 @@
 
 use std::ffi::OsStr;
 
-use crate::client::ClientFailure;
-use crate::types::ErrorCode;
+use ottla_client::ClientFailure;
+use ottla_types::ErrorCode;
 
 /// The release of Kafka whose tools are imitated.
 const KAFKA: &str = "4.4.0";

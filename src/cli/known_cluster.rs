@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 
-use crate::client::options::Endpoints;
-use crate::client::{ClientFailure, Cluster};
-use crate::metadata::layout::{Held, Layout, Member};
-use crate::protocol::messages::describe_cluster::DescribeClusterBroker;
-use crate::types::NodeId;
-use crate::types::text::printable;
+use ottla_client::options::Endpoints;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::layout::{Held, Layout, Member};
+use ottla_protocol::messages::describe_cluster::DescribeClusterBroker;
+use ottla_types::NodeId;
+use ottla_types::text::printable;
 
 /// What the cluster has, with the brokers' addresses.
 pub(super) struct KnownCluster {

@@ -9,9 +9,9 @@ use anyhow::{Context, anyhow, bail};
 use clap::{ArgGroup, Args};
 use serde_json::Value;
 
-use crate::net::fetch::get_with_token;
-use crate::net::transport::{HostPort, TcpNetwork};
-use crate::security::tls::TlsSettings;
+use ottla_net::fetch::get_with_token;
+use ottla_net::transport::{HostPort, TcpNetwork};
+use ottla_security::tls::TlsSettings;
 
 /// Where a pod has its token, its namespace and the authority of the API server.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -131,7 +131,7 @@ mod tests {
     use tokio::task::JoinHandle;
 
     use super::*;
-    use crate::net::fetch::tests::responding;
+    use ottla_net::testing::responding;
 
     async fn api_server(responses: &[(u16, &str)]) -> (ApiServer, JoinHandle<Vec<String>>) {
         let response = |(status, body): &(u16, &str)| format!("HTTP/1.0 {status} X\r\n\r\n{body}");

@@ -10,11 +10,11 @@ use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::kafka_name;
-use crate::client::ClusterOptions;
-use crate::client::admin::{Elected, Election};
-use crate::types::{ErrorCode, TopicPartition};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::kafka_name;
+use ottla_client::ClusterOptions;
+use ottla_client::admin::{Elected, Election};
+use ottla_types::{ErrorCode, TopicPartition};
 
 /// Give partitions back to their preferred leaders, or elect one that may have lost records
 #[derive(Debug, Clone, Args)]
@@ -125,7 +125,7 @@ struct NamedPartition {
 }
 
 fn read_file(path: &Path) -> anyhow::Result<BTreeSet<TopicPartition>> {
-    let text = crate::storage::read_text(path)
+    let text = ottla_storage::read_text(path)
         .with_context(|| format!("Unable to read file {}", path.display()))?;
     parse(&text).with_context(|| path.display().to_string())
 }
@@ -147,7 +147,7 @@ fn parse(text: &str) -> anyhow::Result<BTreeSet<TopicPartition>> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::client::ClientFailure;
+    use ottla_client::ClientFailure;
 
     #[test]
     fn leader_election_output_matches_kafka() {

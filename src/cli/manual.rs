@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use clap::{Args, Command};
 use clap_mangen::Man;
 
-use crate::cli::examples;
+use crate::examples;
 
 /// Print a manual page, or write all of them to a directory
 #[derive(Debug, Clone, Args)]
@@ -73,7 +73,7 @@ mod tests {
     use clap::CommandFactory;
 
     use super::*;
-    use crate::cli::Cli;
+    use crate::Cli;
 
     #[test]
     fn every_command_has_a_man_page_with_options_and_examples() {

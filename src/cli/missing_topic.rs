@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use crate::client::{ClientFailure, Cluster, Metadata, TopicMetadata};
-use crate::metadata::topic_name;
-use crate::types::{ErrorCode, TopicName};
+use ottla_client::{ClientFailure, Cluster, Metadata, TopicMetadata};
+use ottla_metadata::topic_name;
+use ottla_types::{ErrorCode, TopicName};
 
 /// The user is told after this time that no broker creates the topic.
 const CREATION: Duration = Duration::from_secs(2);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-use crate::cli::date_format::DateFormat;
-use crate::types::{Monotonic, TimestampMs};
+use crate::date_format::DateFormat;
+use ottla_types::{Monotonic, TimestampMs};
 
 const MIB: f64 = 1024.0 * 1024.0;
 

@@ -10,16 +10,16 @@ use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use parking_lot::Mutex;
 
-use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::missing_topic;
-use crate::cli::perf::{ProducerStats, metrics_table};
-use crate::client::ClusterOptions;
-use crate::client::options::ProducerOptions;
-use crate::client::producer::{Delivery, Producer, ProducerRecord};
-use crate::client::properties::Properties;
-use crate::storage::read_text;
-use crate::types::random::{mix, next_mixed};
-use crate::types::{Monotonic, TopicName};
+use crate::connection::{ConnectionArgs, connect, warn_of_unknown};
+use crate::missing_topic;
+use crate::perf::{ProducerStats, metrics_table};
+use ottla_client::ClusterOptions;
+use ottla_client::options::ProducerOptions;
+use ottla_client::producer::{Delivery, Producer, ProducerRecord};
+use ottla_client::properties::Properties;
+use ottla_storage::read_text;
+use ottla_types::random::{mix, next_mixed};
+use ottla_types::{Monotonic, TopicName};
 
 /// A record's token holds its send time and its size. This is the number of bits for the size.
 const SIZE_BITS: u32 = 24;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use crate::types::{DirectoryId, NodeId, Offset, TimestampMs};
+use ottla_types::{DirectoryId, NodeId, Offset, TimestampMs};
 
 /// The metadata quorum as its leader describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]

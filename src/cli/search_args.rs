@@ -3,7 +3,7 @@
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 
-use crate::record::{SearchIn, SearchQuery};
+use ottla_record::{SearchIn, SearchQuery};
 
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct SearchArgs {

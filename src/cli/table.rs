@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::types::text::printable;
+use ottla_types::text::printable;
 
 #[derive(Debug, Clone)]
 pub(super) struct Table {

@@ -10,11 +10,13 @@ use clap::{ArgGroup, Args};
 use rustix::fs::{Access, access};
 use rustix::process::geteuid;
 
-use crate::broker::{BrokerConfig, Seams, takeover};
-use crate::cli::storage::node::NodeArgs;
-use crate::cli::{container, one_line};
-use crate::log::META_PROPERTIES;
-use crate::storage::FileDisk;
+use crate::storage::node::NodeArgs;
+use crate::{container, one_line};
+use ottla_config::BrokerConfig;
+use ottla_log::META_PROPERTIES;
+use ottla_node::seams::Seams;
+use ottla_storage::FileDisk;
+use ottla_takeover as takeover;
 
 /// Check, finish or discard the takeover of the directories that Kafka used
 ///

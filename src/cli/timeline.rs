@@ -7,12 +7,12 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::timeline::{Follower, TimelinePage, TimelinePart, TimelineTopicState};
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
-use crate::protocol::own::describe_timeline::DescribedEvent;
-use crate::types::TimestampMs;
-use crate::types::text::printable;
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::timeline::{Follower, TimelinePage, TimelinePart, TimelineTopicState};
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_protocol::own::describe_timeline::DescribedEvent;
+use ottla_types::TimestampMs;
+use ottla_types::text::printable;
 
 /// The interval at which `--follow` asks for new events.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

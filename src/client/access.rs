@@ -2,26 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::messages::alter_client_quotas::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::messages::alter_client_quotas::{
     AlterClientQuotasEntry, AlterClientQuotasRequest, QuotaEntity, QuotaOp,
 };
-use crate::protocol::messages::alter_user_scram_credentials::{
+use ottla_protocol::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
 };
-use crate::protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
-use crate::protocol::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
-use crate::protocol::messages::describe_acls::DescribeAclsRequest;
-use crate::protocol::messages::describe_client_quotas::{
+use ottla_protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
+use ottla_protocol::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
+use ottla_protocol::messages::describe_acls::DescribeAclsRequest;
+use ottla_protocol::messages::describe_client_quotas::{
     DescribeClientQuotasComponent, DescribeClientQuotasRequest,
 };
-use crate::protocol::messages::describe_user_scram_credentials::{
+use ottla_protocol::messages::describe_user_scram_credentials::{
     DescribeUserScramCredentialsRequest, UserName,
 };
-use crate::security::acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
-use crate::security::quota::{Entity, Match, Named};
-use crate::security::sasl::{Mechanism, scram};
+use ottla_security::acl::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
+use ottla_security::quota::{Entity, Match, Named};
+use ottla_security::sasl::{Mechanism, scram};
 
 /// The number that selects all.
 const ANY: i8 = 1;

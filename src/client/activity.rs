@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::own::describe_activity::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::own::describe_activity::{
     ActivityOfTopic, ActivitySample, DescribeActivityRequest, DescribeActivityResponse, LagSample,
 };
-use crate::types::{Bandwidth, NodeId, PartitionId, TopicName, TopicPartition};
+use ottla_types::{Bandwidth, NodeId, PartitionId, TopicName, TopicPartition};
 
 /// The only version of the request, which is not advertised.
 const VERSION: i16 = 0;

@@ -4,40 +4,36 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::description::{ConfigEntry, PartitionDescription, TopicDescription};
-use crate::client::error::ClientFailure;
-use crate::client::metadata::nodes;
-use crate::client::options::Endpoints;
-use crate::net::client::BrokerClient;
-use crate::net::transport::HostPort;
-use crate::protocol::messages::add_raft_voter::AddRaftVoterRequest;
-use crate::protocol::messages::create_partitions::{
+use crate::cluster::Cluster;
+use crate::description::{ConfigEntry, PartitionDescription, TopicDescription};
+use crate::error::ClientFailure;
+use crate::metadata::nodes;
+use crate::options::Endpoints;
+use ottla_net::client::BrokerClient;
+use ottla_net::transport::HostPort;
+use ottla_protocol::messages::add_raft_voter::AddRaftVoterRequest;
+use ottla_protocol::messages::create_partitions::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
 };
-use crate::protocol::messages::create_topics::{
+use ottla_protocol::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use crate::protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
-use crate::protocol::messages::describe_cluster::{
-    DescribeClusterRequest, DescribeClusterResponse,
-};
-use crate::protocol::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use crate::protocol::messages::describe_quorum::{
+use ottla_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use ottla_protocol::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
+use ottla_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ottla_protocol::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, PartitionRequest,
     TopicRequest as QuorumTopicRequest,
 };
-use crate::protocol::messages::describe_topic_partitions::{
+use ottla_protocol::messages::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicRequest,
 };
-use crate::protocol::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
-use crate::protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
-use crate::protocol::messages::unregister_broker::UnregisterBrokerRequest;
-use crate::protocol::messages::unregister_controller::UnregisterControllerRequest;
-use crate::types::ids::by_topic;
-use crate::types::{
+use ottla_protocol::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
+use ottla_protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
+use ottla_protocol::messages::unregister_broker::UnregisterBrokerRequest;
+use ottla_protocol::messages::unregister_controller::UnregisterControllerRequest;
+use ottla_types::ids::by_topic;
+use ottla_types::{
     DirectoryId, LeaderEpoch, NodeId, PartitionId, TopicId, TopicName, TopicPartition,
 };
 

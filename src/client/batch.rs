@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-use crate::client::error::ClientFailure;
-use crate::client::producer::ProducerRecord;
-use crate::record::{self, BatchBuilder, Compression, RecordError};
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use crate::error::ClientFailure;
+use crate::producer::ProducerRecord;
+use ottla_record::{self as record, BatchBuilder, Compression, RecordError};
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// Encodes records as one batch. The broker assigns the offsets.
 pub(super) fn encode(
@@ -55,7 +55,7 @@ impl From<RecordError> for ClientFailure {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::record::Header;
+    use ottla_record::Header;
 
     #[test]
     fn records_round_trip_with_every_compression() {

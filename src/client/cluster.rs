@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::client::error::ClientFailure;
-use crate::client::metadata::{Metadata, PartitionMetadata, TopicMetadata};
-use crate::client::options::ClusterOptions;
-use crate::net::client::{BrokerClient, ClientError, ClientOptions, Connection, introduction};
-use crate::net::secure::SecureNetwork;
-use crate::net::transport::{HostPort, Network, TcpNetwork};
-use crate::protocol::Request;
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use crate::protocol::own::GROUP_HISTORY;
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, ErrorCode, Monotonic, NodeId, PartitionId, TopicName};
+use crate::error::ClientFailure;
+use crate::metadata::{Metadata, PartitionMetadata, TopicMetadata};
+use crate::options::ClusterOptions;
+use ottla_net::client::{BrokerClient, ClientError, ClientOptions, Connection, introduction};
+use ottla_net::secure::SecureNetwork;
+use ottla_net::transport::{HostPort, Network, TcpNetwork};
+use ottla_protocol::Request;
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::own::GROUP_HISTORY;
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, ErrorCode, Monotonic, NodeId, PartitionId, TopicName};
 
 /// The largest answer: more than a broker's largest fetch.
 const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;

@@ -4,18 +4,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::net::client::BrokerClient;
-use crate::protocol::Request;
-use crate::protocol::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use crate::protocol::messages::incremental_alter_configs::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_net::client::BrokerClient;
+use ottla_protocol::Request;
+use ottla_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use crate::protocol::messages::list_config_resources::ListConfigResourcesRequest;
-use crate::types::{ErrorCode, NodeId};
+use ottla_protocol::messages::list_config_resources::ListConfigResourcesRequest;
+use ottla_types::{ErrorCode, NodeId};
 
 /// Kafka's number for the operation "set".
 const SET: i8 = 0;

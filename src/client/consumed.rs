@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::record::Header;
-use crate::types::{LeaderEpoch, Offset, PartitionId, TimestampMs, TopicName};
+use ottla_record::Header;
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TimestampMs, TopicName};
 
 /// A record with its place in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,14 +10,14 @@ use futures::stream::{iter, try_unfold};
 use futures::{Stream, StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::options::{ConsumerOptions, ProducerOptions};
-use crate::client::producer::{Delivery, Producer, ProducerRecord};
-use crate::client::reading::PageSize;
-use crate::types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::options::{ConsumerOptions, ProducerOptions};
+use crate::producer::{Delivery, Producer, ProducerRecord};
+use crate::reading::PageSize;
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
 
 /// The number of partitions that are read at a time, each one page ahead of the writes.
 const PARTITIONS_AT_ONCE: usize = 4;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::messages::delete_records::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsResponse, DeleteRecordsTopic,
 };
-use crate::types::{ErrorCode, Offset, TopicName, TopicPartition};
+use ottla_types::{ErrorCode, Offset, TopicName, TopicPartition};
 
 /// The longest wait for a missing partition or its leader.
 const LEADER_PATIENCE: Duration = Duration::from_secs(2);
@@ -124,7 +124,7 @@ fn outcomes_of(
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::protocol::messages::delete_records::{
+    use ottla_protocol::messages::delete_records::{
         DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
     };
 

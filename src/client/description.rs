@@ -1,6 +1,6 @@
 //! Answers to admin requests, as printed by tools.
 
-use crate::types::{LeaderEpoch, NodeId, PartitionId, TopicId};
+use ottla_types::{LeaderEpoch, NodeId, PartitionId, TopicId};
 
 /// A topic and its partitions, sorted by index.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::net::client::ClientError;
-use crate::types::{ErrorCode, NodeId, TopicName};
+use ottla_net::client::ClientError;
+use ottla_types::{ErrorCode, NodeId, TopicName};
 
 /// The reason why a request failed.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-use crate::protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
-use crate::types::NodeId;
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use ottla_protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
+use ottla_types::NodeId;
 
 /// A feature as reported by a node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::messages::alter_replica_log_dirs::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
-use crate::protocol::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResult};
-use crate::types::ids::by_topic;
-use crate::types::{NodeId, TopicPartition};
+use ottla_protocol::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResult};
+use ottla_types::ids::by_topic;
+use ottla_types::{NodeId, TopicPartition};
 
 impl Cluster {
     /// The data directories of a broker, with all logs in them.

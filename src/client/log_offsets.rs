@@ -4,14 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::messages::list_offsets::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
-use crate::types::{
-    ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicName, TopicPartition,
-};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicName, TopicPartition};
 
 /// The offset to look for in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -217,7 +215,7 @@ fn refused(partition: &TopicPartition, code: ErrorCode) -> ClientFailure {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::protocol::messages::list_offsets::{
+    use ottla_protocol::messages::list_offsets::{
         ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
     };
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::client::Cluster;
-use crate::protocol::messages::describe_log_dirs::DescribeLogDirsResult;
-use crate::types::{NodeId, PartitionId, TopicName, TopicPartition};
+use crate::Cluster;
+use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
+use ottla_types::{NodeId, PartitionId, TopicName, TopicPartition};
 
 type OfTopic = BTreeMap<PartitionId, u64>;
 
@@ -98,7 +98,7 @@ impl LogSizes {
         largest
     }
 
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn of_disk(node: NodeId, disk: Disk) -> LogSizes {
         LogSizes([(node, OfBroker { disks: vec![disk], ..OfBroker::default() })].into())
     }

@@ -195,7 +195,7 @@ mod tests {
     use futures::{FutureExt, poll};
 
     use super::*;
-    use crate::types::guarded;
+    use ottla_types::guarded;
 
     #[tokio::test]
     async fn pool_serves_newest_and_oldest_waiter_alternately() {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::net::transport::HostPort;
-use crate::protocol::messages::metadata::{MetadataResponse, MetadataResponseTopic};
-use crate::types::{
+use ottla_net::transport::HostPort;
+use ottla_protocol::messages::metadata::{MetadataResponse, MetadataResponseTopic};
+use ottla_types::{
     ErrorCode, LeaderEpoch, NodeId, PartitionId, TopicId, TopicName, TopicPartition,
 };
 
@@ -125,7 +125,7 @@ pub(super) fn nodes(ids: &[i32]) -> Vec<NodeId> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::protocol::messages::metadata::MetadataResponsePartition;
+    use ottla_protocol::messages::metadata::MetadataResponsePartition;
 
     fn metadata_response(leader: i32, epoch: i32, id: u128) -> MetadataResponse {
         MetadataResponse {

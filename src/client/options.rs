@@ -4,15 +4,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::client::consumer::group::settings::GROUP_SETTINGS;
-use crate::client::memory::ConsumerMemory;
-use crate::client::properties::{Properties, SettingError};
-use crate::net::secure::ClientSecurity;
-use crate::net::transport::HostPort;
-use crate::record::Compression;
-use crate::security::SecurityProtocol;
-use crate::security::jaas::JaasFile;
-use crate::storage::read_text;
+use crate::consumer::group::settings::GROUP_SETTINGS;
+use crate::memory::ConsumerMemory;
+use crate::properties::{Properties, SettingError};
+use ottla_net::secure::ClientSecurity;
+use ottla_net::transport::HostPort;
+use ottla_record::Compression;
+use ottla_security::SecurityProtocol;
+use ottla_security::jaas::JaasFile;
+use ottla_storage::read_text;
 
 /// The kind of node that requests go to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

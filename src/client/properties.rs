@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::str::FromStr;
 
-use crate::storage::{ConfigProviders, is_about_providers, read_text};
-use crate::types::properties;
+use ottla_storage::{ConfigProviders, is_about_providers, read_text};
+use ottla_types::properties;
 
 /// An invalid setting, or an unreadable file of settings.
 #[derive(Debug, thiserror::Error)]

@@ -4,17 +4,17 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::decode::Decoder;
-use crate::client::consumer::fetcher::Fetched;
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::options::ConsumerOptions;
-use crate::net::client::BrokerClient;
-use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use crate::protocol::own::search_records::{SearchRecordsRequest, SearchRecordsResponse};
-use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicPartition};
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::consumer::decode::Decoder;
+use crate::consumer::fetcher::Fetched;
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::options::ConsumerOptions;
+use ottla_net::client::BrokerClient;
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_protocol::own::search_records::{SearchRecordsRequest, SearchRecordsResponse};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 /// The longest wait of one fetch for records from remote storage.
 const REMOTE_WAIT_MS: i32 = 500;
@@ -262,9 +262,9 @@ fn leaderless(topic_partition: &TopicPartition) -> ClientFailure {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::properties::Properties;
-    use crate::record::BatchBuilder;
-    use crate::types::TimestampMs;
+    use crate::properties::Properties;
+    use ottla_record::BatchBuilder;
+    use ottla_types::TimestampMs;
 
     /// Batches with the offsets 0 to 2 and 3 to 5. The one after them fails if it is opened.
     fn decoder(from: i64) -> Decoder {

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::metadata::nodes;
-use crate::protocol::messages::alter_partition_reassignments::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::metadata::nodes;
+use ottla_protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
-use crate::protocol::messages::list_partition_reassignments::{
+use ottla_protocol::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
 };
-use crate::types::ids::by_topic;
-use crate::types::{NodeId, TopicPartition};
+use ottla_types::ids::by_topic;
+use ottla_types::{NodeId, TopicPartition};
 
 /// A partition whose replicas are being replaced.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::own::describe_remote_logs::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::own::describe_remote_logs::{
     DescribeRemoteLogsRequest, DescribeRemoteLogsResponse, DescribedRemoteLog,
     DescribedRemoteSegment, MAX_PARTITIONS, RequestedRemoteLog, StoreUsage,
 };
-use crate::protocol::own::verify_remote_log::VerifyRemoteLogRequest;
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
+use ottla_protocol::own::verify_remote_log::VerifyRemoteLogRequest;
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
 
 /// The only version of both requests, which are not advertised.
 const VERSION: i16 = 0;

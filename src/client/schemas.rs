@@ -2,16 +2,16 @@
 
 use std::ops::Range;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::options::ConsumerOptions;
-use crate::client::reading::PageSize;
-use crate::protocol::own::SCHEMAS;
-use crate::protocol::own::alter_schemas::{AlterSchemasRequest, AlterSchemasResponse};
-use crate::schema::registry::{Change, ChangeResponse, Record, Registry, RegistryError};
-use crate::types::{Offset, PartitionId, TopicName, TopicPartition};
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::options::ConsumerOptions;
+use crate::reading::PageSize;
+use ottla_protocol::own::SCHEMAS;
+use ottla_protocol::own::alter_schemas::{AlterSchemasRequest, AlterSchemasResponse};
+use ottla_schema::registry::{Change, ChangeResponse, Record, Registry, RegistryError};
+use ottla_types::{Offset, PartitionId, TopicName, TopicPartition};
 
 /// The most to read of the topic at once.
 const PAGE: PageSize = PageSize { records: 10_000, bytes: 8 << 20 };

@@ -10,38 +10,36 @@ use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::client::consumer::{Consumer, Start};
-use crate::client::options::{ConsumerOptions, ProducerOptions};
-use crate::client::partitioner::partition_of_key;
-use crate::client::producer::{Delivery, Producer, ProducerRecord};
-use crate::client::properties::Properties;
-use crate::client::{Cluster, ClusterOptions};
-use crate::net::server::{
+use crate::consumer::{Consumer, Start};
+use crate::options::{ConsumerOptions, ProducerOptions};
+use crate::partitioner::partition_of_key;
+use crate::producer::{Delivery, Producer, ProducerRecord};
+use crate::properties::Properties;
+use crate::{Cluster, ClusterOptions};
+use ottla_net::server::{
     Begins, Class, Handled, RequestContext, Server, ServerLimits, Service, ServiceResponse,
 };
-use crate::net::{HostPort, Network, TcpNetwork};
-use crate::protocol::header::{RequestHeader, encode_response_header};
-use crate::protocol::messages::api_versions::{
-    ApiVersion, ApiVersionsRequest, ApiVersionsResponse,
-};
-use crate::protocol::messages::fetch::{
+use ottla_net::{HostPort, Network, TcpNetwork};
+use ottla_protocol::header::{RequestHeader, encode_response_header};
+use ottla_protocol::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use ottla_protocol::messages::fetch::{
     FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
 };
-use crate::protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
-use crate::protocol::messages::list_offsets::{
+use ottla_protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
-use crate::protocol::messages::metadata::{
+use ottla_protocol::messages::metadata::{
     MetadataRequest, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition,
     MetadataResponseTopic,
 };
-use crate::protocol::messages::produce::{
+use ottla_protocol::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
-use crate::protocol::{ApiKey, Message, Reader, Request, Writer};
-use crate::record::{self, Batch};
-use crate::types::clock::SystemClock;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicName, TopicPartition};
+use ottla_protocol::{ApiKey, Message, Reader, Request, Writer};
+use ottla_record::{self as record, Batch};
+use ottla_types::clock::SystemClock;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicName, TopicPartition};
 
 const TOPIC: &str = "orders";
 /// No test takes a tenth of it.

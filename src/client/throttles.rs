@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::client::configs::{Resource, ResourceType};
-use crate::client::reassignments::Reassignment;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::{ErrorCode, NodeId, TopicPartition};
+use crate::configs::{Resource, ResourceType};
+use crate::reassignments::Reassignment;
+use crate::{ClientFailure, Cluster};
+use ottla_types::{ErrorCode, NodeId, TopicPartition};
 
 /// The keys of topics that list the replicas with a limit.
 pub const REPLICAS: [&str; 2] =

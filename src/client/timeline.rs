@@ -1,8 +1,8 @@
 //! The cluster's timeline from its brokers. The API is Ottla's own.
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::own::describe_timeline::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::own::describe_timeline::{
     DescribeTimelineRequest, DescribeTimelineResponse, DescribedEvent,
 };
 
@@ -156,7 +156,7 @@ fn request(part: TimelinePart, limit: i32, topic: Option<&str>) -> DescribeTimel
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::own::describe_timeline::{TimelineEvent, ToldBurst};
+    use ottla_protocol::own::describe_timeline::{TimelineEvent, ToldBurst};
 
     #[test]
     fn follower_returns_a_burst_once_it_has_paused() {

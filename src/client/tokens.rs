@@ -1,17 +1,17 @@
 //! Requests about delegation tokens.
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::protocol::messages::create_delegation_token::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_protocol::messages::create_delegation_token::{
     CreatableRenewer, CreateDelegationTokenRequest,
 };
-use crate::protocol::messages::describe_delegation_token::{
+use ottla_protocol::messages::describe_delegation_token::{
     DescribeDelegationTokenOwner, DescribeDelegationTokenRequest,
 };
-use crate::protocol::messages::expire_delegation_token::ExpireDelegationTokenRequest;
-use crate::protocol::messages::renew_delegation_token::RenewDelegationTokenRequest;
-use crate::security::{principal, principal_parts};
-use crate::types::TimestampMs;
+use ottla_protocol::messages::expire_delegation_token::ExpireDelegationTokenRequest;
+use ottla_protocol::messages::renew_delegation_token::RenewDelegationTokenRequest;
+use ottla_security::{principal, principal_parts};
+use ottla_types::TimestampMs;
 
 const WHAT: &str = "the delegation tokens";
 

@@ -3,22 +3,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::KeyType;
-use crate::protocol::messages::describe_producers::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::KeyType;
+use ottla_protocol::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersTopicRequest, DescribedProducer,
 };
-use crate::protocol::messages::describe_transactions::{
+use ottla_protocol::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribedTransaction,
 };
-use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
-use crate::protocol::messages::list_transactions::{self, ListTransactionsRequest};
-use crate::protocol::messages::write_txn_markers::{
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_protocol::messages::list_transactions::{self, ListTransactionsRequest};
+use ottla_protocol::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
-use crate::types::ids::by_topic;
-use crate::types::{
+use ottla_types::ids::by_topic;
+use ottla_types::{
     NodeId, Offset, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicPartition,
 };
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::client::transactions::OpenTransaction;
-use crate::types::TimestampMs;
+use crate::transactions::OpenTransaction;
+use ottla_types::TimestampMs;
 
 /// Says what readers of committed records wait for in a partition.
 pub fn explain(open: &OpenTransaction, now: TimestampMs) -> String {
@@ -46,8 +46,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::client::transactions::TransactionDescription;
-    use crate::types::{NodeId, Offset, ProducerId, ProducerIdAndEpoch, TopicPartition};
+    use crate::transactions::TransactionDescription;
+    use ottla_types::{NodeId, Offset, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
     #[test]
     fn open_transaction_is_explained_with_or_without_its_coordinator() {

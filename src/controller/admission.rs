@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::controller::formation::{Candidate, Formation, FormationError};
-use crate::controller::peer::message::{
+use crate::formation::{Candidate, Formation, FormationError};
+use crate::peer::message::{
     FormQuery, JoinRequest, JoinResponse, PeerRequest, PeerResponse, TakeoverState,
 };
-use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
-use crate::controller::raft::contacts::Contacts;
-use crate::controller::raft::founding::{found, has_only_first_snapshot};
-use crate::controller::raft::types::{MemberNode, Raft, address, leads};
-use crate::controller::seeds::Seeds;
-use crate::controller::takeover::{Gathered, Gathering, Greatest, KafkaSource, first_image};
-use crate::log::LogDirectory;
-use crate::net::transport::HostPort;
-use crate::storage::{Offload, offload};
-use crate::types::ids::uuid_to_base64;
-use crate::types::{DirectoryId, Offset, Random, watch};
+use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
+use crate::raft::contacts::Contacts;
+use crate::raft::founding::{found, has_only_first_snapshot};
+use crate::raft::types::{MemberNode, Raft, address, leads};
+use crate::seeds::Seeds;
+use crate::takeover::{Gathered, Gathering, Greatest, KafkaSource, first_image};
+use ottla_log::LogDirectory;
+use ottla_net::transport::HostPort;
+use ottla_storage::{Offload, offload};
+use ottla_types::ids::uuid_to_base64;
+use ottla_types::{DirectoryId, Offset, Random, watch};
 
 /// Pause between two requests to join.
 const JOIN_PAUSE: Duration = Duration::from_millis(200);

@@ -6,9 +6,9 @@ use std::fmt;
 use std::sync::Weak;
 use std::time::Duration;
 
-use crate::controller::handle::Controller;
-use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::types::{ErrorCode, Monotonic, NodeId, TimestampMs};
+use crate::handle::Controller;
+use crate::peer::message::{PeerRequest, PeerResponse};
+use ottla_types::{ErrorCode, Monotonic, NodeId, TimestampMs};
 
 /// The time between two comparisons.
 const INTERVAL: Duration = Duration::from_secs(10);

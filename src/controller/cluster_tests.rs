@@ -7,19 +7,20 @@ use std::time::Duration;
 
 use openraft::raft::AppendEntriesRequest;
 
-use crate::controller::liveness::LivenessOptions;
+use crate::liveness::LivenessOptions;
 
-use crate::controller::machine::{Command, FeatureUpdate, FeatureUpdateKind, Reply};
-use crate::controller::membership::MembershipOptions;
-use crate::controller::peer::message::PeerRequest;
-use crate::controller::peer::{Build, Builds, Kind, PeerClient, PeerClientOptions, PeerError};
-use crate::controller::test_network::NodeNetwork;
-use crate::controller::test_support::{Cluster, Node, create_topic, eventually, peer_options};
-use crate::controller::{Bootstrap, BrokerLifecycle, BrokerState, QuorumChange, Submitter};
-use crate::metadata::Image;
-use crate::metadata::features::{METADATA_VERSION, NEWEST_METADATA_LEVEL};
-use crate::net::transport::HostPort;
-use crate::types::{DirectoryId, ErrorCode, NodeId};
+use crate::machine::{Command, FeatureUpdate, FeatureUpdateKind, Reply};
+use crate::membership::MembershipOptions;
+use crate::peer::message::PeerRequest;
+use crate::peer::{Build, Builds, Kind, PeerClient, PeerClientOptions, PeerError};
+use crate::test_network::NodeNetwork;
+use crate::test_support::{Cluster, Node, create_topic, peer_options};
+use crate::{Bootstrap, BrokerLifecycle, BrokerState, QuorumChange, Submitter};
+use ottla_metadata::Image;
+use ottla_metadata::features::{METADATA_VERSION, NEWEST_METADATA_LEVEL};
+use ottla_net::transport::HostPort;
+use ottla_types::testing::eventually;
+use ottla_types::{DirectoryId, ErrorCode, NodeId};
 
 fn has_topic(name: &'static str) -> impl Fn(&Image) -> bool {
     move |image| image.topic(name).is_some()
@@ -193,7 +194,7 @@ async fn entries_behind_a_gap_are_refused_and_the_node_goes_on() {
     cluster.start_all().await;
     let follower = cluster.controller(cluster.follower().await);
     let vote = follower.raft.metrics().borrow().vote;
-    let log_id = crate::controller::raft::types::log_id(vote.leader_id.term, 1_000);
+    let log_id = crate::raft::types::log_id(vote.leader_id.term, 1_000);
     let entries = vec![openraft::Entry { log_id, payload: openraft::EntryPayload::Blank }];
     let rpc = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
     let response = follower.respond(PeerRequest::AppendEntries(rpc)).await;
@@ -215,7 +216,7 @@ async fn a_pure_broker_joins_as_a_learner() {
     eventually("the learner to know its cluster", || learner.directory.cluster_id().is_some())
         .await;
     let quorum = cluster.controller(cluster.active().await).quorum();
-    let ids = |members: &[crate::controller::QuorumMember]| {
+    let ids = |members: &[crate::QuorumMember]| {
         members.iter().map(|member| member.node_id.0).collect::<Vec<_>>()
     };
     assert_eq!((ids(&quorum.voters), ids(&quorum.observers)), (vec![1, 2, 3], vec![4]));

@@ -5,10 +5,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::controller::handle::Controller;
-use crate::controller::raft::types::{MemberNode, address};
-use crate::net::transport::HostPort;
-use crate::types::{Monotonic, NodeId, TimestampMs};
+use crate::handle::Controller;
+use crate::raft::types::{MemberNode, address};
+use ottla_net::transport::HostPort;
+use ottla_types::{Monotonic, NodeId, TimestampMs};
 
 /// A voter that has not answered for this time and two round trips does not answer.
 const RESPONSE_TIME: Duration = Duration::from_secs(1);

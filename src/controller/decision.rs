@@ -9,21 +9,21 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
-use crate::controller::leadership::{ControllerLeadership, Pending};
-use crate::controller::machine::{
+use crate::leadership::{ControllerLeadership, Pending};
+use crate::machine::{
     Command, Decision, Liveness, MAX_PARTITION_CHANGES, Note, Options, Reply, Situation, decide,
     decide_once,
 };
-use crate::controller::peer::Builds;
-use crate::controller::quorum_info;
-use crate::controller::raft::types::{EntryData, EntryOutcome, Raft};
-use crate::controller::tally::{Tally, Turns};
-use crate::controller::voter_notices::VoterNotices;
-use crate::metadata::features::ACCESS_IS_STORED;
-use crate::metadata::timeline::{LastSign, Occasion};
-use crate::metadata::{AccessRecord, Image, MetadataRecord, MetadataSource};
-use crate::types::machine::Now;
-use crate::types::{Clock, ErrorCode, Random};
+use crate::peer::Builds;
+use crate::quorum_info;
+use crate::raft::types::{EntryData, EntryOutcome, Raft};
+use crate::tally::{Tally, Turns};
+use crate::voter_notices::VoterNotices;
+use ottla_metadata::features::ACCESS_IS_STORED;
+use ottla_metadata::timeline::{LastSign, Occasion};
+use ottla_metadata::{AccessRecord, Image, MetadataRecord, MetadataSource};
+use ottla_types::machine::Now;
+use ottla_types::{Clock, ErrorCode, Random};
 
 /// Number of commands that may wait before callers have to wait too.
 pub const QUEUE_COMMANDS: usize = 1024;
@@ -372,7 +372,7 @@ impl Draft {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::metadata::ConfigResource;
+    use ottla_metadata::ConfigResource;
 
     #[test]
     fn entry_names_its_requester_until_there_are_too_many_entries() {

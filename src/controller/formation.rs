@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::controller::peer::message::{FormQuery, FormResponse, PeerRequest, PeerResponse};
-use crate::controller::peer::{PeerClient, PeerError};
-use crate::controller::raft::types::{MemberNode, address};
-use crate::net::transport::HostPort;
-use crate::types::{DirectoryId, NodeId};
+use crate::peer::message::{FormQuery, FormResponse, PeerRequest, PeerResponse};
+use crate::peer::{PeerClient, PeerError};
+use crate::raft::types::{MemberNode, address};
+use ottla_net::transport::HostPort;
+use ottla_types::{DirectoryId, NodeId};
 
 /// Time limit for one voter's answer, and the pause between two rounds.
 const PATIENCE: Duration = Duration::from_secs(2);

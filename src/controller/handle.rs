@@ -10,32 +10,32 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
-use crate::controller::admission::{self, AdmissionError};
-use crate::controller::leadership::{ControllerLeadership, Pending};
-use crate::controller::machine::{Command, ControllerRefusal, Reply};
-use crate::controller::membership::Membership;
-use crate::controller::peer::message::{
+use crate::admission::{self, AdmissionError};
+use crate::leadership::{ControllerLeadership, Pending};
+use crate::machine::{Command, ControllerRefusal, Reply};
+use crate::membership::Membership;
+use crate::peer::message::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, Disown, Origin, PeerRequest, PeerResponse,
     QuorumChange, Submission,
 };
-use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
-use crate::controller::pulse::Pulse;
-use crate::controller::quorum_info::{self, QuorumInfo};
-use crate::controller::raft::contacts::Contacts;
-use crate::controller::raft::lease::Lease;
-use crate::controller::raft::network::PeerNetwork;
-use crate::controller::raft::types::{MemberNode, Metrics, Raft, address};
-use crate::controller::reach::Standing;
-use crate::controller::seeds::Seeds;
-use crate::controller::suspects::Suspects;
-use crate::controller::takeover::KafkaSource;
-use crate::controller::tally::Tally;
-use crate::controller::vouching::Vouching;
-use crate::log::LogDirectory;
-use crate::metadata::MetadataSource;
-use crate::net::transport::{HostPort, Network};
-use crate::storage::Offload;
-use crate::types::{
+use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
+use crate::pulse::Pulse;
+use crate::quorum_info::{self, QuorumInfo};
+use crate::raft::contacts::Contacts;
+use crate::raft::lease::Lease;
+use crate::raft::network::PeerNetwork;
+use crate::raft::types::{MemberNode, Metrics, Raft, address};
+use crate::reach::Standing;
+use crate::seeds::Seeds;
+use crate::suspects::Suspects;
+use crate::takeover::KafkaSource;
+use crate::tally::Tally;
+use crate::vouching::Vouching;
+use ottla_log::LogDirectory;
+use ottla_metadata::MetadataSource;
+use ottla_net::transport::{HostPort, Network};
+use ottla_storage::Offload;
+use ottla_types::{
     Clock, DirectoryId, ErrorCode, IncarnationId, Monotonic, NodeId, Random, TimestampMs, watch,
 };
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::controller::peer::message::BrokerHeartbeatResponse;
-use crate::types::{BrokerEpoch, ErrorCode, Monotonic, Offset};
+use crate::peer::message::BrokerHeartbeatResponse;
+use ottla_types::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
 /// Pause between two heartbeats while a change is expected.
 const IMPATIENT: Duration = Duration::from_millis(25);

@@ -4,9 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::Image;
-use crate::net::transport::HostPort;
-use crate::types::{DirectoryId, LeaderEpoch, NodeId, Offset};
+use ottla_metadata::Image;
+use ottla_net::transport::HostPort;
+use ottla_types::{DirectoryId, LeaderEpoch, NodeId, Offset};
 
 /// The content of one node's copy of Kafka's metadata log, up to its end.
 #[derive(Debug, Clone)]

@@ -9,14 +9,14 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use uuid::Uuid;
 
-use crate::controller::liveness::{BrokerSessions, Heard, LivenessOptions};
-use crate::controller::machine::{Command, FenceCause, Reply};
-use crate::controller::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use crate::controller::raft::lease::Lease;
-use crate::controller::raft::types::{self, Metrics, Raft};
-use crate::metadata::timeline::LastSign;
-use crate::metadata::{BrokerRegistration, Image, MetadataSource};
-use crate::types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId, TimestampMs};
+use crate::liveness::{BrokerSessions, Heard, LivenessOptions};
+use crate::machine::{Command, FenceCause, Reply};
+use crate::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use crate::raft::lease::Lease;
+use crate::raft::types::{self, Metrics, Raft};
+use ottla_metadata::timeline::LastSign;
+use ottla_metadata::{BrokerRegistration, Image, MetadataSource};
+use ottla_types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId, TimestampMs};
 
 /// Time limit for one attempt of a new leader to confirm its leadership. openraft itself would wait
 /// for ever.

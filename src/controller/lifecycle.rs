@@ -11,16 +11,16 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-pub use crate::controller::heartbeat::BrokerState;
+pub use crate::heartbeat::BrokerState;
 
-use crate::controller::handle::{Controller, Submitter};
-use crate::controller::heartbeat::{Heartbeats, Round, SessionChange, Step, decide};
-use crate::controller::machine::{Command, ControllerRefusal, RegisterBroker, Reply};
-use crate::controller::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use crate::log::LogDirectory;
-use crate::metadata::{Endpoint, Image};
-use crate::storage::{Offload, offload};
-use crate::types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId, watch};
+use crate::handle::{Controller, Submitter};
+use crate::heartbeat::{Heartbeats, Round, SessionChange, Step, decide};
+use crate::machine::{Command, ControllerRefusal, RegisterBroker, Reply};
+use crate::peer::message::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use ottla_log::LogDirectory;
+use ottla_metadata::{Endpoint, Image};
+use ottla_storage::{Offload, offload};
+use ottla_types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId, watch};
 
 /// Pause between two attempts to register.
 const REGISTER_PAUSE: Duration = Duration::from_millis(100);
@@ -502,10 +502,10 @@ fn is_alone(image: &Image, node_id: NodeId) -> bool {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::metadata::{BrokerRegistration, SecurityProtocol};
-    use crate::storage::InlineOffload;
-    use crate::types::clock::SystemClock;
-    use crate::types::{IncarnationId, Offset};
+    use ottla_metadata::{BrokerRegistration, SecurityProtocol};
+    use ottla_storage::InlineOffload;
+    use ottla_types::clock::SystemClock;
+    use ottla_types::{IncarnationId, Offset};
 
     /// A simulated controller.
     #[derive(Default)]

@@ -8,8 +8,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::controller::machine::FenceCause;
-use crate::types::{BrokerEpoch, Monotonic, NodeId};
+use crate::machine::FenceCause;
+use ottla_types::{BrokerEpoch, Monotonic, NodeId};
 
 /// The controller's patience with brokers.
 #[derive(Debug, Clone, Copy)]

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use crate::controller::QuorumChange;
-use crate::controller::test_support::{Cluster, Node, eventually};
-use crate::metadata::Image;
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, Monotonic, NodeId, TimestampMs};
+use crate::QuorumChange;
+use crate::test_support::{Cluster, Node};
+use ottla_metadata::Image;
+use ottla_types::clock::SystemClock;
+use ottla_types::testing::eventually;
+use ottla_types::{Clock, Monotonic, NodeId, TimestampMs};
 
 /// The events about controllers, the oldest first.
 fn about_controllers(image: &Image) -> Vec<String> {

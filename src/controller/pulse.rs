@@ -9,12 +9,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
-use crate::controller::peer::message::{PeerRequest, PeerResponse, Vouch};
-use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
-use crate::controller::raft::types::{MemberNode, address};
-use crate::controller::witnesses::Witnesses;
-use crate::net::transport::HostPort;
-use crate::types::{Clock, Monotonic, NodeId};
+use crate::peer::message::{PeerRequest, PeerResponse, Vouch};
+use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
+use crate::raft::types::{MemberNode, address};
+use crate::witnesses::Witnesses;
+use ottla_net::transport::HostPort;
+use ottla_types::{Clock, Monotonic, NodeId};
 
 /// Interval between two looks for silent nodes.
 pub const LOOK: Duration = Duration::from_millis(25);

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::controller::machine::Members;
-use crate::controller::peer::{Build, Builds};
-use crate::controller::raft::contacts::Contacts;
-use crate::controller::raft::types::{self, MemberNode, Metrics};
-use crate::types::{Clock, DirectoryId, NodeId, Offset, TimestampMs};
+use crate::machine::Members;
+use crate::peer::{Build, Builds};
+use crate::raft::contacts::Contacts;
+use crate::raft::types::{self, MemberNode, Metrics};
+use ottla_types::{Clock, DirectoryId, NodeId, Offset, TimestampMs};
 
 /// One member of the raft group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

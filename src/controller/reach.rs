@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::witnesses::SETTLED;
-use crate::types::{Monotonic, NodeId};
+use crate::witnesses::SETTLED;
+use ottla_types::{Monotonic, NodeId};
 
 /// A voter that answers this node, but has not asked it anything for this time and four round trips,
 /// does not reach it: a new connection takes up to four. Voters ask each other many times a second. The

@@ -7,13 +7,13 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::controller::handle::Controller;
-use crate::controller::machine::{AlterAccess, Command};
-use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::raft::types::{Metrics, address, leads};
-use crate::controller::reach::{Signs, Standing, View};
-use crate::net::transport::HostPort;
-use crate::types::{DirectoryId, Monotonic, NodeId};
+use crate::handle::Controller;
+use crate::machine::{AlterAccess, Command};
+use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::raft::types::{Metrics, address, leads};
+use crate::reach::{Signs, Standing, View};
+use ottla_net::transport::HostPort;
+use ottla_types::{DirectoryId, Monotonic, NodeId};
 
 /// Interval at which a node to which nobody can connect asks who leads, and the time limit for an answer.
 const WHO_LEADS_INTERVAL: Duration = Duration::from_secs(1);

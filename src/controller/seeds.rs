@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::controller::kafka_metadata::KafkaMetadata;
-use crate::controller::raft::types::{MemberNode, address};
-use crate::net::transport::HostPort;
-use crate::types::NodeId;
+use crate::kafka_metadata::KafkaMetadata;
+use crate::raft::types::{MemberNode, address};
+use ottla_net::transport::HostPort;
+use ottla_types::NodeId;
 
 /// The settings by which a node forms or joins a quorum, beside the list of voters.
 #[derive(Debug, Clone, Default)]

@@ -7,20 +7,20 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use uuid::Uuid;
 
-use crate::controller::handle::Controller;
-use crate::controller::machine::Command;
-use crate::controller::membership;
-use crate::controller::peer::build::TAKEOVER;
-use crate::controller::peer::frame::{Hello, Introduction};
-use crate::controller::peer::message::{
+use crate::handle::Controller;
+use crate::machine::Command;
+use crate::membership;
+use crate::peer::build::TAKEOVER;
+use crate::peer::frame::{Hello, Introduction};
+use crate::peer::message::{
     FormQuery, FormResponse, PeerRequest, PeerResponse, Submission, TakeoverState,
 };
-use crate::controller::peer::presence::{PeerSession, Taken};
-use crate::controller::peer::{Build, Kind, PeerService, Welcome, serve_peer};
-use crate::controller::raft::appending::append_entries;
-use crate::controller::raft::types::{MemberNode, Metrics};
-use crate::net::transport::{BoxStream, HostPort};
-use crate::types::{DirectoryId, ErrorCode};
+use crate::peer::presence::{PeerSession, Taken};
+use crate::peer::{Build, Kind, PeerService, Welcome, serve_peer};
+use crate::raft::appending::append_entries;
+use crate::raft::types::{MemberNode, Metrics};
+use ottla_net::transport::{BoxStream, HostPort};
+use ottla_types::{DirectoryId, ErrorCode};
 
 /// The longest time for which the answer to a change of the voters waits for the timeline.
 const TIMELINE_PATIENCE: Duration = Duration::from_millis(100);

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use openraft::RaftLogReader;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 
-use crate::controller::raft::types::{MemberNode, StorageError};
-use crate::controller::start::{Environment, METADATA_TOPIC, StartError, open_store};
-use crate::log::LogDirectory;
-use crate::metadata::{Image, MetadataSource};
-use crate::types::{DirectoryId, TopicPartition};
+use crate::raft::types::{MemberNode, StorageError};
+use crate::start::{Environment, METADATA_TOPIC, StartError, open_store};
+use ottla_log::LogDirectory;
+use ottla_metadata::{Image, MetadataSource};
+use ottla_types::{DirectoryId, TopicPartition};
 
 /// Number of entries that are in memory at a time.
 const ENTRIES_AT_A_TIME: u64 = 64;

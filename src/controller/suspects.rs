@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::types::{Monotonic, NodeId};
+use ottla_types::{Monotonic, NodeId};
 
 /// The nodes that are being looked for, each by only one task.
 #[derive(Debug, Default)]

@@ -12,15 +12,15 @@ use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 
-use crate::controller::handle::Controller;
-use crate::controller::machine::{Command, FenceCause};
-use crate::controller::peer::message::{Disown, PeerRequest, PeerResponse};
-use crate::controller::pulse::LOOK;
-use crate::controller::raft::types::address;
-use crate::controller::vouching::Known;
-use crate::metadata::BrokerRegistration;
-use crate::net::transport::{HostPort, Network};
-use crate::types::{DirectoryId, Monotonic, NodeId};
+use crate::handle::Controller;
+use crate::machine::{Command, FenceCause};
+use crate::peer::message::{Disown, PeerRequest, PeerResponse};
+use crate::pulse::LOOK;
+use crate::raft::types::address;
+use crate::vouching::Known;
+use ottla_metadata::BrokerRegistration;
+use ottla_net::transport::{HostPort, Network};
+use ottla_types::{DirectoryId, Monotonic, NodeId};
 
 /// Time limit for dialling a broker that may be dead.
 const DIAL_PATIENCE: Duration = Duration::from_secs(1);

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::metadata::{Cause, Image, MetadataRecord};
-use crate::types::NodeId;
+use ottla_metadata::{Cause, Image, MetadataRecord};
+use ottla_types::NodeId;
 
 /// The names of the causes in metrics, by the numbers under which causes are stored.
 const CAUSES: [&str; 21] = [
@@ -117,8 +117,8 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::metadata::{LeaderRecoveryState, Partition};
-    use crate::types::{DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName};
+    use ottla_metadata::{LeaderRecoveryState, Partition};
+    use ottla_types::{DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName};
 
     #[test]
     fn every_cause_has_a_name() {

@@ -16,7 +16,7 @@ use tokio::io::{
 };
 use tokio::sync::mpsc;
 
-use crate::net::transport::{BoxStream, HostPort, Listener, Network};
+use ottla_net::transport::{BoxStream, HostPort, Listener, Network};
 
 /// Connects all nodes. A node's host is its number.
 #[derive(Debug, Default)]

@@ -8,25 +8,26 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use crate::controller::liveness::LivenessOptions;
-use crate::controller::machine::{
+use crate::liveness::LivenessOptions;
+use crate::machine::{
     Command, NewTopic, Options, PreviousRun, RegisterBroker, RegisteredDirectory, Reply,
 };
-use crate::controller::membership::MembershipOptions;
-use crate::controller::peer::{Build, Builds, PeerClientOptions, Presence, RoundTrips};
-use crate::controller::start::{Environment, metadata_log};
-use crate::controller::test_network::{NodeNetwork, Switch};
-use crate::controller::{
+use crate::membership::MembershipOptions;
+use crate::peer::{Build, Builds, PeerClientOptions, Presence, RoundTrips};
+use crate::start::{Environment, metadata_log};
+use crate::test_network::{NodeNetwork, Switch};
+use crate::{
     Bootstrap, BrokerHeartbeatRequest, BrokerLifecycle, Controller, ControllerOptions,
     KafkaMetadata, LifecycleOptions, MemberNode, RaftTimings, Submitter,
 };
-use crate::log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError};
-use crate::metadata::{Endpoint, Image, MetadataSource, SecurityProtocol};
-use crate::net::transport::{HostPort, Network};
-use crate::storage::{Catalog, CatalogBatch, Disk, InlineOffload, MemoryCatalog, MemoryDisk};
-use crate::types::clock::SystemClock;
-use crate::types::random::SystemRandom;
-use crate::types::{BrokerEpoch, Clock, DirectoryId, IncarnationId, NodeId, watch};
+use ottla_log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError};
+use ottla_metadata::{Endpoint, Image, MetadataSource, SecurityProtocol};
+use ottla_net::transport::{HostPort, Network};
+use ottla_storage::{Catalog, CatalogBatch, Disk, InlineOffload, MemoryCatalog, MemoryDisk};
+use ottla_types::clock::SystemClock;
+use ottla_types::random::SystemRandom;
+use ottla_types::testing::{eventually, until};
+use ottla_types::{BrokerEpoch, Clock, DirectoryId, IncarnationId, NodeId, watch};
 
 /// One machine's disk, and what has been opened on it.
 pub struct Node {
@@ -117,16 +118,6 @@ impl Node {
 
 /// Time limit for anything on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Waits until `condition` holds. Panics with `what` if it never does.
-pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let waiting = async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, waiting).await.unwrap_or_else(|_| panic!("waited for {what}"));
-}
 
 /// The metadata before there is a cluster.
 struct Unformed;
@@ -365,7 +356,7 @@ impl Cluster {
                 previous_run: PreviousRun::Fresh,
             }],
             has_offline_directories: false,
-            features: crate::metadata::features::supported(),
+            features: ottla_metadata::features::supported(),
         }
     }
 
@@ -410,12 +401,8 @@ impl Cluster {
     /// Registers a broker and has it unfenced.
     pub async fn bring_up(&self, id: i32) -> BrokerEpoch {
         let broker_epoch = self.register(id).await;
-        let unfenced = async {
-            while !self.heartbeat(id, broker_epoch).await {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, unfenced).await.expect("the broker to be unfenced");
+        let unfenced = async || self.heartbeat(id, broker_epoch).await.then_some(());
+        until("the broker to be unfenced", unfenced).await;
         broker_epoch
     }
 }

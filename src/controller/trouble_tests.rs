@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 
 use uuid::Uuid;
 
-use crate::controller::RaftTimings;
-use crate::controller::liveness::LivenessOptions;
-use crate::controller::machine::{Command, Reply, TopicRef};
-use crate::controller::peer::message::{Origin, PeerRequest, PeerResponse, Submission};
-use crate::controller::test_support::{Cluster, create_topic, eventually};
-use crate::metadata::Image;
-use crate::types::{DirectoryId, NodeId};
+use crate::RaftTimings;
+use crate::liveness::LivenessOptions;
+use crate::machine::{Command, Reply, TopicRef};
+use crate::peer::message::{Origin, PeerRequest, PeerResponse, Submission};
+use crate::test_support::{Cluster, create_topic};
+use ottla_metadata::Image;
+use ottla_types::testing::eventually;
+use ottla_types::{DirectoryId, NodeId};
 
 fn is_fenced(id: i32) -> impl Fn(&Image) -> bool {
     move |image| image.broker(NodeId(id)).is_some_and(|broker| broker.fenced)

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::controller::raft::types::Membership;
-use crate::metadata::timeline::{Voters, lost_vote, voter_changes};
-use crate::types::{DirectoryId, NodeId};
+use crate::raft::types::Membership;
+use ottla_metadata::timeline::{Voters, lost_vote, voter_changes};
+use ottla_types::{DirectoryId, NodeId};
 
 /// The voters as the timeline knows them, for one term of this node's leadership.
 #[derive(Debug, Default)]

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::controller::peer::message::{Disown, Vouch};
-use crate::types::{IncarnationId, Monotonic, NodeId};
+use crate::peer::message::{Disown, Vouch};
+use ottla_types::{IncarnationId, Monotonic, NodeId};
 
 /// The promises that this node has made as a witness.
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::types::{Monotonic, NodeId};
+use ottla_types::{Monotonic, NodeId};
 
 /// Longer than any session of a broker with the controller.
 pub(super) const SETTLED: Duration = Duration::from_secs(10);
@@ -87,8 +87,8 @@ mod tests {
     /// Whatever happens to the voters, no witness is relied on that was not named long before.
     #[test]
     fn every_polled_witness_was_named_for_a_whole_session() {
-        use crate::types::Random;
-        use crate::types::random::SeededRandom;
+        use ottla_types::Random;
+        use ottla_types::random::SeededRandom;
         for seed in 0..200 {
             let random = SeededRandom::new(seed);
             let random: &dyn Random = &random;

@@ -18,41 +18,41 @@ use super::group::share::job::{JobOutcome, StateJob};
 use super::group::{GroupConfig, GroupMachine, GroupsSnapshot, lag};
 use super::shard::{Perform, RequestId, ShardOptions, ShardSeams, Submission};
 use super::shards::{Coordinator, all_responses};
-use crate::metadata::topic_name;
-use crate::protocol::messages::alter_share_group_offsets::{
+use ottla_metadata::topic_name;
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
 };
-use crate::protocol::messages::consumer_group_describe::ConsumerGroupDescribedGroup;
-use crate::protocol::messages::consumer_group_heartbeat::{
+use ottla_protocol::messages::consumer_group_describe::ConsumerGroupDescribedGroup;
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use crate::protocol::messages::delete_groups::DeletableGroupResult;
-use crate::protocol::messages::delete_share_group_offsets::{
+use ottla_protocol::messages::delete_groups::DeletableGroupResult;
+use ottla_protocol::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
 };
-use crate::protocol::messages::describe_groups::DescribedGroup;
-use crate::protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsRequestTopic;
-use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
-use crate::protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
-use crate::protocol::messages::list_groups::ListedGroup;
-use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
-use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
-use crate::protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
-use crate::protocol::messages::share_group_describe::ShareGroupDescribedGroup;
-use crate::protocol::messages::share_group_heartbeat::{
+use ottla_protocol::messages::describe_groups::DescribedGroup;
+use ottla_protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsRequestTopic;
+use ottla_protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
+use ottla_protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
+use ottla_protocol::messages::list_groups::ListedGroup;
+use ottla_protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
+use ottla_protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
+use ottla_protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
+use ottla_protocol::messages::share_group_describe::ShareGroupDescribedGroup;
+use ottla_protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
-use crate::protocol::messages::streams_group_describe::DescribedStreamsGroup;
-use crate::protocol::messages::streams_group_heartbeat::StreamsGroupHeartbeatRequest;
-use crate::protocol::messages::streams_group_topology_description_update::{
+use ottla_protocol::messages::streams_group_describe::DescribedStreamsGroup;
+use ottla_protocol::messages::streams_group_heartbeat::StreamsGroupHeartbeatRequest;
+use ottla_protocol::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
-use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
-use crate::protocol::{Estimate, Str};
-use crate::record::TransactionEnd;
-use crate::replication::Replicas;
-use crate::types::{
+use ottla_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use ottla_protocol::{Estimate, Str};
+use ottla_record::TransactionEnd;
+use ottla_replication::Replicas;
+use ottla_types::{
     ErrorCode, Offset, PartitionId, ProducerIdAndEpoch, Random, TopicName, TopicPartition,
 };
 

@@ -5,13 +5,13 @@
 
 use bytes::Bytes;
 
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::{Moved, Rebalance, RebalanceCause};
-use crate::message;
-use crate::metadata::topic_name::GROUP_HISTORY;
-use crate::protocol::codec::Str;
-use crate::protocol::{DecodeError, EncodeError, Message, Reader, Writer};
-use crate::types::{TimestampMs, TopicPartition};
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::{Moved, Rebalance, RebalanceCause};
+use ottla_metadata::topic_name::GROUP_HISTORY;
+use ottla_protocol::codec::Str;
+use ottla_protocol::message;
+use ottla_protocol::{DecodeError, EncodeError, Message, Reader, Writer};
+use ottla_types::{TimestampMs, TopicPartition};
 
 /// The number of rebalances that are kept for each group.
 pub const SLOTS: i32 = 50;

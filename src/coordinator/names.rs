@@ -41,4 +41,4 @@ macro_rules! names {
     };
 }
 
-pub(in crate::coordinator) use names;
+pub(crate) use names;

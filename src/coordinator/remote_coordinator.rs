@@ -7,9 +7,9 @@ use super::remote::RemoteMachine;
 use super::remote::command::{Command, Operation, RemoteResult, shard_key};
 use super::shard::{Perform, ShardOptions, ShardSeams, Submission};
 use super::shards::Coordinator;
-use crate::metadata::topic_name::REMOTE_LOG_METADATA;
-use crate::replication::Replicas;
-use crate::types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla_replication::Replicas;
+use ottla_types::{ErrorCode, TopicId, TopicIdPartition, TopicName};
 
 /// The tiered partitions that this broker coordinates.
 #[derive(Debug)]

@@ -11,9 +11,9 @@ use tokio::time::timeout;
 
 use super::shard::{Perform, RequestId, Shard, ShardMachine, ShardOptions, ShardSeams, Submission};
 use super::takeovers::{Load, TAKEOVER_WAIT, Takeovers};
-use crate::metadata::Image;
-use crate::replication::{Partition, Replicas};
-use crate::types::{
+use ottla_metadata::Image;
+use ottla_replication::{Partition, Replicas};
+use ottla_types::{
     ErrorCode, LeaderEpoch, Monotonic, PartitionId, TopicName, TopicPartition, watch,
 };
 

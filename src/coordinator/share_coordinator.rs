@@ -16,10 +16,10 @@ use super::share::command::{
 };
 use super::share::{ShareStateConfig, ShareStateMachine};
 use super::share_pages::PageReader;
-use crate::metadata::topic_name;
-use crate::replication::Replicas;
-use crate::types::share::SharePartitionKey;
-use crate::types::{Clock, ErrorCode, Offset, PartitionId, TopicName};
+use ottla_metadata::topic_name;
+use ottla_replication::Replicas;
+use ottla_types::share::SharePartitionKey;
+use ottla_types::{Clock, ErrorCode, Offset, PartitionId, TopicName};
 
 /// How often pages are looked for that keep being moved while they are read.
 const PAGE_ATTEMPTS: usize = 3;

@@ -10,14 +10,14 @@ use tokio::sync::Semaphore;
 use super::share::command::{PageOffsets, PagesFound};
 use super::share::record::ShareStateRecord;
 use super::share::{decode_record, sleeper_codec};
-use crate::log::{Log, ReadError};
-use crate::metadata::topic_name;
-use crate::protocol::DecodeError;
-use crate::record::{RecordError, batches};
-use crate::replication::{Partition, Replicas};
-use crate::storage::{Offload, OffloadError, offload, offload_bulk};
-use crate::types::sleepers::SleeperPage;
-use crate::types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
+use ottla_log::{Log, ReadError};
+use ottla_metadata::topic_name;
+use ottla_protocol::DecodeError;
+use ottla_record::{RecordError, batches};
+use ottla_replication::{Partition, Replicas};
+use ottla_storage::{Offload, OffloadError, offload, offload_bulk};
+use ottla_types::sleepers::SleeperPage;
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
 
 /// The most reads for leaders at a time. Each holds one batch, and a thread that syncs need too.
 const AT_ONCE: usize = 2;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
-use crate::types::{Clock, LeaderEpoch, Monotonic, PartitionId, watch};
+use ottla_types::{Clock, LeaderEpoch, Monotonic, PartitionId, watch};
 
 /// The longest wait for a takeover.
 pub const TAKEOVER_WAIT: Duration = Duration::from_secs(1);

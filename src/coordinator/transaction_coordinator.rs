@@ -17,12 +17,12 @@ use super::transaction::command::{
 };
 use super::transaction::ids::TransactionalId;
 use super::transaction::{State, TransactionConfig, TransactionMachine};
-use crate::metadata::topic_name;
-use crate::protocol::Estimate;
-use crate::protocol::messages::describe_transactions::DescribedTransaction;
-use crate::protocol::messages::list_transactions::ListedTransaction;
-use crate::replication::Replicas;
-use crate::types::{Clock, ErrorCode, PartitionId, TimestampMs, TopicName, TopicPartition};
+use ottla_metadata::topic_name;
+use ottla_protocol::Estimate;
+use ottla_protocol::messages::describe_transactions::DescribedTransaction;
+use ottla_protocol::messages::list_transactions::ListedTransaction;
+use ottla_replication::Replicas;
+use ottla_types::{Clock, ErrorCode, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 /// The longest wait for the markers of a producer's previous transaction. After that the client gets
 /// CONCURRENT_TRANSACTIONS, and asks again.

@@ -15,13 +15,13 @@ use futures::future::BoxFuture;
 use tokio::io::AsyncReadExt;
 use tokio::sync::Semaphore;
 
-use crate::http::certificate::Certificate;
-use crate::http::connection::{Guarded, SILENCE};
-use crate::http::encrypted::Encrypted;
-use crate::http::health::is_about_health;
-use crate::net::rewound::Rewound;
-use crate::net::server::accept_error;
-use crate::net::transport::{BoxStream, Listener};
+use crate::certificate::Certificate;
+use crate::connection::{Guarded, SILENCE};
+use crate::encrypted::Encrypted;
+use crate::health::is_about_health;
+use ottla_net::rewound::Rewound;
+use ottla_net::server::accept_error;
+use ottla_net::transport::{BoxStream, Listener};
 
 /// The most connections at one time, on all listeners together.
 const MAX_CONNECTIONS: usize = 256;

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 
-use crate::http::node::Node;
+use crate::node::Node;
 
 /// Allows no content, scripts or requests from or to other sites, and no embedding in other pages.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
@@ -173,7 +173,7 @@ mod tests {
 
     #[test]
     fn every_console_asset_is_served_with_its_content_type() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/http/console");
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/console");
         let mut there: Vec<String> = std::fs::read_dir(folder)
             .unwrap()
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())

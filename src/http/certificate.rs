@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 
-use crate::broker::security::certificates::IssuedWarnings;
-use crate::net::secure::{LOOK, ServerTls, TlsError};
-use crate::security::tls::TlsSettings;
-use crate::types::Clock;
-use crate::types::clock::SystemClock;
+use ottla_net::secure::{LOOK, ServerTls, TlsError};
+use ottla_node::security::certificates::IssuedWarnings;
+use ottla_security::tls::TlsSettings;
+use ottla_types::Clock;
+use ottla_types::clock::SystemClock;
 
 #[derive(Debug)]
 pub(super) struct Certificate {

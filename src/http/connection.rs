@@ -11,10 +11,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Sleep;
 
-use crate::http::memory::delivery::Outbox;
-use crate::http::memory::stall::Stall;
-use crate::net::send_buffer::LARGE_WRITE_BYTES;
-use crate::net::transport::BoxStream;
+use crate::memory::delivery::Outbox;
+use crate::memory::stall::Stall;
+use ottla_net::send_buffer::LARGE_WRITE_BYTES;
+use ottla_net::transport::BoxStream;
 
 /// The longest time without a write to the connection: from the end of one response to the next
 /// request, and from the request's first byte to the response. It ends connections to peers that
@@ -159,7 +159,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
-    use crate::client::memory::Pressure;
+    use ottla_client::memory::Pressure;
 
     #[tokio::test(start_paused = true)]
     async fn slow_reader_is_disconnected_only_under_memory_pressure() {

@@ -9,8 +9,8 @@ use std::task::{Context, Poll, ready};
 use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::net::secure::ServerTls;
-use crate::net::transport::BoxStream;
+use ottla_net::secure::ServerTls;
+use ottla_net::transport::BoxStream;
 
 pub(super) enum Encrypted {
     Beginning(BoxFuture<'static, io::Result<BoxStream>>),

@@ -6,8 +6,8 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::ClientFailure;
-use crate::types::ErrorCode;
+use ottla_client::ClientFailure;
+use ottla_types::ErrorCode;
 
 /// An error to return to the client.
 #[derive(Debug, Clone, PartialEq, Eq)]

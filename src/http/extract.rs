@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
 
-use crate::http::error::ApiError;
+use crate::error::ApiError;
 
 /// The request's body, as JSON.
 pub(super) struct Body<T>(pub T);

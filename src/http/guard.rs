@@ -20,10 +20,10 @@ use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 
-use crate::broker::config::http::is_loopback;
-use crate::http::error::ApiError;
-use crate::http::health::is_about_health;
-use crate::http::{programs, session};
+use crate::error::ApiError;
+use crate::health::is_about_health;
+use crate::{programs, session};
+use ottla_config::http::is_loopback;
 
 /// The header that requests that change something must have, with any value.
 const CONSOLE_HEADER: &str = "x-ottla-console";

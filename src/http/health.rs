@@ -9,9 +9,9 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::broker::health::{Health, HealthState};
-use crate::http::error::ApiError;
-use crate::http::node::Node;
+use crate::error::ApiError;
+use crate::node::Node;
+use ottla_broker::health::{Health, HealthState};
 
 const LIVE: &str = "/healthz";
 const READY: &str = "/readyz";
@@ -86,7 +86,7 @@ fn readiness(health: Health) -> (StatusCode, Json<Readiness>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::NodeId;
+    use ottla_types::NodeId;
 
     #[test]
     fn readiness_is_503_in_every_state_but_ready() {

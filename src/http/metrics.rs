@@ -6,8 +6,8 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-use crate::broker::metrics::{CONTENT_TYPE, Names};
-use crate::http::node::Node;
+use crate::node::Node;
+use ottla_broker::metrics::{CONTENT_TYPE, Names};
 
 /// Returns this node's metrics in Prometheus' text format.
 #[utoipa::path(

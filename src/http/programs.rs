@@ -4,9 +4,9 @@
 use axum::http::Method;
 use axum::response::{IntoResponse, Response};
 
-use crate::http::error::ApiError;
-use crate::http::registry::purpose::{Purpose, purpose};
-use crate::http::{queues, registry, rest};
+use crate::error::ApiError;
+use crate::registry::purpose::{Purpose, purpose};
+use crate::{queues, registry, rest};
 
 /// True if a path belongs to an API for programs.
 pub(super) fn is_program_path(method: &Method, path: &str) -> bool {

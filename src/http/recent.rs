@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 
-use crate::types::{Clock, Monotonic};
+use ottla_types::{Clock, Monotonic};
 
 /// The time for which a response is reused.
 const FRESH: Duration = Duration::from_millis(2_500);
@@ -53,8 +53,8 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
-    use crate::types::TimestampMs;
-    use crate::types::clock::ManualClock;
+    use ottla_types::TimestampMs;
+    use ottla_types::clock::ManualClock;
 
     #[tokio::test]
     async fn cached_response_is_reused_until_it_expires() {

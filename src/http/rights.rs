@@ -8,9 +8,9 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 
-use crate::broker::security::Rights;
-use crate::http::error::ApiError;
-use crate::security::acl::{Operation, ResourceType};
+use crate::error::ApiError;
+use ottla_node::security::Rights;
+use ottla_security::acl::{Operation, ResourceType};
 
 /// What the user of a request may do. None if the cluster has no authorizer.
 #[derive(Clone)]

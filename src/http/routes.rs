@@ -13,11 +13,11 @@ use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::error::ApiError;
-use crate::http::guard::{Names, Rules, guard};
-use crate::http::memory::admission;
-use crate::http::node::Node;
-use crate::http::{api, assets, health, metrics, programs, queues, registry, rest, session, users};
+use crate::error::ApiError;
+use crate::guard::{Names, Rules, guard};
+use crate::memory::admission;
+use crate::node::Node;
+use crate::{api, assets, health, metrics, programs, queues, registry, rest, session, users};
 
 /// The largest body of a request.
 const MAX_BODY_BYTES: usize = 2 << 20;

@@ -19,20 +19,20 @@ use hyper_util::rt::TokioIo;
 use tokio::task::JoinSet;
 use tower::ServiceExt;
 
-use crate::broker::config::HttpConfig;
-use crate::broker::health::Health;
-use crate::http::accepts::{Accepts, connection_slots};
-use crate::http::certificate::Certificate;
-use crate::http::connection::{Guarded, Peer};
-use crate::http::guard::Names;
-use crate::http::health::while_starting;
-use crate::http::node::Node;
-use crate::http::routes::router;
-use crate::http::threads::Threads;
-use crate::net::HostPort;
-use crate::net::secure::TlsError;
-use crate::net::transport::{Listener, Network};
-use crate::types::watch;
+use crate::accepts::{Accepts, connection_slots};
+use crate::certificate::Certificate;
+use crate::connection::{Guarded, Peer};
+use crate::guard::Names;
+use crate::health::while_starting;
+use crate::node::Node;
+use crate::routes::router;
+use crate::threads::Threads;
+use ottla_broker::health::Health;
+use ottla_config::HttpConfig;
+use ottla_net::HostPort;
+use ottla_net::secure::TlsError;
+use ottla_net::transport::{Listener, Network};
+use ottla_types::watch;
 
 /// The time that running responses get to finish when the node stops.
 const DRAIN: Duration = Duration::from_secs(1);
@@ -272,7 +272,7 @@ impl HttpServer {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::net::transport::TcpNetwork;
+    use ottla_net::transport::TcpNetwork;
 
     #[tokio::test]
     async fn port_in_use_fails_the_bind_unless_the_listener_is_the_default() {

@@ -12,13 +12,13 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::broker::security::Rights;
-use crate::broker::security::http_authenticator::{HttpCredentials, SESSION};
-use crate::http::connection::Peer;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Body;
-use crate::http::node::Node;
-use crate::security::acl::Operation;
+use crate::connection::Peer;
+use crate::error::{ApiError, Refused};
+use crate::extract::Body;
+use crate::node::Node;
+use ottla_node::security::Rights;
+use ottla_node::security::http_authenticator::{HttpCredentials, SESSION};
+use ottla_security::acl::Operation;
 
 /// The path of all three requests.
 pub(super) const PATH: &str = "/api/v1/session";

@@ -11,8 +11,8 @@ use futures::{FutureExt, Stream, StreamExt};
 use serde::Serialize;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::http::error::ApiError;
-use crate::http::node::Node;
+use crate::error::ApiError;
+use crate::node::Node;
 
 /// The interval of keep-alive messages on an idle stream, so that both sides notice a lost
 /// connection.

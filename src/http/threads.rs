@@ -5,7 +5,7 @@ use std::io;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use crate::storage::cores;
+use ottla_storage::cores;
 
 /// HTTP gets half of the cores, but no more than this.
 const MAX_THREADS: usize = 4;

@@ -12,15 +12,15 @@ use axum::middleware::Next;
 use axum::response::Response;
 use percent_encoding::percent_decode_str;
 
-use crate::broker::security::http_authenticator::HttpAuthenticator;
-use crate::http::connection::Peer;
-use crate::http::error::ApiError;
-use crate::http::health::is_about_health;
-use crate::http::registry::purpose::{Purpose, purpose};
-use crate::http::rights::UserRights;
-use crate::http::{assets, programs, session};
-use crate::protocol::own::SCHEMAS;
-use crate::security::acl::{Acl, Operation, ResourceType};
+use crate::connection::Peer;
+use crate::error::ApiError;
+use crate::health::is_about_health;
+use crate::registry::purpose::{Purpose, purpose};
+use crate::rights::UserRights;
+use crate::{assets, programs, session};
+use ottla_node::security::http_authenticator::HttpAuthenticator;
+use ottla_protocol::own::SCHEMAS;
+use ottla_security::acl::{Acl, Operation, ResourceType};
 
 /// Browsers ask their user for a name and a password when they see this.
 const CHALLENGE: HeaderValue = HeaderValue::from_static("Basic realm=\"Ottla\", charset=\"UTF-8\"");

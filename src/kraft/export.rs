@@ -4,28 +4,28 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
-use crate::kraft::error::KraftError;
-use crate::kraft::left_behind::LeftBehind;
-use crate::kraft::levels::{self, level_name};
-use crate::kraft::messages::{
+use crate::error::KraftError;
+use crate::left_behind::LeftBehind;
+use crate::levels::{self, level_name};
+use crate::messages::{
     AccessControlEntryRecord, ClientQuotaRecord, ConfigRecord, DelegationTokenRecord, EndpointData,
     EntityData, FeatureData, FeatureLevelRecord, PartitionRecord, ProducerIdsRecord,
     RegisterBrokerRecord, TopicRecord, UserScramCredentialRecord,
 };
-use crate::kraft::record::KafkaRecord;
-use crate::kraft::state::UNASSIGNED;
-use crate::metadata::features::{
+use crate::record::KafkaRecord;
+use crate::state::UNASSIGNED;
+use ottla_metadata::features::{
     ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, SHARE_VERSION,
     STREAMS_VERSION, TRANSACTION_VERSION,
 };
-use crate::metadata::timeline::Timeline;
-use crate::metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
-use crate::metadata::{
+use ottla_metadata::timeline::Timeline;
+use ottla_metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
+use ottla_metadata::{
     Access, BrokerRegistration, ConfigMap, ConfigResource, Image, Partition, Topic,
 };
-use crate::protocol::Str;
-use crate::security::acl::{Acl, Operation, Permission};
-use crate::types::{DirectoryId, NodeId, PartitionId};
+use ottla_protocol::Str;
+use ottla_security::acl::{Acl, Operation, Permission};
+use ottla_types::{DirectoryId, NodeId, PartitionId};
 
 /// The features that both have, and the first level of `metadata.version` with each.
 const SHARED_FEATURES: [(&str, i16); 3] = [

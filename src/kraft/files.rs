@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-use crate::kraft::error::KraftError;
-use crate::kraft::quorum::Position;
-use crate::record::{Batch, BatchHeader, HEADER_BYTES};
-use crate::types::{LeaderEpoch, Offset};
+use crate::error::KraftError;
+use crate::quorum::Position;
+use ottla_record::{Batch, BatchHeader, HEADER_BYTES};
+use ottla_types::{LeaderEpoch, Offset};
 
 /// The folder of Kafka's metadata, in a node's metadata directory.
 pub const METADATA_FOLDER: &str = "__cluster_metadata-0";

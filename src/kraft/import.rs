@@ -4,23 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::kraft::error::KraftError;
-use crate::kraft::left_behind::{LeftBehind, Names};
-use crate::kraft::levels;
-use crate::kraft::quorum::Position;
-use crate::kraft::state::{KafkaTopic, QuotaEntity, State};
-use crate::metadata::features::{
+use crate::error::KraftError;
+use crate::left_behind::{LeftBehind, Names};
+use crate::levels;
+use crate::quorum::Position;
+use crate::state::{KafkaTopic, QuotaEntity, State};
+use ottla_metadata::features::{
     self, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, NEWEST_METADATA_LEVEL,
 };
-use crate::metadata::timeline::Timeline;
-use crate::metadata::{
+use ottla_metadata::timeline::Timeline;
+use ottla_metadata::{
     Access, Cause, ConfigResource, FeatureRange, Image, Limit, MetadataRecord,
     client_metrics_config, group_config, topic_name,
 };
-use crate::security::quota::{Entity, Named, Quantity};
-use crate::topic_config;
-use crate::types::text::printable;
-use crate::types::{BrokerEpoch, Offset, TopicId, TopicName};
+use ottla_security::quota::{Entity, Named, Quantity};
+use ottla_topic_config as topic_config;
+use ottla_types::text::printable;
+use ottla_types::{BrokerEpoch, Offset, TopicId, TopicName};
 
 /// The states of `ZkMigrationStateRecord` before and after a migration.
 const WITHOUT_ZOOKEEPER: [i8; 2] = [0, 3];

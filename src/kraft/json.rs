@@ -6,8 +6,8 @@ use bytes::Bytes;
 use serde_json::Value;
 use uuid::Uuid;
 
-use crate::protocol::Str;
-use crate::types::ids::uuid_to_base64;
+use ottla_protocol::Str;
+use ottla_types::ids::uuid_to_base64;
 
 /// A message, or the value of one of its fields.
 pub(super) trait Json {

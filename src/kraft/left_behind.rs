@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::text::printable;
+use ottla_types::text::printable;
 
 const MOST_SENTENCES: usize = 100;
 const MOST_NAMES: usize = 5;

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::kraft::json::{Json, object};
-use crate::protocol::Str;
+use crate::json::{Json, object};
+use ottla_protocol::Str;
 
 /// Declares each by `message!`, and gives it its text. That leaves out tagged fields with their
 /// default.
@@ -12,7 +12,7 @@ macro_rules! definitions {
     ($($name:ident {
         $($field:ident: $type:ty [$versions:expr $(, tag $tag:literal)?] $(= $default:expr)?;)*
     })*) => {
-        $(crate::message!(pub message $name (flexible 0) {
+        $(ottla_protocol::message!(pub message $name (flexible 0) {
             $($field: $type [$versions $(, tag $tag)?] $(= $default)?;)*
         });
 

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 
-use crate::kraft::json::Json;
-use crate::kraft::messages::{
+use crate::json::Json;
+use crate::messages::{
     KRaftVersionRecord, LeaderChangeMessage, SnapshotFooterRecord, SnapshotHeaderRecord, VoterData,
     VoterEndpointData, VotersRecord,
 };
-use crate::protocol::{EncodeError, Message, Writer};
-use crate::record::{ControlType, Record};
-use crate::types::{DirectoryId, LeaderEpoch, NodeId, Offset};
+use ottla_protocol::{EncodeError, Message, Writer};
+use ottla_record::{ControlType, Record};
+use ottla_types::{DirectoryId, LeaderEpoch, NodeId, Offset};
 
 /// Where a log ends. Positions are ordered as Kafka's elections order logs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

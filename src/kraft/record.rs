@@ -3,9 +3,9 @@
 
 use bytes::Bytes;
 
-use crate::kraft::json::Json;
-use crate::kraft::messages;
-use crate::protocol::{DecodeError, EncodeError, Message, Reader, Writer};
+use crate::json::Json;
+use crate::messages;
+use ottla_protocol::{DecodeError, EncodeError, Message, Reader, Writer};
 
 const FRAME_VERSION: u32 = 1;
 

@@ -8,17 +8,17 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::kraft::error::KraftError;
-use crate::kraft::files::{self, BatchReader, File, MAX_BATCH_BYTES, ReadAt};
-use crate::kraft::import;
-use crate::kraft::left_behind::LeftBehind;
-use crate::kraft::quorum::{Control, Position, Voter, voters_in_state_file};
-use crate::kraft::record::KafkaRecord;
-use crate::kraft::state::{State, Transactional};
-use crate::metadata::Image;
-use crate::metadata::features::KRAFT_VERSION;
-use crate::record::{Batch, Record};
-use crate::types::{NodeId, Offset};
+use crate::error::KraftError;
+use crate::files::{self, BatchReader, File, MAX_BATCH_BYTES, ReadAt};
+use crate::import;
+use crate::left_behind::LeftBehind;
+use crate::quorum::{Control, Position, Voter, voters_in_state_file};
+use crate::record::KafkaRecord;
+use crate::state::{State, Transactional};
+use ottla_metadata::Image;
+use ottla_metadata::features::KRAFT_VERSION;
+use ottla_record::{Batch, Record};
+use ottla_types::{NodeId, Offset};
 
 const MAX_STATE_FILE_BYTES: usize = 64 << 10;
 

@@ -5,18 +5,18 @@ use std::error::Error;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::kraft::error::KraftError;
-use crate::kraft::export::Export;
-use crate::kraft::files::snapshot_name;
-use crate::kraft::levels::{self, level_name};
-use crate::kraft::messages::{
+use crate::error::KraftError;
+use crate::export::Export;
+use crate::files::snapshot_name;
+use crate::levels::{self, level_name};
+use crate::messages::{
     KRaftVersionRecord, SnapshotFooterRecord, SnapshotHeaderRecord, VotersRecord,
 };
-use crate::kraft::quorum::{Control, Position, Voter};
-use crate::kraft::record::KafkaRecord;
-use crate::metadata::Image;
-use crate::record::BatchBuilder;
-use crate::types::{Offset, TimestampMs};
+use crate::quorum::{Control, Position, Voter};
+use crate::record::KafkaRecord;
+use ottla_metadata::Image;
+use ottla_record::BatchBuilder;
+use ottla_types::{Offset, TimestampMs};
 
 /// A batch ends once it has this size. Kafka reads none above 8 MiB.
 const BATCH_BYTES: usize = 512 << 10;

@@ -6,19 +6,19 @@
 use imbl::OrdMap;
 use uuid::Uuid;
 
-use crate::kraft::messages::{
+use crate::messages::{
     AccessControlEntryRecord, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord,
     DelegationTokenRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord,
     UserScramCredentialRecord,
 };
-use crate::kraft::record::KafkaRecord;
-use crate::metadata::{
+use crate::record::KafkaRecord;
+use ottla_metadata::{
     Access, BrokerRegistration, ConfigResource, Endpoint, LeaderRecoveryState, Partition,
     SecurityProtocol, Token, features,
 };
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::security::sasl::{Mechanism, ScramCredential};
-use crate::types::{
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_security::sasl::{Mechanism, ScramCredential};
+use ottla_types::{
     BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, NodeId, PartitionEpoch, PartitionId,
     ProducerId, TimestampMs, TopicId,
 };

@@ -10,10 +10,10 @@ use uuid::Uuid;
 use super::messages::*;
 use super::record::KafkaRecord;
 use super::*;
-use crate::metadata::{AccessRecord, ConfigResource, Image, MetadataRecord, Partition};
-use crate::record::{BatchBuilder, batches};
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::types::{LeaderEpoch, NodeId, Offset, ProducerId, TimestampMs, TopicPartition};
+use ottla_metadata::{AccessRecord, ConfigResource, Image, MetadataRecord, Partition};
+use ottla_record::{BatchBuilder, batches};
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_types::{LeaderEpoch, NodeId, Offset, ProducerId, TimestampMs, TopicPartition};
 
 type Folder = BTreeMap<String, Vec<u8>>;
 
@@ -28,7 +28,7 @@ const NEWEST_SNAPSHOT: &str = "00000000000000000205-0000000002.checkpoint";
 const TOPIC_ID: Uuid = Uuid::from_u64_pair(7, 7);
 
 fn fixture(release: &str) -> Folder {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/kraft/fixtures").join(release);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures").join(release);
     let entries = std::fs::read_dir(folder).unwrap().map(Result::unwrap);
     let file = |entry: std::fs::DirEntry| {
         (entry.file_name().into_string().unwrap(), std::fs::read(entry.path()).unwrap())
@@ -445,12 +445,12 @@ fn eligible_leaders_become_the_isr_where_kafka_has_none() {
 
 #[test]
 fn snapshot_warns_of_ottlas_remote_log_metadata_only() {
-    let name = crate::types::TopicName::new(crate::metadata::topic_name::REMOTE_LOG_METADATA);
-    let (mut image, topic_id) = (Image::default(), crate::types::TopicId(TOPIC_ID));
+    let name = ottla_types::TopicName::new(ottla_metadata::topic_name::REMOTE_LOG_METADATA);
+    let (mut image, topic_id) = (Image::default(), ottla_types::TopicId(TOPIC_ID));
     image.apply(&MetadataRecord::Topic { name: name.clone(), topic_id }).unwrap();
     let warnings =
         |image: &Image| write_snapshot(image, &options(DEFAULT_LEVEL)).unwrap().left_behind;
-    for (key, value) in crate::metadata::remote_topic::SETTINGS {
+    for (key, value) in ottla_metadata::remote_topic::SETTINGS {
         assert_eq!(warnings(&image), Vec::<String>::new());
         let (resource, value) = (ConfigResource::Topic(name.clone()), Some(value.to_owned()));
         image.apply(&MetadataRecord::Config { resource, key: key.to_owned(), value }).unwrap();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::storage::{Catalog, CatalogBatch, CatalogError};
+use ottla_storage::{Catalog, CatalogBatch, CatalogError};
 
 /// Orders the writers of a catalog and lets them share flushes.
 #[derive(Debug)]

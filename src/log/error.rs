@@ -4,9 +4,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::log::known::producers::ProducerError;
-use crate::storage::{CatalogError, OffloadError, is_short_of_files};
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use crate::known::producers::ProducerError;
+use ottla_storage::{CatalogError, OffloadError, is_short_of_files};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 /// The disk or the catalog failed, or had failed before.
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +40,7 @@ pub enum StorageError {
 }
 
 impl StorageError {
-    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StorageError {
+    pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StorageError {
         // The path is copied only where there is an error: every append passes here.
         move |source| {
             let path = path.to_owned();
@@ -92,7 +92,7 @@ pub struct InvalidBatch {
     pub message: String,
     /// The records at fault, if single records are.
     pub record_errors: Vec<RecordError>,
-    /// True if one of them has a faulty header for its delay.
+    /// True if one of them has a header that [`ottla_record::header_rule`] refuses.
     pub has_faulty_delay: bool,
 }
 
@@ -128,7 +128,7 @@ pub enum AppendError {
         got: Offset,
     },
     /// A follower was given a batch around the start of its empty log: see
-    /// [`crate::log::Log::append_around_start`].
+    /// [`crate::Log::append_around_start`].
     #[error("the first batch begins at offset {got}, before the start of the log at {log_start}")]
     AroundStart {
         log_start: Offset,
@@ -187,7 +187,7 @@ pub enum ReadError {
         position: u64,
         reason: String,
     },
-    /// A read in [`crate::log::ReadMode::Cached`] would have to wait for the disk, or take long.
+    /// A read in [`crate::ReadMode::Cached`] would have to wait for the disk, or take long.
     #[error("the records are not in the page cache")]
     WouldBlock,
     /// These offsets were found damaged, and have not been mended yet.
@@ -202,7 +202,7 @@ pub enum ReadError {
     /// The records lie only in remote storage, and are not here yet.
     #[error("the records at offset {offset} are being loaded from remote storage")]
     Loading {
-        /// The offset to wait for, with [`crate::log::RemoteReads::loaded`].
+        /// The offset to wait for, with [`crate::RemoteReads::loaded`].
         offset: Offset,
     },
     /// Remote records cannot be read; the text is a whole sentence. It says nothing about the local files.

@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use crate::log::error::{ReadError, StorageError};
-use crate::log::known::applied::forget_mirrored;
-use crate::log::known::producers::{Mirrored, Producers};
-use crate::log::known::transactions::Transactions;
-use crate::log::partition_log::{Log, Writer};
-use crate::storage::offload;
-use crate::types::{Offset, ProducerId};
+use crate::error::{ReadError, StorageError};
+use crate::known::applied::forget_mirrored;
+use crate::known::producers::{Mirrored, Producers};
+use crate::known::transactions::Transactions;
+use crate::partition_log::{Log, Writer};
+use ottla_storage::offload;
+use ottla_types::{Offset, ProducerId};
 
 impl Log {
     /// The part of the log that came from another cluster, as far as the log was told.

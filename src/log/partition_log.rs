@@ -13,27 +13,27 @@ use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
-use crate::log::catalog_gate::CatalogGate;
-use crate::log::directory::free_space::Room;
-use crate::log::error::StorageError;
-use crate::log::flush::flush_timers::FlushTimers;
-use crate::log::flush::progress::{Flushes, NameSyncs};
-use crate::log::integrity::finding::Rot;
-use crate::log::known::epochs::{EpochEnd, EpochHistory, EpochStart};
-use crate::log::known::incidents::{Incident, IncidentKind, Incidents};
-use crate::log::known::owner::LogOwner;
-use crate::log::known::producers::{ProducerState, Producers};
-use crate::log::known::recovery_summary::RecoverySummary;
-use crate::log::known::transactions::Transactions;
-use crate::log::known::verification::{VerificationGuard, Verifications};
-use crate::log::read::leases::Leases;
-use crate::log::segment::Segment;
-use crate::log::tiered::reads::RemoteReads;
-use crate::log::together::gathering::Gathering;
-use crate::meters::Histogram;
-use crate::storage::{Disk, Offload};
-use crate::topic_config::TopicConfig;
-use crate::types::{
+use crate::catalog_gate::CatalogGate;
+use crate::directory::free_space::Room;
+use crate::error::StorageError;
+use crate::flush::flush_timers::FlushTimers;
+use crate::flush::progress::{Flushes, NameSyncs};
+use crate::integrity::finding::Rot;
+use crate::known::epochs::{EpochEnd, EpochHistory, EpochStart};
+use crate::known::incidents::{Incident, IncidentKind, Incidents};
+use crate::known::owner::LogOwner;
+use crate::known::producers::{ProducerState, Producers};
+use crate::known::recovery_summary::RecoverySummary;
+use crate::known::transactions::Transactions;
+use crate::known::verification::{VerificationGuard, Verifications};
+use crate::read::leases::Leases;
+use crate::segment::Segment;
+use crate::tiered::reads::RemoteReads;
+use crate::together::gathering::Gathering;
+use ottla_meters::Histogram;
+use ottla_storage::{Disk, Offload};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{
     Clock, DirectoryId, LeaderEpoch, Monotonic, Offset, ProducerEpoch, ProducerId, TimestampMs,
     TopicId, TopicPartition, watch,
 };
@@ -83,10 +83,10 @@ pub(crate) type NewEpoch = (Arc<Log>, LeaderEpoch);
 
 /// The state that the logs of one directory share.
 #[derive(Debug)]
-pub(crate) struct DirectoryShared {
+pub struct DirectoryShared {
     pub(crate) id: DirectoryId,
     pub(crate) path: PathBuf,
-    pub(crate) disk: Arc<dyn Disk>,
+    pub disk: Arc<dyn Disk>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) offload: Arc<dyn Offload>,
     pub(crate) gate: CatalogGate,
@@ -124,7 +124,7 @@ pub struct Log {
     pub(crate) topic_partition: TopicPartition,
     pub(crate) topic_id: TopicId,
     pub(crate) path: PathBuf,
-    pub(crate) shared: Arc<DirectoryShared>,
+    pub shared: Arc<DirectoryShared>,
     pub(crate) config: ArcSwap<TopicConfig>,
     pub(crate) trimming: Mutex<Trimming>,
     /// Appends take this on the async workers. So it is held across a sync only while a follower truncates its log.
@@ -157,18 +157,18 @@ pub struct Log {
     pub(crate) recovery: RecoverySummary,
     pub(crate) incidents: Mutex<Incidents>,
     pub(crate) rot: Rot,
-    pub(crate) delay_warnings: DelayWarnings,
+    pub(crate) header_warnings: HeaderWarnings,
     /// Shared with the log whose place this one took, so that nothing is lost that the old one is told meanwhile.
     pub(crate) attached: ArcSwap<Mutex<Attached>>,
 }
 
-/// The monotonic times before which a log does not warn of delays again.
+/// The monotonic times before which a log does not warn of flagged records again.
 #[derive(Debug, Default)]
-pub(crate) struct DelayWarnings {
-    /// Of one that outlasts the retention.
-    pub(crate) long_ms: AtomicU64,
+pub(crate) struct HeaderWarnings {
+    /// Of one that is needed for longer than the retention.
+    pub(crate) retention_ms: AtomicU64,
     /// Of one that was refused.
-    pub(crate) faulty_ms: AtomicU64,
+    pub(crate) refusal_ms: AtomicU64,
 }
 
 /// The parts of which a log is made when it is opened.
@@ -246,7 +246,7 @@ pub(crate) struct Ends {
     /// Below this offset no key occurs twice.
     pub(crate) compacted: AtomicI64,
     /// See [`Log::delays_end`].
-    pub(crate) delays_end: AtomicI64,
+    pub(crate) flagged_end: AtomicI64,
     /// The high watermark that the catalog holds; -1 if it does not know the log.
     pub(crate) stored_high_watermark: AtomicI64,
     /// The latest epoch known to be durable in the catalog; -1 if none.
@@ -291,7 +291,7 @@ impl Log {
                 stored_recovery_point: at(parts.recovery_point),
                 resumed_at: at(parts.recovery_point),
                 compacted: at(parts.compacted),
-                delays_end: at(log_end),
+                flagged_end: at(log_end),
                 stored_high_watermark: AtomicI64::new(-1),
                 durable_epoch: AtomicI32::new(-1),
             },
@@ -310,7 +310,7 @@ impl Log {
             recovery: parts.summary,
             incidents: Mutex::new(parts.incidents),
             rot: Rot::default(),
-            delay_warnings: DelayWarnings::default(),
+            header_warnings: HeaderWarnings::default(),
             attached: ArcSwap::default(),
         });
         log.note_change();
@@ -365,7 +365,7 @@ impl Log {
         &self.recovery
     }
 
-    /// The last [`crate::log::KEPT_INCIDENTS`] incidents, oldest first: why the log was cut,
+    /// The last [`crate::KEPT_INCIDENTS`] incidents, oldest first: why the log was cut,
     /// rebuilt or found damaged.
     pub fn incidents(&self) -> Vec<Incident> {
         self.incidents.lock().kept()

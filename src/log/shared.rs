@@ -9,16 +9,16 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use crate::log::catalog_gate::CatalogGate;
-use crate::log::directory::free_space::{RESERVE, Room};
-use crate::log::error::StorageError;
-use crate::log::flush::flush_timers::FlushTimers;
-pub(crate) use crate::log::partition_log::DirectoryShared;
-use crate::log::read::leases::Leases;
-use crate::log::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX};
-use crate::meters::Histogram;
-use crate::storage::{Catalog, Disk, Offload, cores};
-use crate::types::{Clock, DirectoryId, Monotonic, TimestampMs, watch};
+use crate::catalog_gate::CatalogGate;
+use crate::directory::free_space::{RESERVE, Room};
+use crate::error::StorageError;
+use crate::flush::flush_timers::FlushTimers;
+pub(crate) use crate::partition_log::DirectoryShared;
+use crate::read::leases::Leases;
+use crate::segment::{DAMAGED_SUFFIX, DELETED_SUFFIX};
+use ottla_meters::Histogram;
+use ottla_storage::{Catalog, Disk, Offload, cores};
+use ottla_types::{Clock, DirectoryId, Monotonic, TimestampMs, watch};
 
 /// Interval between two searches for stray logs.
 const STRAYS_LOOKED_FOR: Duration = Duration::from_secs(60);

@@ -4,10 +4,10 @@
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-use crate::security::acl::Acl;
-use crate::security::quota::{Entity, Quantity};
-use crate::security::sasl::{Mechanism, ScramCredential};
-use crate::types::TimestampMs;
+use ottla_security::acl::Acl;
+use ottla_security::quota::{Entity, Quantity};
+use ottla_security::sasl::{Mechanism, ScramCredential};
+use ottla_types::TimestampMs;
 
 /// One change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

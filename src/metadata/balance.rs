@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::placement::{Candidate, rack};
-use crate::types::{Bandwidth, NodeId, TopicName, TopicPartition};
+use ottla_types::{Bandwidth, NodeId, TopicName, TopicPartition};
 
 /// How often all partitions are gone through at most. A pass changes only what the one before has left uneven;
 /// real clusters need three or four.
@@ -273,9 +273,9 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::metadata::placement::place;
-    use crate::types::Random;
-    use crate::types::random::SeededRandom;
+    use crate::placement::place;
+    use ottla_types::Random;
+    use ottla_types::random::SeededRandom;
 
     fn brokers(count: i32, racks: i32) -> Vec<Candidate> {
         let broker = |id| Candidate {

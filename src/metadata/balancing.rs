@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::metadata::{Cause, Image, Partition};
-use crate::types::{BrokerEpoch, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName};
+use crate::{Cause, Image, Partition};
+use ottla_types::{BrokerEpoch, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName};
 
 /// The state of a cluster that balances and heals itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

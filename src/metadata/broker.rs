@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::security::SecurityProtocol;
-use crate::types::{BrokerEpoch, DirectoryId, IncarnationId, NodeId};
+use ottla_security::SecurityProtocol;
+use ottla_types::{BrokerEpoch, DirectoryId, IncarnationId, NodeId};
 
 /// A broker's address on one of its listeners.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -4,10 +4,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::features::{
+use crate::features::{
     BALANCE_IS_STORED, DISK_FULL_CAUSE_IS_STORED, OLDEST_METADATA_LEVEL, REASSIGNED_CAUSE_IS_STORED,
 };
-use crate::types::NodeId;
+use ottla_types::NodeId;
 
 /// The reason why a broker's registration or a partition changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -59,13 +59,13 @@ pub enum Cause {
 
 impl Cause {
     /// The cause for a full disk on `node`, as nodes at that metadata level know it.
-    pub(crate) fn disk_full(node: NodeId, level: i16) -> Self {
+    pub fn disk_full(node: NodeId, level: i16) -> Self {
         let cause = Self::DiskFull(node);
         if level < DISK_FULL_CAUSE_IS_STORED { cause.as_first_known() } else { cause }
     }
 
     /// The cause for moved replicas, as nodes at that metadata level know it.
-    pub(crate) fn reassigned(level: i16) -> Self {
+    pub fn reassigned(level: i16) -> Self {
         if level < REASSIGNED_CAUSE_IS_STORED {
             Self::Reassigned.as_first_known()
         } else {
@@ -121,7 +121,7 @@ impl Cause {
     }
 
     /// The cause's stored number, and the broker that it names.
-    pub(crate) fn to_parts(self) -> (i16, NodeId) {
+    pub fn to_parts(self) -> (i16, NodeId) {
         match self {
             Self::Created => (0, NodeId::NONE),
             Self::Snapshot => (1, NodeId::NONE),
@@ -148,7 +148,7 @@ impl Cause {
     }
 
     /// The cause with that stored number.
-    pub(crate) fn from_parts(code: i16, node: NodeId) -> Option<Self> {
+    pub fn from_parts(code: i16, node: NodeId) -> Option<Self> {
         Some(match code {
             0 => Self::Created,
             1 => Self::Snapshot,

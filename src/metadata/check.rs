@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::metadata::features::{MIRROR_VERSION, MIRRORS_NEED, REMOTE_VERSION, first_unknown};
-use crate::metadata::{Image, MirrorPhase, Partition, election};
-use crate::types::{NodeId, TopicPartition};
+use crate::features::{MIRROR_VERSION, MIRRORS_NEED, REMOTE_VERSION, first_unknown};
+use crate::{Image, MirrorPhase, Partition, election};
+use ottla_types::{NodeId, TopicPartition};
 
 impl Image {
     /// Checks the image's invariants, which hold after every entry.
@@ -111,7 +111,7 @@ impl Image {
         )?;
         let leads = partition.leader.is_none_or(|leader| partition.in_isr(leader));
         rule(leads, "the leader is not in the ISR")?;
-        let recovering = partition.recovery == crate::metadata::LeaderRecoveryState::Recovering;
+        let recovering = partition.recovery == crate::LeaderRecoveryState::Recovering;
         rule(
             !recovering || partition.isr.len() <= 1,
             "recovering with more than the leader in sync",

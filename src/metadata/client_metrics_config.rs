@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use regex::Regex;
 
-use crate::topic_config::Kind::{self, Int, List};
-use crate::types::ErrorCode;
+use ottla_topic_config::Kind::{self, Int, List};
+use ottla_types::ErrorCode;
 
 /// One key of a subscription.
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::features::{BALANCE_IS_STORED, METADATA_VERSION, level_name};
-use crate::types::{NodeId, TopicName};
+use crate::features::{BALANCE_IS_STORED, METADATA_VERSION, level_name};
+use ottla_types::{NodeId, TopicName};
 
 /// Configuration values by key. Cheap to clone.
 pub type ConfigMap = Arc<BTreeMap<String, String>>;

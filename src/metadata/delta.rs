@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 
-use crate::metadata::{ConfigResource, Image, Partition, Topic};
-use crate::types::{NodeId, PartitionId, TopicId, TopicName, TopicPartition};
+use crate::{ConfigResource, Image, Partition, Topic};
+use ottla_types::{NodeId, PartitionId, TopicId, TopicName, TopicPartition};
 
 /// A replica on this broker with a new or changed registration.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::Vector;
 use uuid::Uuid;
 
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// The number of commands that are kept. A command is repeated for a minute at most.
 const KEPT: usize = 4_096;

@@ -2,8 +2,8 @@
 //! three, so that no change of a partition can forget one of them (rules `eligible` and `epochs`,
 //! KIP-966, KIP-704).
 
-use crate::metadata::{Image, LeaderRecoveryState, Partition};
-use crate::types::{DirectoryId, LeaderEpoch, NodeId, PartitionEpoch};
+use crate::{Image, LeaderRecoveryState, Partition};
+use ottla_types::{DirectoryId, LeaderEpoch, NodeId, PartitionEpoch};
 
 /// The kind of leader to look for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

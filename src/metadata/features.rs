@@ -5,7 +5,7 @@ use std::fmt;
 
 use imbl::OrdMap;
 
-use crate::metadata::FeatureRange;
+use crate::FeatureRange;
 
 /// The version of the metadata records and of the protocol between nodes.
 pub const METADATA_VERSION: &str = "metadata.version";

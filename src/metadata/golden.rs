@@ -9,11 +9,11 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::*;
-use crate::metadata::timeline::{Burst, Event, Fact, InBurst, Timeline, Touched, Whose};
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::security::quota::{Entity, Named, Quantity};
-use crate::security::sasl::{Mechanism, ScramCredential};
-use crate::types::{
+use crate::timeline::{Burst, Event, Fact, InBurst, Timeline, Touched, Whose};
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_security::quota::{Entity, Named, Quantity};
+use ottla_security::sasl::{Mechanism, ScramCredential};
+use ottla_types::{
     BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, NodeId, Offset,
     PartitionEpoch, PartitionId, ProducerId, TimestampMs, TopicId, TopicIdPartition,
     TopicPartition,

@@ -6,9 +6,9 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::metadata::{ConfigResource, Image};
-use crate::topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Pauses, Text};
-use crate::types::NodeId;
+use crate::{ConfigResource, Image};
+use ottla_topic_config::Kind::{self, Beginning, Boolean, Int, List, Long, Pauses, Text};
+use ottla_types::NodeId;
 
 /// One key of a group's configuration.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -226,7 +226,7 @@ fn value(configs: &BTreeMap<String, String>, broker: &BTreeMap<String, String>, 
 }
 
 /// The value of a broker key that was set while brokers run: for that broker, or else for all.
-pub(super) fn live<'a>(image: &'a Image, broker: NodeId, key: &str) -> Option<&'a str> {
+pub fn live<'a>(image: &'a Image, broker: NodeId, key: &str) -> Option<&'a str> {
     let resources = [ConfigResource::Broker(broker), ConfigResource::DefaultBroker];
     resources.iter().find_map(|resource| Some(image.config(resource)?.get(key)?.trim()))
 }

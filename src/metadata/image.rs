@@ -8,18 +8,18 @@ use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
 use uuid::Uuid;
 
-use crate::metadata::done_commands::DoneCommands;
-use crate::metadata::features::{
+use crate::done_commands::DoneCommands;
+use crate::features::{
     self, ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, ELIGIBLE_LEADER_REPLICAS,
     KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, SHARE_VERSION, STREAMS_VERSION,
     unset_level,
 };
-use crate::metadata::timeline::{Observed, Occasion, Timeline};
-use crate::metadata::{
+use crate::timeline::{Observed, Occasion, Timeline};
+use crate::{
     Access, Balancing, BrokerRegistration, Cause, ConfigMap, ConfigResource, DoneCommand,
     MetadataRecord, MirrorRecord, Mirrors, Partition, Topic,
 };
-use crate::types::{
+use ottla_types::{
     BrokerEpoch, DirectoryId, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName,
     TopicPartition,
 };
@@ -144,7 +144,7 @@ impl Image {
     /// The topics with `remote.storage.enable=true`, by name.
     pub fn tiered_topics(&self) -> impl Iterator<Item = &Topic> {
         let topics = self.topics.values().map(|topic| &**topic);
-        topics.filter(|topic| crate::topic_config::is_tiered(&topic.configs))
+        topics.filter(|topic| ottla_topic_config::is_tiered(&topic.configs))
     }
 
     /// The levels that say which records may be written.

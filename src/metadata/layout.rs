@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::metadata::Image;
-use crate::metadata::placement::Candidate;
-use crate::types::{NodeId, TopicPartition};
+use crate::Image;
+use crate::placement::Candidate;
+use ottla_types::{NodeId, TopicPartition};
 
 /// The brokers, and the partitions that they hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -103,7 +103,7 @@ impl Layout {
     }
 
     /// A cluster with topics of one partition: their names, replicas and replicas in sync.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn with(live: &[i32], away: &[i32], topics: &[(&str, &[i32], &[i32])]) -> Self {
         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
         let broker = |&id: &i32| {

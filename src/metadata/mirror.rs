@@ -8,7 +8,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Offset, PartitionId, TopicId, TopicName};
+use ottla_types::{Offset, PartitionId, TopicId, TopicName};
 
 /// All mirrors of a cluster. `Image::mirrors`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{DirectoryId, LeaderEpoch, NodeId, PartitionEpoch};
+use ottla_types::{DirectoryId, LeaderEpoch, NodeId, PartitionEpoch};
 
 /// The state of a partition after an unclean election (KIP-704).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::NodeId;
-use crate::types::random::mix;
+use ottla_types::NodeId;
+use ottla_types::random::mix;
 
 /// A broker that replicas may be placed on.
 #[derive(Debug, Clone, PartialEq, Eq)]

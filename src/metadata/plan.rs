@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::metadata::balance::{Weights, balance};
-use crate::metadata::layout::{Held, Layout};
-use crate::metadata::placement::Candidate;
-use crate::metadata::spread::Spread;
-use crate::types::{NodeId, TopicName, TopicPartition};
+use crate::balance::{Weights, balance};
+use crate::layout::{Held, Layout};
+use crate::placement::Candidate;
+use crate::spread::Spread;
+use ottla_types::{NodeId, TopicName, TopicPartition};
 
 /// The new replicas of partitions, the preferred leader first.
 pub type NewReplicas = BTreeMap<TopicPartition, Vec<NodeId>>;

@@ -3,24 +3,24 @@
 
 use std::sync::Arc;
 
-use crate::metadata::features::{
+use crate::features::{
     ACCESS_IS_STORED, BALANCE_IS_STORED, CORDONS_ARE_STORED, MIRRORS_NEED, OLDEST_METADATA_LEVEL,
 };
-use crate::metadata::timeline::Timeline;
-use crate::metadata::{
+use crate::timeline::Timeline;
+use crate::{
     AccessRecord, Balancing, BrokerRegistration, Cause, ConfigResource, DoneCommand, MirrorRecord,
     Partition,
 };
-use crate::types::{BrokerEpoch, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName};
+use ottla_types::{BrokerEpoch, NodeId, Offset, PartitionId, ProducerId, TopicId, TopicName};
 
 /// One fact. A record about a broker or partition holds its whole new state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MetadataRecord {
     /// Begins a snapshot, with the version and position of its image.
     SnapshotHeader {
-        /// [`crate::metadata::Image::version`].
+        /// [`crate::Image::version`].
         version: u64,
-        /// [`crate::metadata::Image::offset`].
+        /// [`crate::Image::offset`].
         offset: Offset,
         /// The epoch of the next registration.
         next_broker_epoch: BrokerEpoch,

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::metadata::topic::Topic;
-use crate::metadata::topic_name::{self, REMOTE_LOG_METADATA};
+use crate::image::Image;
+use crate::topic::Topic;
+use crate::topic_name::{self, REMOTE_LOG_METADATA};
 
 /// The settings by which the topic is recognised. With them it loses no record that is still needed.
 pub const SETTINGS: [(&str, &str); 5] = [
@@ -32,5 +33,15 @@ impl Topic {
     /// True if only the brokers use the topic. Clients see it marked as internal.
     pub fn is_internal(&self) -> bool {
         topic_name::is_internal(&self.name) || self.is_remote_metadata()
+    }
+}
+
+impl Image {
+    /// True if a client may not produce to the topic. Only names for which [`topic_name::is_reserved`] holds
+    /// are ever refused.
+    pub fn refuses_produce(&self, name: &str, is_admin: bool) -> bool {
+        // Not even an admin may write there: a record could make brokers delete objects.
+        self.topic(name).is_some_and(|topic| topic.is_remote_metadata())
+            || (topic_name::is_internal(name) && !is_admin)
     }
 }

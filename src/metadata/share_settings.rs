@@ -4,12 +4,12 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::metadata::features::DEAD_LETTERS_ARE_ON;
-use crate::metadata::group_config::{live, number, time, within};
-use crate::metadata::{ConfigResource, Image};
-use crate::topic_config::time_back;
-use crate::types::sleepers::Backoff;
-use crate::types::{NodeId, TopicName};
+use crate::features::DEAD_LETTERS_ARE_ON;
+use crate::group_config::{live, number, time, within};
+use crate::{ConfigResource, Image};
+use ottla_topic_config::time_back;
+use ottla_types::sleepers::Backoff;
+use ottla_types::{NodeId, TopicName};
 
 /// The key of a group that names its dead-letter topic.
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
@@ -188,8 +188,8 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::metadata::MetadataRecord;
-    use crate::metadata::features::SHARE_VERSION;
+    use crate::MetadataRecord;
+    use crate::features::SHARE_VERSION;
 
     fn set(image: &mut Image, resource: &ConfigResource, pairs: &[(&str, &str)]) {
         for (key, value) in pairs {

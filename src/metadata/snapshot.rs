@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::metadata::{ApplyError, Balancing, Cause, ConfigResource, Image, MetadataRecord};
-use crate::types::{BrokerEpoch, NodeId};
+use crate::{ApplyError, Balancing, Cause, ConfigResource, Image, MetadataRecord};
+use ottla_types::{BrokerEpoch, NodeId};
 
 impl Image {
     /// The records that rebuild this image exactly, including its version and position.

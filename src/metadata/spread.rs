@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::placement::{Candidate, rack};
-use crate::types::NodeId;
+use ottla_types::NodeId;
 
 /// The brokers that may get replicas, with what they have.
 #[derive(Debug, Clone)]

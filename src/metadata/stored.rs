@@ -6,20 +6,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::metadata::stored_messages::{
+use crate::stored_messages::{
     RecordError, StoredBroker, StoredBrokerRemoved, StoredClusterFormed, StoredCommandDone,
     StoredConfig, StoredEndpoint, StoredFeature, StoredFeatureRange, StoredPartition,
     StoredProducerIds, StoredSnapshotHeader, StoredTopic, StoredTopicRemoved, owned, text, unknown,
 };
-use crate::metadata::timeline::{Event, Timeline};
-use crate::metadata::{
+use crate::timeline::{Event, Timeline};
+use crate::{
     AccessRecord, BrokerRegistration, Cause, ConfigResource, DoneCommand, Endpoint, FeatureRange,
     LeaderRecoveryState, MetadataRecord, Partition, SecurityProtocol,
 };
-use crate::metadata::{stored_access, stored_balancing, stored_mirror};
-use crate::protocol::own::describe_timeline::TimelineEvent;
-use crate::protocol::{EncodeError, Message, Reader, Writer};
-use crate::types::{
+use crate::{stored_access, stored_balancing, stored_mirror};
+use ottla_protocol::own::describe_timeline::TimelineEvent;
+use ottla_protocol::{EncodeError, Message, Reader, Writer};
+use ottla_types::{
     BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, NodeId, Offset,
     PartitionEpoch, PartitionId, ProducerId, TopicId, TopicName,
 };

@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 
-use crate::metadata::stored_messages::{
+use crate::stored_messages::{
     RecordError, StoredAcl, StoredCredential, StoredNotice, StoredQuota, StoredQuotaPart,
     StoredScram, StoredToken, StoredTokenState, owned, text, unknown,
 };
-use crate::metadata::{AccessRecord, Limit, Token};
-use crate::protocol::{EncodeError, Message, Reader, Writer};
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::security::quota::{Entity, Named, Quantity};
-use crate::security::sasl::{Mechanism, ScramCredential};
-use crate::types::TimestampMs;
+use crate::{AccessRecord, Limit, Token};
+use ottla_protocol::{EncodeError, Message, Reader, Writer};
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_security::quota::{Entity, Named, Quantity};
+use ottla_security::sasl::{Mechanism, ScramCredential};
+use ottla_types::TimestampMs;
 
 pub(super) fn store(record: &AccessRecord, w: &mut Writer) -> Result<(), EncodeError> {
     match record {

@@ -1,11 +1,9 @@
 //! The stored form of what the cluster remembers of balancing itself.
 
-use crate::metadata::stored_messages::{
-    RecordError, StoredBalancing, StoredMove, StoredRegistered, unknown,
-};
-use crate::metadata::{Balancing, Cause};
-use crate::protocol::{EncodeError, Message, Reader, Writer};
-use crate::types::{BrokerEpoch, NodeId, PartitionId, TopicId, TopicIdPartition};
+use crate::stored_messages::{RecordError, StoredBalancing, StoredMove, StoredRegistered, unknown};
+use crate::{Balancing, Cause};
+use ottla_protocol::{EncodeError, Message, Reader, Writer};
+use ottla_types::{BrokerEpoch, NodeId, PartitionId, TopicId, TopicIdPartition};
 
 pub(super) fn store(balancing: &Balancing, w: &mut Writer) -> Result<(), EncodeError> {
     let Balancing { by_default, is_spreading, moves, stopped_among, left_alone, too_many_away } =

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::protocol::own::describe_timeline::TimelineEvent;
-use crate::protocol::{DecodeError, Str};
+use ottla_protocol::own::describe_timeline::TimelineEvent;
+use ottla_protocol::{DecodeError, Str};
 
-crate::message! {
+ottla_protocol::message! {
     /// Type 1: opens a snapshot.
     pub message StoredSnapshotHeader (flexible 0) {
         image_version: i64 [0..];

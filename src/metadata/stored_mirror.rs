@@ -6,12 +6,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::metadata::stored_messages::{RecordError, owned, text, unknown};
-use crate::metadata::{Mirror, MirrorRecord, NamePatterns, SourceConnection};
-use crate::protocol::{EncodeError, Message, Reader, Str, Writer};
-use crate::types::{Offset, TopicId, TopicName};
+use crate::stored_messages::{RecordError, owned, text, unknown};
+use crate::{Mirror, MirrorRecord, NamePatterns, SourceConnection};
+use ottla_protocol::{EncodeError, Message, Reader, Str, Writer};
+use ottla_types::{Offset, TopicId, TopicName};
 
-crate::message! {
+ottla_protocol::message! {
     /// A client's setting.
     pub struct StoredProperty {
         key: Str [0..];

@@ -4,9 +4,9 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::metadata::group_config::{STICKY, distinct_names, live, number, time};
-use crate::metadata::{ConfigResource, Image};
-use crate::types::NodeId;
+use crate::group_config::{STICKY, distinct_names, live, number, time};
+use crate::{ConfigResource, Image};
+use ottla_types::NodeId;
 
 /// The broker's `group.streams.*` values as it was started, and the bounds for those of groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -137,8 +137,8 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::metadata::MetadataRecord;
-    use crate::metadata::features::STREAMS_VERSION;
+    use crate::MetadataRecord;
+    use crate::features::STREAMS_VERSION;
 
     fn set(image: &mut Image, resource: ConfigResource, key: &str, value: &str) {
         let (key, value) = (key.to_owned(), Some(value.to_owned()));

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::metadata::{ConfigMap, Partition};
-use crate::types::{PartitionId, TopicId, TopicName};
+use crate::{ConfigMap, Partition};
+use ottla_types::{PartitionId, TopicId, TopicName};
 
 /// A topic, its partitions and its own configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -49,7 +49,7 @@ pub const SHARE_GROUP_STATE: &str = "__share_group_state";
 /// only `Topic::is_internal` can tell.
 pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 
-pub use crate::protocol::own::{GROUP_HISTORY, SCHEMAS};
+pub use ottla_protocol::own::{GROUP_HISTORY, SCHEMAS};
 
 /// True for a topic that the list of all topics leaves out, because Kafka has no such topic and its
 /// tools count them. Requests by name find it.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::meters::traffic::{Flow, Totals};
-use crate::types::{Bandwidth, Monotonic, TopicPartition};
+use crate::traffic::{Flow, Totals};
+use ottla_types::{Bandwidth, Monotonic, TopicPartition};
 
 /// What happened longer ago has little weight.
 const WINDOW: Duration = Duration::from_secs(30 * 60);
@@ -68,7 +68,7 @@ impl Averages {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::meters::Traffic;
+    use crate::Traffic;
 
     /// A node on which partition 0 gets so many bytes each minute.
     struct Node {

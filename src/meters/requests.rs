@@ -4,9 +4,9 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::meters::histogram::{Histogram, Recorded};
-use crate::protocol::ApiKey;
-use crate::types::ErrorCode;
+use crate::histogram::{Histogram, Recorded};
+use ottla_protocol::ApiKey;
+use ottla_types::ErrorCode;
 
 /// Connections are spread over this many sets of counters, so that workers seldom contend for one.
 const LANES: usize = 4;

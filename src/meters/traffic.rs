@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use crate::types::{ErrorCode, PartitionId, TopicName, TopicPartition};
+use ottla_types::{ErrorCode, PartitionId, TopicName, TopicPartition};
 
 /// The most topics of a node that metrics name; the rest are summed up as one.
 pub const MAX_NAMED: usize = 1_000;

@@ -12,12 +12,12 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
-use crate::meters::Requests;
-use crate::net::output::LargeReads;
-use crate::net::pace::Pace;
-use crate::net::stopwatch::Stopwatch;
-use crate::security::quota::{Meter, Quotas};
-use crate::types::{Clock, Monotonic};
+use crate::output::LargeReads;
+use crate::pace::Pace;
+use crate::stopwatch::Stopwatch;
+use ottla_meters::Requests;
+use ottla_security::quota::{Meter, Quotas};
+use ottla_types::{Clock, Monotonic};
 
 /// Requests up to this size need no share of `queued.max.request.bytes`: a follower's Fetch must
 /// not wait behind the produce requests that wait for that follower.
@@ -416,8 +416,8 @@ mod tests {
     use futures::FutureExt;
 
     use super::*;
-    use crate::types::TimestampMs;
-    use crate::types::clock::{ManualClock, SystemClock};
+    use ottla_types::TimestampMs;
+    use ottla_types::clock::{ManualClock, SystemClock};
 
     fn ip(text: &str) -> IpAddr {
         text.parse().unwrap()

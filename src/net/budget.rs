@@ -13,8 +13,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::net::admission::{Admission, Eviction};
-use crate::types::{Clock, Monotonic};
+use crate::admission::{Admission, Eviction};
+use ottla_types::{Clock, Monotonic};
 
 /// A client may read nothing for this long.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
@@ -182,9 +182,9 @@ mod tests {
     use futures::FutureExt;
 
     use super::*;
-    use crate::net::admission::{Class, ConnectionSlot, ServerLimits};
-    use crate::types::TimestampMs;
-    use crate::types::clock::ManualClock;
+    use crate::admission::{Class, ConnectionSlot, ServerLimits};
+    use ottla_types::TimestampMs;
+    use ottla_types::clock::ManualClock;
 
     fn budget_of(queued_max_response_bytes: usize) -> (Arc<ResponseBudget>, Arc<ManualClock>) {
         let clock = Arc::new(ManualClock::at(TimestampMs(0)));

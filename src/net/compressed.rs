@@ -8,9 +8,9 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::net::budget::Share;
-use crate::protocol::codec::Part;
-use crate::types::{Source, Unread};
+use crate::budget::Share;
+use ottla_protocol::codec::Part;
+use ottla_types::{Source, Unread};
 
 /// So much is compressed at a time. A client that does not read makes its connection hold two
 /// chunks uncompressed.
@@ -85,10 +85,10 @@ impl Source for Chunk {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::net::admission::{Admission, ServerLimits};
-    use crate::net::budget::ResponseBudget;
-    use crate::net::output::Output;
-    use crate::types::clock::SystemClock;
+    use crate::admission::{Admission, ServerLimits};
+    use crate::budget::ResponseBudget;
+    use crate::output::Output;
+    use ottla_types::clock::SystemClock;
 
     #[tokio::test]
     async fn compressed_response_is_small_and_is_sent_unchanged() {

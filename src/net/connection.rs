@@ -12,21 +12,21 @@ use tokio::io::{ReadHalf, WriteHalf};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Interval, MissedTickBehavior};
 
-use crate::meters::Requests;
-use crate::net::admission::{Admission, ConnectionSlot, Eviction};
-use crate::net::client;
-use crate::net::frames::{FrameBuffer, FrameError, Progress};
-use crate::net::output::Output;
-use crate::net::responses::ResponseQueue;
-use crate::net::secure::sessions::{SaslReply, Session};
-use crate::net::service::{Handled, RequestContext, Service, ServiceResponse};
-use crate::net::stopwatch::Stopwatch;
-use crate::net::transport::BoxStream;
-use crate::net::when_woken::WhenWoken;
-use crate::protocol::codec::Reader;
-use crate::protocol::header::{RequestHeader, decode_request_header};
-use crate::security::ANONYMOUS;
-use crate::types::watch;
+use crate::admission::{Admission, ConnectionSlot, Eviction};
+use crate::client;
+use crate::frames::{FrameBuffer, FrameError, Progress};
+use crate::output::Output;
+use crate::responses::ResponseQueue;
+use crate::secure::sessions::{SaslReply, Session};
+use crate::service::{Handled, RequestContext, Service, ServiceResponse};
+use crate::stopwatch::Stopwatch;
+use crate::transport::BoxStream;
+use crate::when_woken::WhenWoken;
+use ottla_meters::Requests;
+use ottla_protocol::codec::Reader;
+use ottla_protocol::header::{RequestHeader, decode_request_header};
+use ottla_security::ANONYMOUS;
+use ottla_types::watch;
 
 /// The stage of a server or listener.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,7 +68,7 @@ pub enum Ended {
     Frame(#[from] FrameError),
     /// A frame whose header cannot be read.
     #[error("a request's header cannot be read: {0}")]
-    Header(#[from] crate::protocol::DecodeError),
+    Header(#[from] ottla_protocol::DecodeError),
     /// The service closes it.
     #[error("{0}")]
     Closed(String),

@@ -11,9 +11,9 @@ use hyper::http::request::Builder;
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
 
-use crate::net::secure::tls::{ClientTls, TlsError};
-use crate::net::transport::{BoxStream, HostPort, HostPortError, Network};
-use crate::security::tls::TlsSettings;
+use crate::secure::tls::{ClientTls, TlsError};
+use crate::transport::{BoxStream, HostPort, HostPortError, Network};
+use ottla_security::tls::TlsSettings;
 
 /// Far more than any response that is asked for here.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
@@ -191,7 +191,7 @@ fn failure(error: hyper::Error) -> io::Error {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use std::time::Duration;
 
@@ -199,34 +199,8 @@ pub(crate) mod tests {
     use tokio::task::JoinHandle;
 
     use super::*;
-    use crate::net::transport::TcpNetwork;
-
-    /// Returns the address of a server that gives these responses, one to each connection. Its task
-    /// returns the requests.
-    pub(crate) async fn responding(responses: Vec<String>) -> (String, JoinHandle<Vec<String>>) {
-        let listener = TcpNetwork.bind(&HostPort::new("127.0.0.1", 0)).await.unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        let serving = async move {
-            let mut requests = Vec::new();
-            for response in responses {
-                let mut stream = BufReader::new(listener.accept().await.unwrap().0);
-                let mut head = String::new();
-                while !head.ends_with("\r\n\r\n") {
-                    assert_ne!(stream.read_line(&mut head).await.unwrap(), 0, "{head}");
-                }
-                let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-                let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-                stream.read_exact(&mut body).await.unwrap();
-                requests.push(head + &String::from_utf8(body).unwrap());
-                // A client may leave amid a response that it does not take.
-                let _ = stream.write_all(response.as_bytes()).await;
-            }
-            requests
-        };
-        // Tests move the clock on by some minutes.
-        let limited = tokio::time::timeout(Duration::from_secs(400), serving);
-        (url, tokio::spawn(async { limited.await.expect("waited for requests") }))
-    }
+    use crate::testing::responding;
+    use crate::transport::TcpNetwork;
 
     #[tokio::test]
     async fn document_is_fetched_by_http_1_1_in_any_framing() {

@@ -11,8 +11,8 @@ use futures::future::BoxFuture;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::Semaphore;
 
-use crate::protocol::codec::Part;
-use crate::types::{Unread, guarded};
+use ottla_protocol::codec::Part;
+use ottla_types::{Unread, guarded};
 
 /// Parts shorter than this are copied together: cheaper than another slice in the write.
 const COPY_BELOW_BYTES: usize = 4 << 10;
@@ -212,7 +212,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::types::Source;
+    use ottla_types::Source;
 
     /// Takes at most `step` bytes with each write and counts the writes.
     struct Narrow {

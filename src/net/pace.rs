@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::types::Monotonic;
+use ottla_types::{Monotonic, RateLimiter};
 
 /// Kafka measures the rate over its default quota window, so after a silence this many seconds'
 /// worth of connections may come at once.
@@ -13,36 +13,24 @@ const UNLIMITED: usize = i32::MAX as usize;
 
 /// Counts the recent connections. The count falls at the allowed rate.
 #[derive(Debug, Default)]
-pub struct Pace {
-    accepted: f64,
-    at: Monotonic,
-}
+pub struct Pace(RateLimiter);
 
 impl Pace {
     /// Counts a new connection.
     pub fn note(&mut self, rate: usize, now: Monotonic) {
-        self.work_off(rate, now);
-        self.accepted += 1.0;
+        self.0.record(1.0, rate as f64, now);
     }
 
     /// Returns how long the newest connection has to wait to keep the rate; none: for ever.
     pub fn wait(&mut self, rate: usize, now: Monotonic) -> Option<Duration> {
-        self.work_off(rate, now);
+        let per_second = rate as f64;
+        // The time until now counts at this rate, even if the next call has another.
+        self.0.record(0.0, per_second, now);
         if rate >= UNLIMITED {
             return Some(Duration::ZERO);
         }
-        let per_second = rate as f64;
-        let excess = self.accepted - per_second * BURST_SECONDS;
-        if excess <= 0.0 {
-            return Some(Duration::ZERO);
-        }
-        (rate > 0).then(|| Duration::from_secs_f64(excess / per_second))
-    }
-
-    fn work_off(&mut self, rate: usize, now: Monotonic) {
-        let passed = now.since(self.at).as_secs_f64();
-        self.at = self.at.max(now);
-        self.accepted = (self.accepted - passed * rate as f64).max(0.0);
+        let wait = self.0.throttle_time(per_second, per_second * BURST_SECONDS, now);
+        (wait != Duration::MAX).then_some(wait)
     }
 }
 

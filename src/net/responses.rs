@@ -12,8 +12,8 @@ use std::task::{Context, Poll};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::net::service::{Begins, ServiceResponse};
-use crate::net::when_woken::WhenWoken;
+use crate::service::{Begins, ServiceResponse};
+use crate::when_woken::WhenWoken;
 
 /// A response that is not ready.
 struct Waiting {
@@ -151,7 +151,7 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
-    use crate::protocol::codec::Part;
+    use ottla_protocol::codec::Part;
 
     fn response(text: &'static str) -> ServiceResponse {
         ServiceResponse::Frame(vec![Bytes::from_static(text.as_bytes()).into()])

@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::net::transport::BoxStream;
+use crate::transport::BoxStream;
 
 /// Reads `first`, then the stream.
 pub struct Rewound {

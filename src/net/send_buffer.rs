@@ -20,7 +20,7 @@ const LARGE_BUFFER_BYTES: u32 = 2 << 20;
 const LARGE_BUFFERS: usize = 16;
 
 /// A write of this size gets a large buffer, if one is left.
-pub(crate) const LARGE_WRITE_BYTES: usize = 512 << 10;
+pub const LARGE_WRITE_BYTES: usize = 512 << 10;
 
 /// A connection gives its large buffer back after so many small writes in a row: its consumer has caught up.
 const SMALL_WRITES: u32 = 64;

@@ -9,23 +9,23 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
-pub use crate::net::admission::{Class, ConnectionRefusal, ServerLimits};
-pub use crate::net::service::{
+pub use crate::admission::{Class, ConnectionRefusal, ServerLimits};
+pub use crate::service::{
     Begins, ClientSoftware, Handled, RequestContext, Service, ServiceResponse,
 };
 
-use crate::meters::Requests;
-use crate::net::admission::{Admission, ConnectionSlot, Eviction};
-use crate::net::budget::ResponseBudget;
-use crate::net::connection::{Connection, Ended, Stage, context};
-use crate::net::frames::FrameBuffer;
-use crate::net::rewound::Rewound;
-use crate::net::secure::Session;
-use crate::net::secure::entrance::{AdmittedClient, SharedEntrance};
-use crate::net::transport::{BoxStream, Listener};
-use crate::security::quota::Quotas;
-use crate::storage::is_short_of_files;
-use crate::types::{Clock, watch};
+use crate::admission::{Admission, ConnectionSlot, Eviction};
+use crate::budget::ResponseBudget;
+use crate::connection::{Connection, Ended, Stage, context};
+use crate::frames::FrameBuffer;
+use crate::rewound::Rewound;
+use crate::secure::Session;
+use crate::secure::entrance::{AdmittedClient, SharedEntrance};
+use crate::transport::{BoxStream, Listener};
+use ottla_meters::Requests;
+use ottla_security::quota::Quotas;
+use ottla_storage::is_short_of_files;
+use ottla_types::{Clock, watch};
 
 #[cfg(test)]
 mod tests;

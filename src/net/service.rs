@@ -8,10 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-use crate::meters::Requests;
-use crate::net::transport::BoxStream;
-use crate::protocol::codec::Part;
-use crate::protocol::header::RequestHeader;
+use crate::transport::BoxStream;
+use ottla_meters::Requests;
+use ottla_protocol::codec::Part;
+use ottla_protocol::header::RequestHeader;
 
 /// The origin of a request. All requests of a connection share one context until the client changes
 /// its client id.

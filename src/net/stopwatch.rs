@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::meters::requests::{ApiSlot, Phase, Requests};
-use crate::types::{Clock, Monotonic};
+use ottla_meters::requests::{ApiSlot, Phase, Requests};
+use ottla_types::{Clock, Monotonic};
 
 /// A request whose first phase is over.
 #[derive(Debug)]
@@ -154,9 +154,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::protocol::ApiKey;
-    use crate::types::TimestampMs;
-    use crate::types::clock::ManualClock;
+    use ottla_protocol::ApiKey;
+    use ottla_types::TimestampMs;
+    use ottla_types::clock::ManualClock;
 
     #[test]
     fn handling_waiting_and_sending_phases_are_timed_without_gaps() {

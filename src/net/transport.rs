@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-use crate::net::send_buffer::SendBuffers;
+use crate::send_buffer::SendBuffers;
 
 /// The maximum number of connections that the kernel queues until they are accepted.
 const ACCEPT_BACKLOG: u32 = 1024;

@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::net::transport::{BoxStream, HostPort, Listener, Network};
+use crate::transport::{BoxStream, HostPort, Listener, Network};
 
 /// A network whose streams note when they receive something.
 #[derive(Debug)]

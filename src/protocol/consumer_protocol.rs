@@ -4,8 +4,8 @@
 
 use bytes::Bytes;
 
+use crate::codec::{DecodeError, EncodeError, Message, Reader, Str, Writer};
 use crate::message;
-use crate::protocol::codec::{DecodeError, EncodeError, Message, Reader, Str, Writer};
 
 /// The protocol type of consumers.
 pub const CONSUMER: &str = "consumer";

@@ -4,11 +4,11 @@
 
 use bytes::Bytes;
 
-use crate::protocol::codec::{
+use crate::codec::{
     DecodeError, EncodeError, Field, Form, Message, Part, Reader, Request, Str, Writer,
     read_tagged_fields,
 };
-use crate::protocol::{ApiKey, messages};
+use crate::{ApiKey, messages};
 
 /// The header of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! Writes a leader's offset and epoch into a finished batch.
 
-use crate::record::header::{CRC_FROM, LOG_APPEND_TIME_BIT};
-use crate::record::{BatchHeader, RecordError};
-use crate::types::{LeaderEpoch, Offset, TimestampMs};
+use crate::header::{CRC_FROM, LOG_APPEND_TIME_BIT};
+use crate::{BatchHeader, RecordError};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 /// Sets the offset and the leader epoch of the batch in `batch`, which the checksum does not cover.
 /// An append time becomes the timestamp of all records; then the checksum is computed again.

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::record::header::CRC_FROM;
-use crate::record::{BatchHeader, Compression, HEADER_BYTES, Record, RecordError, Records};
+use crate::header::CRC_FROM;
+use crate::{BatchHeader, Compression, HEADER_BYTES, Record, RecordError, Records};
 
 /// The limit on the unpacked size in [`Batch::records`].
 pub const MAX_DECOMPRESSED_BYTES: usize = 256 << 20;

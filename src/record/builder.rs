@@ -2,11 +2,11 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::record::header::{
+use crate::header::{
     CONTROL_BIT, CRC_FROM, LOG_APPEND_TIME_BIT, LOG_OVERHEAD_BYTES, TRANSACTIONAL_BIT,
 };
-use crate::record::{Compression, HEADER_BYTES, Header, Record, RecordError, varint};
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use crate::{Compression, HEADER_BYTES, Header, Record, RecordError, varint};
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// Collects the records of one batch.
 #[derive(Debug, Clone)]

@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 
 use bytes::Bytes;
 
-use crate::record::RecordError;
-use crate::record::header::COMPRESSION_BITS;
+use crate::RecordError;
+use crate::header::COMPRESSION_BITS;
 
 /// The start of a snappy-java stream. The header has this magic, a version, and the lowest version
 /// that can read the stream.

@@ -2,8 +2,8 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::record::{BatchBuilder, Record, RecordError};
-use crate::types::{
+use crate::{BatchBuilder, Record, RecordError};
+use ottla_types::{
     LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs,
 };
 

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
-use crate::record::{BatchHeader, RecordError, TimestampType, varint};
-use crate::types::{Offset, TimestampMs};
+use crate::{BatchHeader, RecordError, TimestampType, varint};
+use ottla_types::{Offset, TimestampMs};
 
 /// The shortest record: a length, attributes, two deltas, two null lengths and a count.
 const MIN_RECORD_BYTES: usize = 7;

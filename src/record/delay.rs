@@ -5,8 +5,8 @@
 
 use memchr::memmem;
 
-use crate::types::TimestampMs;
-use crate::types::text::printable;
+use ottla_types::TimestampMs;
+use ottla_types::text::printable;
 
 /// The header with the time at which a record is due, in milliseconds since 1970.
 pub const DELIVER_AT: &str = "ottla.deliver.at";

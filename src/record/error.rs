@@ -1,6 +1,6 @@
 //! Errors of batches and records, with the protocol's codes for them.
 
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// The reason why a batch or its records cannot be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! The 61 bytes at the start of every batch.
 
-use crate::record::{Compression, RecordError};
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use crate::{Compression, RecordError};
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// The length of a batch's header.
 pub const HEADER_BYTES: usize = 61;

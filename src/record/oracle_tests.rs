@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::records as oracle;
 
 use super::*;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 fn builder(codec: Compression, count: usize) -> BatchBuilder {
     let mut builder = BatchBuilder::new(Offset(40))

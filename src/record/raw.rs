@@ -1,8 +1,8 @@
 //! The records of a batch, not fully decoded: all that compaction and share groups need.
 
-use crate::record::delay::{DelayError, due_of};
-use crate::record::{BatchHeader, RecordError, TimestampType, varint};
-use crate::types::TimestampMs;
+use crate::delay::{DelayError, due_of};
+use crate::{BatchHeader, RecordError, TimestampType, varint};
+use ottla_types::TimestampMs;
 
 /// One record's bytes and the fields that compaction needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

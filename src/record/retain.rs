@@ -3,13 +3,13 @@
 
 use bytes::BufMut;
 
-use crate::record::header::{
+use crate::header::{
     COMPRESSION_BITS, CONTROL_BIT, CRC_FROM, DELETE_HORIZON_BIT, LOG_APPEND_TIME_BIT,
     LOG_OVERHEAD_BYTES, TRANSACTIONAL_BIT,
 };
-use crate::record::raw::RawRecord;
-use crate::record::{BatchHeader, Compression, HEADER_BYTES, RecordError, TimestampType};
-use crate::types::TimestampMs;
+use crate::raw::RawRecord;
+use crate::{BatchHeader, Compression, HEADER_BYTES, RecordError, TimestampType};
+use ottla_types::TimestampMs;
 
 /// Collects the records of a batch that compaction keeps.
 #[derive(Debug)]
@@ -120,9 +120,9 @@ fn seal(
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::record::raw::raw_records;
-    use crate::record::{Batch, BatchBuilder, Header, batches};
-    use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+    use crate::raw::raw_records;
+    use crate::{Batch, BatchBuilder, Header, batches};
+    use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
     const BASE: i64 = 1_700_000_000_000;
 

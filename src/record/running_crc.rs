@@ -1,10 +1,10 @@
 //! Verifies the checksums of batches that are never held whole.
 
-use crate::record::{BatchHeader, CRC_FROM, HEADER_BYTES, RecordError};
+use crate::{BatchHeader, CRC_FROM, HEADER_BYTES, RecordError};
 
 /// The state between the pieces of consecutive batches.
 #[derive(Debug, Default)]
-pub(crate) struct RunningCrc {
+pub struct RunningCrc {
     /// As much of the present batch's header as has passed.
     head: Vec<u8>,
     /// The bytes of that batch that are still to come behind its header.

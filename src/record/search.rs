@@ -7,9 +7,9 @@ use memchr::memmem::Finder;
 use regex::bytes::{Regex, RegexBuilder};
 use serde_json::Value;
 
-use crate::record::batch::MAX_DECOMPRESSED_BYTES;
-use crate::record::{Batch, Compression, HEADER_BYTES, Record, RecordError, decode, raw_records};
-use crate::types::TimestampMs;
+use crate::batch::MAX_DECOMPRESSED_BYTES;
+use crate::{Batch, Compression, HEADER_BYTES, Record, RecordError, decode, raw_records};
+use ottla_types::TimestampMs;
 
 /// The part of a record to search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -235,8 +235,8 @@ fn is_number(text: &str) -> bool {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::record::{BatchBuilder, Header};
-    use crate::types::Offset;
+    use crate::{BatchBuilder, Header};
+    use ottla_types::Offset;
 
     type Given<'a> = (&'a [u8], Option<&'a [u8]>, Vec<Header>);
 

@@ -2,7 +2,7 @@
 
 use bytes::BufMut;
 
-use crate::record::RecordError;
+use crate::RecordError;
 
 /// Takes an integer of at most 64 bits off `bytes`.
 pub fn read_long(bytes: &mut &[u8]) -> Result<i64, RecordError> {

@@ -12,8 +12,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::paging::{below, join};
 use super::settings::StoreUrl;
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
-use crate::types::Random;
-use crate::types::remote::ObjectKey;
+use ottla_types::Random;
+use ottla_types::remote::ObjectKey;
 
 /// The longest pauses before the second attempt and the later ones. They are short: callers come back with pauses of their own.
 const PAUSES_MS: [u64; 3] = [100, 400, 1600];

@@ -25,8 +25,8 @@ use parking_lot::Mutex;
 use super::s3_errors;
 use super::store::StoreError;
 use super::threads::OwnedTask;
-use crate::net::secure::ClientTls;
-use crate::net::{BoxStream, HostPort, Network, TcpNetwork};
+use ottla_net::secure::ClientTls;
+use ottla_net::{BoxStream, HostPort, Network, TcpNetwork};
 
 /// Shorter than the check at a start, so that its error names the host.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(2500);

@@ -8,7 +8,7 @@ use object_store::CredentialProvider;
 use object_store::aws::AwsCredential;
 
 use super::store::StoreError;
-use crate::storage::read_text;
+use ottla_storage::read_text;
 
 #[derive(Debug)]
 pub(super) struct CredentialsFile {

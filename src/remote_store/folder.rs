@@ -16,8 +16,8 @@ use bytes::Bytes;
 use super::paging::{Entry, page_of};
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
 use super::threads::StoreThreads;
-use crate::storage::{Disk, FileDisk, OpenMode};
-use crate::types::random::{Random, SystemRandom};
+use ottla_storage::{Disk, FileDisk, OpenMode};
+use ottla_types::random::{Random, SystemRandom};
 
 const MARKER: &str = "ottla-store";
 const UPLOADS: &str = ".uploads";

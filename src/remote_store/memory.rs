@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::memory_content::{Content, MemoryUpload, REMEMBERED_CHANGES, StoreCall, StoreEvent};
 use super::opening::StoreOpener;
 use super::store::{Listing, ObjectStore, StoreError, StoreFuture};
-use crate::types::random::next_mixed;
+use ottla_types::random::next_mixed;
 
 /// A request that takes effect late is overtaken by at most this many others.
 const MOST_OVERTAKING: u64 = 16;

@@ -10,8 +10,8 @@ use object_store::aws::{AmazonS3, AmazonS3Builder};
 use super::connector::Connector;
 use super::credentials_file::{CredentialsFile, header_value};
 use super::settings::StoreSettings;
-use crate::net::secure::ClientTls;
-use crate::security::tls::TlsSettings;
+use ottla_net::secure::ClientTls;
+use ottla_security::tls::TlsSettings;
 
 /// Looks up an environment variable. An empty one is none.
 pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;

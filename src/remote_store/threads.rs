@@ -8,7 +8,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
 use super::store::{StoreError, StoreFuture};
-use crate::storage::{cores, lower_priority};
+use ottla_storage::{cores, lower_priority};
 
 const BLOCKING_CALLS_AT_ONCE: usize = 16;
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use super::partition::Partition;
 use super::replicas::Replicas;
-use crate::log::{ReadError, ReadMode};
-use crate::record::BatchHeader;
-use crate::storage::offload_bulk;
-use crate::types::{ErrorCode, Offset};
+use ottla_log::{ReadError, ReadMode};
+use ottla_record::BatchHeader;
+use ottla_storage::offload_bulk;
+use ottla_types::{ErrorCode, Offset};
 
 impl Replicas {
-    /// Does the same as [`crate::log::Log::batch_headers`]: on this worker if the page cache has the
+    /// Does the same as [`ottla_log::Log::batch_headers`]: on this worker if the page cache has the
     /// headers, otherwise off it. There are none while they are on their way from remote storage: the partition's
     /// readers are woken when they have come.
     ///

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::types::{DirectoryId, TopicPartition};
+use ottla_types::{DirectoryId, TopicPartition};
 
 /// The most choices kept: a client may name partitions that never come.
 const MOST: usize = 100_000;

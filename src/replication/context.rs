@@ -10,9 +10,9 @@ use super::leader::{BrokerStanding, Standings};
 use super::options::{ReplicaHost, ReplicaOptions};
 use super::suspects::Suspects;
 use super::throttle::{Side, Throttle};
-use crate::metadata::{BrokerRegistration, Image};
-use crate::meters::Traffic;
-use crate::types::{Clock, NodeId};
+use ottla_metadata::{BrokerRegistration, Image};
+use ottla_meters::Traffic;
+use ottla_types::{Clock, NodeId};
 
 /// The brokers, as the partitions need them.
 #[derive(Debug, Default)]

@@ -9,14 +9,14 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use super::partition::Partition;
 use super::repair::SegmentMend;
 use super::replicas::Replicas;
+use ottla_types::ExponentialBackoff;
 
 /// The interval of checks without a report. A log that was known to be damaged when the node
 /// started becomes a replica only later.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 /// The pause before a segment that could not be mended is tried again, doubled each time. It may
 /// only have to wait for a checkpoint, but each attempt reads the segment.
-const AGAIN_MIN: Duration = Duration::from_millis(500);
-const AGAIN_MAX: Duration = Duration::from_secs(900);
+const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(500, 900_000);
 
 impl Replicas {
     /// Verifies the segments of a partition that are known or suspected to be damaged, and mends
@@ -29,21 +29,22 @@ impl Replicas {
     pub(super) async fn mend_what_is_reported(self: Arc<Self>) {
         let mut notices: Vec<_> =
             self.directories().iter().map(|directory| directory.watch_damage()).collect();
-        let mut again = AGAIN_MIN;
+        let mut backoff = BACKOFF;
         loop {
             for notice in &mut notices {
                 notice.borrow_and_update();
             }
-            let (pause, next) = match self.mend_all().await {
-                true => (LOOK_EVERY, AGAIN_MIN),
-                false => (again, again.saturating_mul(2).min(AGAIN_MAX)),
+            let pause = if self.mend_all().await {
+                backoff.reset();
+                LOOK_EVERY
+            } else {
+                backoff.next_pause()
             };
-            again = next;
             let mut reported: FuturesUnordered<_> =
                 notices.iter_mut().map(|notice| notice.changed()).collect();
             tokio::select! {
                 biased;
-                _ = reported.next(), if !reported.is_empty() => again = AGAIN_MIN,
+                _ = reported.next(), if !reported.is_empty() => backoff.reset(),
                 () = tokio::time::sleep(pause) => {}
             }
         }

@@ -10,7 +10,7 @@ use super::fetch::Entered;
 use super::partition::Partition;
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter};
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 /// The number of log starts that move at a time, enough to share syncs of the catalog.
 const AT_A_TIME: usize = 64;

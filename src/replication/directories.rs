@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::replicas::Replicas;
-use crate::controller::METADATA_TOPIC_ID;
-use crate::log::{Log, LogDirectory};
-use crate::metadata::Image;
-use crate::storage::{Space, offload};
-use crate::types::{NodeId, TopicPartition};
+use ottla_log::METADATA_TOPIC_ID;
+use ottla_log::{Log, LogDirectory};
+use ottla_metadata::Image;
+use ottla_storage::{Space, offload};
+use ottla_types::{NodeId, TopicPartition};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DirectoryDescription {

@@ -1,8 +1,8 @@
 //! Comparisons of leader epochs, for both sides of replication: is a request from our leader epoch,
 //! and where do two logs diverge (rules `ends`, `cuts` and `divergence`).
 
-pub use crate::log::EpochEnd;
-use crate::types::{ErrorCode, LeaderEpoch, Offset};
+pub use ottla_log::EpochEnd;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
 /// Compares a request's leader epoch with ours. [`LeaderEpoch::NONE`] means that the request has
 /// none.

@@ -12,7 +12,7 @@ use super::idle::IdleWatch;
 use super::partition::{FetchPartition, FetchedPartition, Partition, Produced};
 use super::replicas::Replicas;
 use super::waiters::{Interest, Waiter, WaiterKey};
-use crate::types::{ErrorCode, Monotonic};
+use ottla_types::{ErrorCode, Monotonic};
 
 /// A waiter's entries in partitions, which are removed when the wait is over or given up.
 #[derive(Default)]

@@ -8,10 +8,10 @@ use super::partition::{
     FetchPartition, FetchedPartition, Isolation, Partition, ReadLimits, Reader,
 };
 use super::waiters::Interest;
-use crate::log::ReadMode;
-use crate::meters::Flow;
-use crate::storage::{Offload, offload, offload_bulk};
-use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset};
+use ottla_log::ReadMode;
+use ottla_meters::Flow;
+use ottla_storage::{Offload, offload, offload_bulk};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset};
 
 /// After reading this much, a fetch lets other tasks have its worker.
 const YIELD_AFTER_BYTES: usize = 256 << 10;

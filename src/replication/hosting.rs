@@ -11,11 +11,11 @@ use super::directories::is_cordoned;
 use super::partition::Partition;
 use super::replicas::{Hosted, Replicas};
 use super::throttle::ThrottledReplicas;
-use crate::controller::METADATA_TOPIC_ID;
-use crate::log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError};
-use crate::metadata::{Image, LeaderRecoveryState, LocalReplica, RemovedReplica, Topic};
-use crate::topic_config::{TopicConfig, is_tiered};
-use crate::types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
+use ottla_log::METADATA_TOPIC_ID;
+use ottla_log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError};
+use ottla_metadata::{Image, LeaderRecoveryState, LocalReplica, RemovedReplica, Topic};
+use ottla_topic_config::{TopicConfig, is_tiered};
+use ottla_types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
 
 /// The number of logs that are deleted with the same syncs, while a checkpoint waits.
 const DELETIONS_AT_A_TIME: usize = 256;

@@ -55,8 +55,8 @@ impl IdleWatch {
         self.waiter.moved().await
     }
 
-    #[cfg(test)]
-    pub(crate) fn note_moved(&self, number: usize) {
+    #[cfg(feature = "testing")]
+    pub fn note_moved(&self, number: usize) {
         self.waiter.wake(number);
     }
 }

@@ -9,11 +9,10 @@ use futures::stream::FuturesUnordered;
 use super::leader::IsrProposal;
 use super::options::{AlterIsr, IsrChange};
 use super::partition::Partition;
-use crate::types::ErrorCode;
+use ottla_types::{ErrorCode, ExponentialBackoff};
 
-/// The pause before the same change is sent again, doubled each time up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-const PAUSE_MAX: Duration = Duration::from_millis(1_000);
+/// The pause before the same change is sent again.
+const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(50, 1_000);
 
 /// The time after which an attempt counts as lost.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,7 +23,7 @@ pub(super) async fn put(
     proposal: IsrProposal,
     controller: Arc<dyn AlterIsr>,
 ) {
-    let mut pause = PAUSE_MIN;
+    let mut backoff = BACKOFF;
     loop {
         let change = IsrChange {
             topic: partition.topic_partition().topic.clone(),
@@ -46,8 +45,7 @@ pub(super) async fn put(
         if !partition.on_isr_response(&proposal, response) {
             return;
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 }
 

@@ -7,8 +7,8 @@ use futures::StreamExt;
 
 use super::partition::{ListOffset, ListedOffset, Lookup, Partition};
 use super::replicas::Replicas;
-use crate::storage::offload_bulk;
-use crate::types::{ErrorCode, Monotonic, TopicPartition};
+use ottla_storage::offload_bulk;
+use ottla_types::{ErrorCode, Monotonic, TopicPartition};
 
 /// The number of a request's partitions for which remote storage is asked at a time.
 const REMOTE_AT_A_TIME: usize = 8;

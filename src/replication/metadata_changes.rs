@@ -11,8 +11,8 @@ use super::fetcher::Fetchers;
 use super::partition::{Partition, Registration};
 use super::replicas::{Hosted, Replicas};
 use super::throttle::ThrottledReplicas;
-use crate::metadata::{Image, LocalReplica, Topic, broker_delta};
-use crate::types::{PartitionId, TopicName, TopicPartition, watch};
+use ottla_metadata::{Image, LocalReplica, Topic, broker_delta};
+use ottla_types::{PartitionId, TopicName, TopicPartition, watch};
 
 /// The number of replicas that change their roles at a time. They share the syncs of the directory
 /// and of the catalog.

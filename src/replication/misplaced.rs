@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::options::PlacedReplica;
-use crate::metadata::LocalReplica;
-use crate::types::{DirectoryId, NodeId, TopicPartition};
+use ottla_metadata::LocalReplica;
+use ottla_types::{DirectoryId, NodeId, TopicPartition};
 
 /// The replicas whose directories the controller does not know yet.
 #[derive(Debug, Default)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::types::{DirectoryId, TopicPartition};
+use ottla_types::{DirectoryId, TopicPartition};
 
 /// The moves under way.
 #[derive(Debug, Default)]

@@ -11,12 +11,12 @@ use super::partition::{Partition, SwitchError};
 use super::replicas::{Hosted, Replicas};
 use super::taking_over::Service;
 use super::throttle::Side;
-use crate::log::{
+use ottla_log::{
     CopyError, CreateError, LogDirectory, PromoteError, StorageError, is_too_long_for_a_future,
 };
-use crate::metadata::topic_name::validate;
-use crate::storage::offload;
-use crate::types::{DirectoryId, ErrorCode, TopicPartition};
+use ottla_metadata::topic_name::validate;
+use ottla_storage::offload;
+use ottla_types::{DirectoryId, ErrorCode, TopicPartition};
 
 /// The number of bytes to copy at once.
 const COPY_BYTES: usize = 1 << 20;
@@ -202,7 +202,7 @@ impl Replicas {
         &self,
         partition: &Arc<Partition>,
         to: &Arc<LogDirectory>,
-        future: &Arc<crate::log::Log>,
+        future: &Arc<ottla_log::Log>,
     ) -> Step {
         let (name, directory) = (partition.topic_partition(), to.directory_id());
         let _turn = self.moves.turn.lock().await;

@@ -7,9 +7,9 @@ use futures::future::BoxFuture;
 
 use super::leader::{IsrConfirmed, IsrMember};
 use super::throttle::Side;
-use crate::metadata::{BrokerRegistration, Image, Topic};
-use crate::topic_config::TopicConfig;
-use crate::types::{
+use ottla_metadata::{BrokerRegistration, Image, Topic};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{
     DirectoryId, ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId, TopicId, TopicName,
 };
 

@@ -21,12 +21,12 @@ use super::repair::Repairer;
 use super::restores::Restore;
 use super::suspects::Suspects;
 use super::throttle::Throttle;
-use crate::log::LogDirectory;
-use crate::metadata::{BrokerRegistration, Image, MetadataSource};
-use crate::meters::Traffic;
-use crate::net::Network;
-use crate::storage::Offload;
-use crate::types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition, watch};
+use ottla_log::LogDirectory;
+use ottla_metadata::{BrokerRegistration, Image, MetadataSource};
+use ottla_meters::Traffic;
+use ottla_net::Network;
+use ottla_storage::Offload;
+use ottla_types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition, watch};
 
 /// They run on the threads for which acknowledgements wait too, and leave most of them free.
 const SINGLE_READS_AT_ONCE: usize = 2;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use super::partition::Partition;
-use crate::log::RemoteStart;
-use crate::types::{LeaderEpoch, NodeId};
+use ottla_log::RemoteStart;
+use ottla_types::{LeaderEpoch, NodeId};
 
 /// A follower that waits for its new start. If this is dropped, it asks its leader again after a pause.
 #[derive(Debug)]

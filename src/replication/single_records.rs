@@ -1,4 +1,4 @@
-//! Reads single records out of their batches, for a leader that delivers sleepers.
+//! Reads single records out of their batches, for a leader that delivers them out of order.
 
 use std::sync::Arc;
 
@@ -6,16 +6,27 @@ use bytes::Bytes;
 
 use super::partition::Partition;
 use super::replicas::Replicas;
-use super::share::Reading;
-use crate::log::{Log, ReadError, unpack};
-use crate::record::{Batch, RecordError, Retained, batches, raw_records};
-use crate::storage::offload;
-use crate::types::{ErrorCode, Offset};
+use ottla_log::{Log, ReadError, unpack};
+use ottla_record::{Batch, RecordError, Retained, batches, raw_records};
+use ottla_storage::offload;
+use ottla_types::{ErrorCode, Offset};
 
 /// After so many bytes that were read or unpacked, the records that were found are sent.
 const MAX_WORK_BYTES: usize = 8 << 20;
 /// Offsets that lie so close together are read at once, with that many bytes: their batches may be tiny.
 const CLOSE: (i64, usize) = (16, 32 << 10);
+
+/// What came of reading one record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reading {
+    Found,
+    /// Retention or compaction has removed it.
+    Gone,
+    /// The log is damaged there.
+    Unreadable,
+    /// The fetch has no room for it, or has failed.
+    Left,
+}
 
 /// The records at some offsets.
 #[derive(Debug, Default)]
@@ -136,7 +147,7 @@ impl Collector {
         let unpacked = unpack(|limit_bytes| batch.content(limit_bytes))?;
         self.work_bytes += unpacked.content.len();
         let (mut retained, mut readings) = (Retained::of(header, None).uncompressed(), Vec::new());
-        let (mut size_bytes, mut fits) = (self.records.len() + crate::record::HEADER_BYTES, true);
+        let (mut size_bytes, mut fits) = (self.records.len() + ottla_record::HEADER_BYTES, true);
         for record in raw_records(&unpacked.content) {
             let record = record?;
             let offset = header.base_offset.plus(record.offset_delta.into());

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::types::{BrokerEpoch, Monotonic, NodeId};
+use ottla_types::{BrokerEpoch, Monotonic, NodeId};
 
 /// The longest suspicion. If the controller has not deposed the broker by then, others reach it
 /// although this node does not.

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::replicas::Replicas;
-use crate::types::{ErrorCode, TopicPartition};
+use ottla_types::{ErrorCode, TopicPartition};
 
 /// The longest wait of clients for one change of the metadata, however many requests they send.
 const PATIENCE: Duration = Duration::from_millis(250);

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::metadata::{Image, Topic};
-use crate::types::{Monotonic, NodeId, PartitionId};
+use ottla_metadata::{Image, Topic};
+use ottla_types::{Monotonic, NodeId, PartitionId, RateLimiter};
 
-/// After this time, in seconds, a replica looks again, since the rate may have changed.
-const LONGEST_THROTTLE_S: f64 = 1.0;
+/// After this time a replica looks again, since the rate may have changed.
+const LONGEST_THROTTLE: Duration = Duration::from_secs(1);
 
 /// What a throttled replica does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,9 +107,9 @@ pub(super) struct Throttle {
     taking: Pace,
 }
 
-/// The bytes that have passed too soon, at a moment. The rate may change at any time.
+/// A limit on bytes that several tasks share. The rate may change at any time.
 #[derive(Debug, Default)]
-pub struct Pace(Mutex<(f64, Monotonic)>);
+pub struct Pace(Mutex<RateLimiter>);
 
 impl Throttle {
     pub(super) fn of(&self, side: Side) -> &Pace {
@@ -126,20 +126,14 @@ impl Throttle {
 impl Pace {
     /// Counts bytes that have passed, at a rate in bytes a second.
     pub fn pass(&self, bytes: usize, rate: u64, now: Monotonic) {
-        let mut debt = self.0.lock();
-        *debt = (owed(*debt, rate, now) + bytes as f64, now);
+        self.0.lock().record(bytes as f64, rate.max(1) as f64, now);
     }
 
     /// The time until more may pass. It is never zero: a caller that sleeps for it and asks again would spin.
     pub fn wait(&self, rate: u64, now: Monotonic) -> Option<Duration> {
-        let seconds = owed(*self.0.lock(), rate, now) / rate.max(1) as f64;
-        Some(Duration::from_secs_f64(seconds.min(LONGEST_THROTTLE_S))).filter(|it| !it.is_zero())
+        let wait = self.0.lock().throttle_time(rate.max(1) as f64, 0.0, now);
+        (!wait.is_zero()).then_some(wait.min(LONGEST_THROTTLE))
     }
-}
-
-/// Returns what is left of a debt by now.
-fn owed((bytes, at): (f64, Monotonic), rate: u64, now: Monotonic) -> f64 {
-    (bytes - now.since(at).as_secs_f64() * rate.max(1) as f64).max(0.0)
 }
 
 #[cfg(test)]

@@ -9,12 +9,12 @@ use super::fetcher::followed_records;
 use super::follower::FetchParams;
 use super::partition::{ListOffset, Partition};
 use super::replicas::Replicas;
-use crate::net::client::{ClientError, ClientOptions, Connection};
-use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use crate::protocol::messages::list_offsets::{
+use ottla_net::client::{ClientError, ClientOptions, Connection};
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
-use crate::types::{NodeId, Offset, PartitionId, TopicId, TopicIdPartition, TopicPartition};
+use ottla_types::{NodeId, Offset, PartitionId, TopicId, TopicIdPartition, TopicPartition};
 
 /// The interval of the requests.
 const INTERVAL: Duration = Duration::from_secs(2);

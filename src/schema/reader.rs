@@ -74,7 +74,7 @@ fn find(registry: &Registry, id: SchemaId) -> Option<Known> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::schema::registry::{Change, NewSchema};
+    use crate::registry::{Change, NewSchema};
 
     #[test]
     fn keys_and_values_are_decoded_by_their_schema_id() {

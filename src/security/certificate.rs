@@ -7,7 +7,7 @@
 use std::char::REPLACEMENT_CHARACTER;
 use std::fmt::Write;
 
-use crate::security::der::{self, DerError, Reader, Value};
+use crate::der::{self, DerError, Reader, Value};
 
 const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;

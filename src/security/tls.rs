@@ -3,9 +3,9 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use crate::security::keystore::StoreType;
-use crate::security::mapping_rules::MappingRules;
-use crate::security::{SettingFault, Settings};
+use crate::keystore::StoreType;
+use crate::mapping_rules::MappingRules;
+use crate::{SettingFault, Settings};
 
 /// What a listener or a client needs for TLS.
 #[derive(Debug, Clone, PartialEq)]

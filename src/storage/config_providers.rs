@@ -7,8 +7,8 @@ use std::path::Path;
 
 use regex::Regex;
 
-use crate::storage::read_text;
-use crate::types::properties;
+use crate::read_text;
+use ottla_types::properties;
 
 const NAMES: &str = "config.providers";
 const KAFKA: &str = "org.apache.kafka.common.config.provider.";

@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use super::*;
-use crate::types::Clock;
-use crate::types::clock::SystemClock;
+use crate::testing::open_again;
+use ottla_types::Clock;
+use ottla_types::clock::SystemClock;
 
 fn disk_contract(disk: &dyn Disk, root: &Path) {
     let directory = root.join("a/b");
@@ -200,20 +201,6 @@ fn catalog_contract(catalog: &dyn Catalog) {
     assert!(matches!(catalog.apply(batch), Err(CatalogError::TooLarge { .. })));
     assert_eq!(catalog.get(b"c").unwrap().unwrap(), b"three", "all or nothing");
     catalog.flush().unwrap();
-}
-
-/// Opens a catalog that may just have been dropped: sled closes its file on a separate thread, a moment
-/// after that.
-pub(crate) fn open_again(directory: &Path) -> Result<SledCatalog, CatalogError> {
-    let patience = SystemClock::new();
-    loop {
-        match SledCatalog::open(directory) {
-            Err(CatalogError::Locked) if patience.monotonic().0 < Duration::from_secs(60) => {
-                std::thread::yield_now();
-            }
-            opened => return opened,
-        }
-    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use rustix::io::Errno;
 
-use crate::types::TimestampMs;
+use ottla_types::TimestampMs;
 
 /// Bytes that are read and written at once by a disk that has no faster way to copy.
 const COPIED_AT_A_TIME: u64 = 1 << 20;

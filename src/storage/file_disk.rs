@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, parent};
 #[cfg(target_os = "linux")]
 use super::mountings::mounting;
-use crate::types::TimestampMs;
+use ottla_types::TimestampMs;
 
 /// The maximum number of parts in one system call (Linux's IOV_MAX).
 const MAX_PARTS: usize = 1024;

@@ -142,7 +142,7 @@ impl DiskFile for LinkedFile {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::storage::{BoundedDisk, FileDisk, MemoryDisk, MountedDisks, Operation};
+    use crate::{BoundedDisk, FileDisk, MemoryDisk, MountedDisks, Operation};
 
     fn linked(disk: &Arc<dyn Disk>, root: &Path) -> (PathBuf, PathBuf) {
         let (theirs, ours) = (root.join("theirs"), root.join("ours"));

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space};
-use crate::types::TimestampMs;
+use ottla_types::TimestampMs;
 
 /// Disks by their mount paths. Paths outside of all mounts do not exist. Nothing can be renamed
 /// from one disk to another.

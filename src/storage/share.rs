@@ -90,7 +90,7 @@ mod tests {
     use std::sync::Barrier;
 
     use super::*;
-    use crate::storage::{InlineOffload, ThreadOffload};
+    use crate::{InlineOffload, ThreadOffload};
 
     #[test]
     fn share_out_keeps_item_order_with_any_number_of_threads() {

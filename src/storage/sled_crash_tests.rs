@@ -8,7 +8,7 @@ use std::path::Path;
 
 use super::sled_catalog::{UNSYNCED_BYTES, weight};
 use super::*;
-use crate::types::random::next_mixed;
+use ottla_types::random::next_mixed;
 
 const KEYS: u64 = 1_200;
 

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{Error, ErrorKind, Read, Result};
 use std::path::Path;
 
-use crate::types::text;
+use ottla_types::text;
 
 /// The maximum size. Nobody writes a longer file by hand: it is a log or a disk image, named by
 /// mistake.

@@ -1,7 +1,7 @@
 //! The table of Kafka's topic configuration keys.
 
 use super::kind::Kind::{self, Boolean, Double, Int, IntOr, List, Long, Replicas, Text};
-use crate::schema::SubjectStrategy;
+use ottla_types::SubjectStrategy;
 
 /// A broker key that sets the default of a topic key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::types::sleepers::Backoff;
+use ottla_types::sleepers::Backoff;
 
 /// A key's type and range.
 #[derive(Debug, Clone, Copy, PartialEq)]

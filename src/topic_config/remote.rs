@@ -136,7 +136,7 @@ pub fn validate_local_retention(overrides: &Configs, broker: &Configs) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::topic_config::TopicConfig;
+    use crate::TopicConfig;
 
     const ON: &str = "remote.storage.enable=true";
 

@@ -8,7 +8,7 @@ use super::keys::key;
 use super::kind::items;
 use super::precedence::resolve;
 use super::remote::{AS_LOCAL_RETENTION, AS_RETENTION, RemoteTopicConfig};
-use crate::record::{Compression, TimestampType};
+use ottla_record::{Compression, TimestampType};
 
 /// A topic's configuration. Each log holds that of its topic.
 #[derive(Debug, Clone, PartialEq)]

@@ -1,7 +1,7 @@
 //! Dates with a time of the day in the forms of ISO 8601 that Kafka's tools accept. Without a time
 //! zone, UTC is assumed.
 
-use crate::types::TimestampMs;
+use crate::TimestampMs;
 
 /// Parses `YYYY-MM-DDTHH:mm:SS.sss`, optionally followed by `Z`, `+hh`, `+hhmm` or `+hh:mm`. The
 /// fraction is optional.

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::types::clock::TimestampMs;
+use crate::clock::TimestampMs;
 
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {

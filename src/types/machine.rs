@@ -2,7 +2,7 @@
 //! shell around it that owns the log, the clock and the timers. The controller has its own pattern,
 //! which decides for many requests at once.
 
-use crate::types::clock::{Monotonic, TimestampMs};
+use crate::clock::{Monotonic, TimestampMs};
 
 /// Both clocks, read by the shell before it asks a machine to decide.
 #[derive(Debug, Clone, Copy)]

@@ -169,32 +169,9 @@ impl std::fmt::Display for ObjectKey {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
-
-    pub(crate) fn epochs(pairs: &[(i32, i64)]) -> Vec<(LeaderEpoch, Offset)> {
-        pairs.iter().map(|&(epoch, start)| (LeaderEpoch(epoch), Offset(start))).collect()
-    }
-
-    /// A finished segment of 100 bytes of batches. Its id follows from its offsets and its last epoch.
-    pub(crate) fn segment(offsets: Range<i64>, written_in: &[(i32, i64)]) -> RemoteSegment {
-        let epoch = written_in.last().map_or(0, |(epoch, _)| *epoch);
-        let high = (offsets.start.unsigned_abs() << 16) + u64::from(epoch.unsigned_abs());
-        RemoteSegment {
-            id: RemoteSegmentId(Uuid::from_u64_pair(high, offsets.end.unsigned_abs())),
-            state: RemoteSegmentState::CopyFinished,
-            start_offset: Offset(offsets.start),
-            next_offset: Offset(offsets.end),
-            max_timestamp: TimestampMs(offsets.end),
-            broker: NodeId(1),
-            leader_epoch: LeaderEpoch(epoch),
-            epochs: epochs(written_in).into(),
-            data_bytes: 100,
-            footer_bytes: 10,
-            footer_crc: 7,
-            upload_id: None,
-        }
-    }
+    use crate::testing::{epochs, segment};
 
     #[test]
     fn object_matches_a_log_up_to_the_first_offset_with_another_epoch() {

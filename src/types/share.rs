@@ -4,8 +4,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::types::ids::{LeaderEpoch, Offset, PartitionId, TopicId};
-use crate::types::sleepers::{SleeperWrite, StoredSleepers};
+use crate::ids::{LeaderEpoch, Offset, PartitionId, TopicId};
+use crate::sleepers::{SleeperWrite, StoredSleepers};
 
 /// Names a share partition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -8,8 +8,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::types::clock::TimestampMs;
-use crate::types::ids::Offset;
+use crate::clock::TimestampMs;
+use crate::ids::Offset;
 
 /// The most sleepers in one page.
 pub const MAX_PAGE_SLEEPERS: usize = 1024;

@@ -84,6 +84,32 @@ pub fn first_of(names: impl IntoIterator<Item = impl ToString>, most: usize) -> 
     }
 }
 
+/// Returns "1 topic" or "2 topics".
+#[must_use]
+pub fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Returns "1.5 GiB" and the like.
+#[must_use]
+pub fn size(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| bytes >> shift > 0) {
+        Some((shift, unit)) => {
+            let tenths = (u128::from(bytes) * 10) >> shift;
+            format!("{}.{} {unit}", tenths / 10, tenths % 10)
+        }
+        None => format!("{bytes} bytes"),
+    }
+}
+
+/// Returns the first few names, and the number of the others.
+#[must_use]
+pub fn some_of(names: &[String]) -> String {
+    const MOST_NAMES: usize = 5;
+    first_of(names, MOST_NAMES)
+}
+
 /// Makes text that people or clients chose safe to print to a terminal. Characters that would move
 /// the cursor, change colours, begin a line or turn the direction of writing become U+FFFD.
 pub fn printable(text: &str) -> Cow<'_, str> {

@@ -167,7 +167,7 @@ impl<T> Receiver<T> {
                 }
             }
             changed.await;
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             late::pause();
         }
     }
@@ -194,7 +194,7 @@ impl<T> Receiver<T> {
                 }
             }
             changed.await;
-            #[cfg(test)]
+            #[cfg(any(test, feature = "testing"))]
             late::pause();
         }
     }
@@ -202,7 +202,7 @@ impl<T> Receiver<T> {
 
 /// Makes tasks late, to find tests that pass only when all tasks are quick. With `OTTLA_LATE_MS=100`, half
 /// of those that wait for a value learn of its change up to 100 ms later.
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 mod late {
     use std::sync::LazyLock;
     use std::time::Duration;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
@@ -21,7 +21,7 @@ use rdkafka::producer::{
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 use tokio::runtime::Runtime;
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::{Cluster, PATIENCE, eventually, ottla_command};
 use crate::schemas::id_of;
 
 const PARTITIONS: i32 = 3;
@@ -181,7 +181,7 @@ fn read(cluster: &Cluster, topic: &str) -> Vec<Vec<(String, String)>> {
 }
 
 fn storage(cluster: &Cluster, id: i32, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let mut command = ottla_command();
     command.arg("storage").args(arguments).arg("--config").arg(&cluster.node(id).config);
     command.stdin(Stdio::null()).output().expect("running the tool")
 }

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::error::KafkaError;
@@ -13,7 +12,7 @@ use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{Offset, TopicPartitionList};
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::{Cluster, PATIENCE, eventually, ottla_command};
 
 /// Returns the bytes of the segments in a log's directory, without those that are being deleted.
 fn log_bytes(directory: &Path) -> u64 {
@@ -92,7 +91,7 @@ fn consumers_continue_past_offsets_removed_by_compaction() {
     assert!(count < 2_500, "{count} records of 4000 are left");
 
     // The same with the command line's tool, and from each replica once it leads.
-    let output = Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let output = ottla_command()
         .args(["console-consumer", "--bootstrap-server", &cluster.bootstrap()])
         .args(["--topic", "compacted", "--from-beginning", "--timeout-ms", "20000"])
         .args(["--max-messages", &expected.len().to_string()])

@@ -3,12 +3,12 @@
 
 use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::{Cluster, PATIENCE, eventually, ottla_command};
 
 /// Returns the value of one key of a resource from each node, if the node tells it.
 fn described_by_each(cluster: &Cluster, entity: &[&str], key: &str) -> Vec<Option<String>> {
     let ask = |port: u16| {
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_ottla"))
+        let output = ottla_command()
             .args(["configs", "--bootstrap-server", &format!("127.0.0.1:{port}"), "--describe"])
             .args(entity)
             .output()
@@ -139,7 +139,7 @@ fn broker_logger_level_applies_until_the_restart() {
     let properties = std::fs::read_to_string(&cluster.node(1).config).expect("the properties");
     let controller = properties.split("CONTROLLER://").nth(1).expect("a controller's listener");
     let controller = controller.lines().next().unwrap_or_default();
-    let output = std::process::Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let output = ottla_command()
         .args(["configs", "--bootstrap-controller", controller, "--broker-logger", "1"])
         .args(["--alter", "--delete-config", "ottla.broker"])
         .output()

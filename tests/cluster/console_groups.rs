@@ -4,15 +4,15 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{ChildProcess, Cluster, eventually, ottla_command};
 
 const TOPIC: &str = "orders";
 
 /// A console consumer whose output is a file. Dropping it kills it.
 struct Reader {
-    process: Child,
+    process: ChildProcess,
     output: PathBuf,
 }
 
@@ -24,15 +24,15 @@ impl Reader {
         flags: &[&str],
     ) -> Reader {
         let output = directory.path().join(name);
-        let process = Command::new(env!("CARGO_BIN_EXE_ottla"))
-            .args(["console-consumer", "--bootstrap-server", &cluster.bootstrap()])
-            .args(["--topic", TOPIC])
-            .args(flags)
-            .stdin(Stdio::null())
-            .stdout(File::create(&output).unwrap())
-            .stderr(File::create(directory.path().join(format!("{name}.err"))).unwrap())
-            .spawn()
-            .unwrap();
+        let process = ChildProcess::spawn(
+            ottla_command()
+                .args(["console-consumer", "--bootstrap-server", &cluster.bootstrap()])
+                .args(["--topic", TOPIC])
+                .args(flags)
+                .stdin(Stdio::null())
+                .stdout(File::create(&output).unwrap())
+                .stderr(File::create(directory.path().join(format!("{name}.err"))).unwrap()),
+        );
         Reader { process, output }
     }
 
@@ -44,16 +44,15 @@ impl Reader {
 
     /// Sends SIGTERM: it commits, leaves its group and ends. Returns the lines that it has printed.
     fn stop(mut self) -> Vec<String> {
-        let pid = self.process.id().to_string();
-        Command::new("kill").args(["-TERM", &pid]).status().unwrap();
-        let status = eventually("the consumer to end", || self.process.try_wait().unwrap());
+        self.process.signal("-TERM");
+        let status = self.process.await_exit("the consumer to end");
         assert!(status.success(), "{status}");
         self.lines()
     }
 
     /// Waits until it has ended by itself.
     fn ended(mut self) {
-        let status = eventually("the consumer to end", || self.process.try_wait().unwrap());
+        let status = self.process.await_exit("the consumer to end");
         assert!(status.success(), "{status}");
     }
 
@@ -63,16 +62,9 @@ impl Reader {
     }
 }
 
-impl Drop for Reader {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
 /// Writes records `from..to` to all partitions in turn.
 fn produce(cluster: &Cluster, from: usize, to: usize) {
-    let mut producer = Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let mut producer = ottla_command()
         .args(["console-producer", "--bootstrap-server", &cluster.bootstrap(), "--topic", TOPIC])
         .args(["--property", "parse.key=true", "--property", "key.separator=:"])
         .stdin(Stdio::piped())

@@ -1,9 +1,9 @@
 //! The console tools and the perf tests as scripts use them: stdout and stderr for each input.
 
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, ottla_command};
 
 /// The result of a command.
 struct ToolOutput {
@@ -14,7 +14,7 @@ struct ToolOutput {
 
 /// Runs a tool on `input`; the flags are separated by spaces.
 fn run(cluster: &Cluster, line: &str, input: &[u8]) -> ToolOutput {
-    let mut tool = Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let mut tool = ottla_command()
         .args(line.split(' '))
         .args(["--bootstrap-server", &cluster.bootstrap()])
         .stdin(Stdio::piped())

@@ -2,16 +2,16 @@
 //! the cluster. The cluster does not notice, and the copies are refused with the reason. One
 //! command makes them a cluster of their own.
 
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, eventually, ottla_command};
 use crate::history::{Load, settle_and_check};
 
 const TOPIC: &str = "copied";
 const PARTITIONS: i32 = 3;
 
 fn new_cluster(copy: &Cluster, id: i32) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let mut command = ottla_command();
     command.args(["storage", "new-cluster", "--config"]).arg(&copy.node(id).config);
     command.stdin(Stdio::null()).output().expect("running the tool")
 }

@@ -2,7 +2,6 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::process::Command;
 use std::time::Duration;
 
 use rdkafka::Offset;
@@ -11,7 +10,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::{Header, Headers, Message, OwnedHeaders, OwnedMessage};
 use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
 
-use crate::harness::{Cluster, PATIENCE};
+use crate::harness::{Cluster, PATIENCE, ottla_command};
 
 /// Reads `count` records of one partition from its beginning.
 pub fn read(cluster: &Cluster, topic: &str, partition: i32, count: usize) -> Vec<OwnedMessage> {
@@ -37,10 +36,7 @@ pub fn read(cluster: &Cluster, topic: &str, partition: i32, count: usize) -> Vec
 fn codecs(cluster: &Cluster, topic: &str) -> Vec<String> {
     let segment = format!("{topic}-0/00000000000000000000.log");
     let segment = cluster.node(1).directory.join(segment).display().to_string();
-    let dump = Command::new(env!("CARGO_BIN_EXE_ottla"))
-        .args(["dump-log", "--files", &segment])
-        .output()
-        .unwrap();
+    let dump = ottla_command().args(["dump-log", "--files", &segment]).output().unwrap();
     let dump = String::from_utf8(dump.stdout).unwrap();
     let after = dump.split("compresscodec: ").skip(1);
     let mut codecs: Vec<String> =

@@ -1,13 +1,12 @@
 //! Kills under load: nothing acknowledged is lost, doubled or moved.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use ottla::net::client::{ClientOptions, Connection};
 use ottla::net::transport::{HostPort, TcpNetwork};
 use ottla::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, eventually, ottla_command};
 use crate::history::{Load, settle_and_check, stop_all};
 
 const TOPIC: &str = "kills";
@@ -115,7 +114,7 @@ fn agreed_timeline(cluster: &Cluster) -> String {
     let timeline_of = |id: i32| {
         let server = cluster.node(id).server();
         let arguments = ["timeline", "--limit", "1000", "--bootstrap-server", &server];
-        let output = Command::new(env!("CARGO_BIN_EXE_ottla")).args(arguments).output();
+        let output = ottla_command().args(arguments).output();
         String::from_utf8(output.expect("running the tool").stdout).expect("text")
     };
     eventually("the same timeline on all nodes", || {

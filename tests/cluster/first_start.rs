@@ -1,39 +1,24 @@
 //! The first start as people do it: with Kafka's own file, and by `ottla dev` in a folder of any
 //! name.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 
-use crate::harness::{eventually, free_port};
-
-/// A process that ends with the test.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
+use crate::harness::{ChildProcess, eventually, free_port, ottla_command};
 
 /// Starts `ottla` in `folder`; its output goes to the file `output` there.
-fn start(folder: &Path, arguments: &[&str]) -> Running {
-    let output = File::create(folder.join("output")).unwrap();
-    let process = Command::new(env!("CARGO_BIN_EXE_ottla"))
-        .args(arguments)
-        .current_dir(folder)
-        .stdin(Stdio::null())
-        .stdout(output.try_clone().unwrap())
-        .stderr(output)
-        .spawn();
-    Running(process.unwrap())
+fn start(folder: &Path, arguments: &[&str]) -> ChildProcess {
+    ChildProcess::spawn_logged(
+        ottla_command().args(arguments).current_dir(folder),
+        &folder.join("output"),
+    )
 }
 
 /// Runs a command with `input`, and returns what it prints.
 fn ottla(server: &str, line: &str, input: &str) -> String {
-    let mut process = Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let mut process = ottla_command()
         .args(line.split(' '))
         .args(["--bootstrap-server", server])
         .stdin(Stdio::piped())
@@ -51,7 +36,7 @@ fn ottla(server: &str, line: &str, input: &str) -> String {
 /// Creates, writes, reads and describes a topic.
 fn serves(server: &str) {
     eventually("the broker to serve", || {
-        let brokers = Command::new(env!("CARGO_BIN_EXE_ottla"))
+        let brokers = ottla_command()
             .args(["topics", "--list", "--bootstrap-server", server])
             .output()
             .unwrap();

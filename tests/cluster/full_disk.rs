@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::{Message, Offset, TopicPartitionList};
 
-use crate::harness::{Cluster, Host, PATIENCE, eventually, free_port};
+use crate::harness::{Cluster, Host, PATIENCE, eventually, free_port, ottla_command};
 use crate::history::{Load, settle};
 use crate::namespaces::{Needs, is_inside, run_inside};
 
@@ -112,7 +112,7 @@ fn fill(junk: &Path) {
 }
 
 fn health(url: &str) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_ottla")).args(["health", "--url", url]).output();
+    let output = ottla_command().args(["health", "--url", url]).output();
     String::from_utf8_lossy(&output.expect("running the tool").stdout).into_owned()
 }
 

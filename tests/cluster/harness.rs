@@ -1,17 +1,20 @@
-//! A cluster of real processes. Ports are picked below the kernel's ephemeral range, so that no
+//! Starts real processes, alone or as a cluster, for all tests and benchmarks.
+//!
+//! Ports are picked below the kernel's ephemeral range, so that no
 //! outgoing connection takes one between picking and binding. Dropping a cluster kills it; if the
 //! test failed, the ends of the brokers' logs are printed first.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::net::{TcpListener, UdpSocket};
-use std::ops::Range;
+use std::ops::{Deref, DerefMut, Range};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use ottla_types::testing::Polling;
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
@@ -27,19 +30,8 @@ pub fn eventually<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
 }
 
 /// As [`eventually`], for things that take longer.
-pub fn eventually_within<T>(
-    patience: Duration,
-    what: &str,
-    mut check: impl FnMut() -> Option<T>,
-) -> T {
-    let deadline = Instant::now() + patience;
-    loop {
-        if let Some(found) = check() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited {patience:?} for {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+pub fn eventually_within<T>(patience: Duration, what: &str, check: impl FnMut() -> Option<T>) -> T {
+    Polling::every_ms(20).within(patience).until_blocking(what, check)
 }
 
 /// The tests that `scripts/test.sh` runs at the same time take their ports from 21,000 on.
@@ -77,6 +69,61 @@ pub fn cpu_seconds_of(pid: u32) -> f64 {
     ticks / rustix::param::clock_ticks_per_second() as f64
 }
 
+/// The binary under test.
+pub const OTTLA: &str = env!("CARGO_BIN_EXE_ottla");
+
+pub fn ottla_command() -> Command {
+    Command::new(OTTLA)
+}
+
+/// A process that is killed when it is dropped, so that a failed test leaves none behind.
+pub struct ChildProcess(Child);
+
+impl ChildProcess {
+    pub fn spawn(command: &mut Command) -> ChildProcess {
+        let child = command.spawn();
+        ChildProcess(child.unwrap_or_else(|error| panic!("starting {command:?}: {error}")))
+    }
+
+    /// Starts it without input, and appends all its output to the file `log`.
+    pub fn spawn_logged(command: &mut Command, log: &Path) -> ChildProcess {
+        let log = File::options().create(true).append(true).open(log).expect("a log file");
+        command.stdin(Stdio::null()).stdout(log.try_clone().expect("a second handle")).stderr(log);
+        ChildProcess::spawn(command)
+    }
+
+    /// Sends a signal such as `-TERM`.
+    pub fn signal(&self, signal: &str) {
+        let sent = Command::new("kill").args([signal, &self.0.id().to_string()]).status();
+        assert!(sent.expect("kill").success(), "kill {signal}");
+    }
+
+    pub fn await_exit(&mut self, what: &str) -> ExitStatus {
+        eventually(what, || self.0.try_wait().expect("wait"))
+    }
+}
+
+impl Deref for ChildProcess {
+    type Target = Child;
+
+    fn deref(&self) -> &Child {
+        &self.0
+    }
+}
+
+impl DerefMut for ChildProcess {
+    fn deref_mut(&mut self) -> &mut Child {
+        &mut self.0
+    }
+}
+
+impl Drop for ChildProcess {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 /// The place where a node's process runs.
 #[derive(Debug, Clone)]
 pub struct Host {
@@ -101,7 +148,7 @@ pub struct Node {
     /// The binary that it runs.
     pub program: PathBuf,
     log: PathBuf,
-    process: Option<Child>,
+    process: Option<ChildProcess>,
 }
 
 impl Node {
@@ -149,7 +196,7 @@ impl Cluster {
 
     /// The same, with one node on each host.
     pub fn start_on(hosts: &[Host], directories: usize, extra: &str) -> Cluster {
-        let program = Path::new(env!("CARGO_BIN_EXE_ottla"));
+        let program = Path::new(OTTLA);
         Cluster::start_program_on(program, hosts, directories, extra)
     }
 
@@ -307,22 +354,13 @@ impl Cluster {
     pub fn spawn(&mut self, id: i32) {
         let node = &mut self.nodes[id as usize - 1];
         assert!(node.process.is_none(), "node {id} is running already");
-        let log = File::options().create(true).append(true).open(&node.log).expect("a log file");
         let enter = node.host.enter.iter().map(OsStr::new);
         let mut line = enter.chain([node.program.as_os_str()]);
-        let process = Command::new(line.next().unwrap_or_default())
-            .args(line)
-            .arg("broker")
-            .arg("--config")
-            .arg(&node.config)
-            // The refusals of idempotent producers explain what they do next.
-            .env("OTTLA_LOG", "info,openraft=off,sled=warn,ottla::log::append=debug")
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().expect("a second handle"))
-            .stderr(log)
-            .spawn()
-            .expect("starting the broker");
-        node.process = Some(process);
+        let mut command = Command::new(line.next().unwrap_or_default());
+        command.args(line).arg("broker").arg("--config").arg(&node.config);
+        // The refusals of idempotent producers explain what they do next.
+        command.env("OTTLA_LOG", "info,openraft=off,sled=warn,ottla::log::append=debug");
+        node.process = Some(ChildProcess::spawn_logged(&mut command, &node.log));
     }
 
     /// SIGKILL.
@@ -337,8 +375,7 @@ impl Cluster {
     pub fn await_refusal(&mut self, id: i32) -> String {
         let node = &mut self.nodes[id as usize - 1];
         let mut process = node.process.take().expect("a running node");
-        let status =
-            eventually(&format!("node {id} to refuse"), || process.try_wait().expect("wait"));
+        let status = process.await_exit(&format!("node {id} to refuse"));
         assert!(!status.success(), "node {id} ended as if all were well");
         let logged = fs::read_to_string(&node.log).unwrap_or_default();
         logged.lines().last().unwrap_or_default().to_owned()
@@ -357,9 +394,7 @@ impl Cluster {
     }
 
     fn signal(&self, id: i32, signal: &str) {
-        let process = self.node(id).process.as_ref().expect("a running node");
-        let sent = Command::new("kill").args([signal, &process.id().to_string()]).status();
-        assert!(sent.expect("kill").success(), "kill {signal}");
+        self.node(id).process.as_ref().expect("a running node").signal(signal);
     }
 
     /// Sends SIGTERM, and waits for a clean exit.
@@ -372,11 +407,8 @@ impl Cluster {
     /// begun.
     pub fn ask_to_stop(&mut self, id: i32) -> ExitStatus {
         let mut process = self.nodes[id as usize - 1].process.take().expect("a running node");
-        let pid = process.id().to_string();
-        Command::new("kill").args(["-TERM", &pid]).status().expect("kill -TERM");
-        eventually(&format!("node {id} to stop after SIGTERM"), || {
-            process.try_wait().expect("wait")
-        })
+        process.signal("-TERM");
+        process.await_exit(&format!("node {id} to stop after SIGTERM"))
     }
 
     /// Returns the CPU time that the running nodes have used, in seconds.
@@ -428,7 +460,7 @@ impl Cluster {
     }
 
     fn pids(&self) -> impl Iterator<Item = u32> + '_ {
-        self.nodes.iter().filter_map(|node| node.process.as_ref()).map(Child::id)
+        self.nodes.iter().filter_map(|node| node.process.as_ref()).map(|process| process.id())
     }
 
     /// Returns `host:port` of every node.
@@ -545,7 +577,7 @@ impl Cluster {
     pub fn ottla_output(&self, arguments: &[&str]) -> std::process::Output {
         let running: Vec<String> =
             self.nodes.iter().filter(|node| node.is_running()).map(Node::server).collect();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+        let mut command = ottla_command();
         command.arg(arguments[0]).args(["--bootstrap-server", &running.join(",")]);
         command.args(&arguments[1..]).stdin(Stdio::null()).output().expect("running the tool")
     }
@@ -554,10 +586,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         for node in &mut self.nodes {
-            if let Some(mut process) = node.process.take() {
-                let _ = process.kill();
-                let _ = process.wait();
-            }
+            node.process = None;
         }
         if std::thread::panicking() {
             for node in &self.nodes {

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, ottla_command};
 
 /// The offsets in the archive must not expire, however old it gets.
 const EXTRA: &str = "offsets.topic.num.partitions=2\ntransaction.state.log.num.partitions=2\n\
@@ -27,7 +27,7 @@ fn on_kafkas_directory() -> Cluster {
 
 /// Runs a command on the node's directories, and returns all that it prints.
 fn locally(cluster: &Cluster, line: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let mut command = ottla_command();
     let output = command
         .args(line.split(' '))
         .arg("--config")
@@ -100,7 +100,7 @@ fn directory_that_kafka_only_formatted_begins_a_cluster_with_its_id() {
     cluster.await_brokers(1);
     assert_eq!(cluster.metadata().unwrap().topics().len(), 0);
     let server = cluster.node(1).server();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let mut command = ottla_command();
     let output = command.args(["cluster", "cluster-id", "--bootstrap-server", &server]).output();
     has(&String::from_utf8_lossy(&output.unwrap().stdout), "An5zqlC6RcqAxlD_wR9viA");
     has(&locally(&cluster, "takeover --finish"), "Deleted Kafka's files");

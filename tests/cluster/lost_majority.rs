@@ -2,9 +2,9 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::process::{Command, Output};
+use std::process::Output;
 
-use crate::harness::{Cluster, Node, eventually};
+use crate::harness::{Cluster, Node, eventually, ottla_command};
 
 const CONTROLLERS: &str = "1 of 3 controllers answers, and 2 are needed. Silent: node ";
 
@@ -47,7 +47,7 @@ fn node_without_a_quorum_majority_reports_the_age_of_its_metadata() {
 }
 
 fn ask(node: &Node, arguments: &[&str]) -> Output {
-    let mut ottla = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let mut ottla = ottla_command();
     ottla.args(arguments).args(["--bootstrap-server", &node.server()]).output().expect("the tool")
 }
 

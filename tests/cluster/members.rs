@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::{ChildStdin, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -18,7 +18,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Reb
 use rdkafka::message::Message;
 use rdkafka::{Offset, TopicPartitionList};
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{ChildProcess, Cluster, eventually};
 
 const MARK: &str = "member> ";
 const CONFIG: &str = "OTTLA_MEMBER_CONFIG";
@@ -185,7 +185,7 @@ fn commit(consumer: &BaseConsumer<Narrator>, topic: &str, partition: i32, offset
 /// A member's process.
 pub struct Member {
     pub name: String,
-    process: Child,
+    process: ChildProcess,
     input: Option<ChildStdin>,
     reader: Option<JoinHandle<()>>,
     events: Arc<Mutex<Vec<(Instant, Event)>>>,
@@ -203,15 +203,15 @@ impl Member {
         }
         let lines: Vec<String> =
             client.config_map().iter().map(|(key, value)| format!("{key}={value}")).collect();
-        let mut process = Command::new(std::env::current_exe().unwrap())
-            .args(["members::member_process", "--exact", "--ignored", "--nocapture"])
-            .env(CONFIG, lines.join("\n"))
-            .env(TOPIC, topic)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("starting a member");
+        let mut process = ChildProcess::spawn(
+            Command::new(std::env::current_exe().unwrap())
+                .args(["members::member_process", "--exact", "--ignored", "--nocapture"])
+                .env(CONFIG, lines.join("\n"))
+                .env(TOPIC, topic)
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null()),
+        );
         let input = process.stdin.take();
         let output = BufReader::new(process.stdout.take().unwrap());
         let events = Arc::new(Mutex::new(Vec::new()));
@@ -260,23 +260,18 @@ impl Member {
 
     /// Silences it, without closing its connections.
     pub fn pause(&mut self) {
-        self.signal("-STOP");
+        self.process.signal("-STOP");
         self.is_paused = true;
     }
 
     /// Lets it go on as if no time had passed.
     pub fn resume(&mut self) {
-        self.signal("-CONT");
+        self.process.signal("-CONT");
         self.is_paused = false;
     }
 
     pub fn is_paused(&self) -> bool {
         self.is_paused
-    }
-
-    fn signal(&self, signal: &str) {
-        let sent = Command::new("kill").args([signal, &self.process.id().to_string()]).status();
-        assert!(sent.expect("kill").success(), "kill {signal}");
     }
 
     /// Kills it with SIGKILL, so that it cannot tell anyone. Returns all its events.
@@ -288,7 +283,7 @@ impl Member {
     /// Makes it leave the group and end. Returns all its events.
     pub fn leave(mut self) -> Vec<Event> {
         self.ask_to_leave();
-        eventually(&format!("{} to leave", self.name), || self.process.try_wait().expect("wait"));
+        self.process.await_exit(&format!("{} to leave", self.name));
         self.finish()
     }
 
@@ -304,13 +299,6 @@ impl Member {
         self.process.wait().expect("wait");
         self.reader.take().map(JoinHandle::join).expect("a reader").expect("the reader's thread");
         self.events()
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 

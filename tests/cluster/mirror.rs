@@ -5,13 +5,13 @@ use std::fs;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use rdkafka::message::Message;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
 use crate::data_path::read;
-use crate::harness::{Cluster, PATIENCE, eventually, free_port};
+use crate::harness::{Cluster, PATIENCE, eventually, free_port, ottla_command};
 
 const SMALL: &str = "offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n\
                      group.initial.rebalance.delay.ms=0";
@@ -45,7 +45,7 @@ fn await_status(cluster: &Cluster, code: i32, parts: &[&str]) {
 
 /// Produces lines with a new idempotent producer. Returns its complaint, if it has one.
 fn produce(cluster: &Cluster, topic: &str, lines: &str) -> Result<(), String> {
-    let mut process = Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let mut process = ottla_command()
         .args(["console-producer", "--bootstrap-server", &cluster.bootstrap(), "--topic", topic])
         .stdin(Stdio::piped())
         .stderr(Stdio::piped())

@@ -7,9 +7,9 @@
 //! make the links between nodes long (`long_way.py`) or narrow.
 
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
-use crate::harness::{Host, eventually};
+use crate::harness::{ChildProcess, Host, eventually};
 use crate::namespaces::Needs;
 
 /// The needs of tests that cut networks.
@@ -40,12 +40,13 @@ pub const NARROW_LINKS: Needs = Needs {
 const CLIENTS: i32 = 9;
 
 /// A namespace, which exists as long as a process in it sleeps.
-struct Namespace(Child);
+struct Namespace(ChildProcess);
 
 impl Namespace {
     fn make() -> Namespace {
-        let sleeper = Command::new("unshare").args(["--net", "sleep", "infinity"]).spawn();
-        let made = Namespace(sleeper.expect("unshare"));
+        let sleeper =
+            ChildProcess::spawn(Command::new("unshare").args(["--net", "sleep", "infinity"]));
+        let made = Namespace(sleeper);
         let own = std::fs::read_link("/proc/self/ns/net").expect("the own namespace");
         eventually("another network namespace", || {
             std::fs::read_link(made.path()).ok().filter(|other| *other != own)
@@ -80,13 +81,6 @@ impl Namespace {
     }
 }
 
-impl Drop for Namespace {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 fn run(line: &str) {
     let words: Vec<&str> = line.split_whitespace().collect();
     let output = Command::new(words[0]).args(&words[1..]).output().expect(line);
@@ -114,7 +108,7 @@ pub struct Networks {
     router: Namespace,
     nodes: Vec<Namespace>,
     cuts: Vec<String>,
-    long_way: Option<Child>,
+    long_way: Option<ChildProcess>,
 }
 
 impl Networks {
@@ -186,8 +180,7 @@ impl Networks {
         let mut line = Command::new("nsenter");
         line.arg(format!("--net={}", self.router.path())).args(["python3", "-c"]);
         line.arg(include_str!("long_way.py")).arg(one_way_ms.to_string());
-        let mut carrier =
-            line.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("python3");
+        let mut carrier = ChildProcess::spawn(line.stdin(Stdio::piped()).stdout(Stdio::piped()));
         let mut printed = String::new();
         let output = carrier.stdout.take().expect("its output");
         BufReader::new(output).read_line(&mut printed).expect("text");
@@ -220,15 +213,6 @@ impl Networks {
     pub fn heal(&mut self) {
         for rule in self.cuts.drain(..) {
             self.router.ip(&format!("rule delete {rule}"));
-        }
-    }
-}
-
-impl Drop for Networks {
-    fn drop(&mut self) {
-        if let Some(mut carrier) = self.long_way.take() {
-            let _ = carrier.kill();
-            let _ = carrier.wait();
         }
     }
 }

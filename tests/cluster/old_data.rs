@@ -10,7 +10,7 @@ use std::process::Command;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use socket2::{Domain, Socket, Type};
 
-use crate::harness::{Cluster, PATIENCE, eventually, free_port};
+use crate::harness::{Cluster, PATIENCE, eventually, free_port, ottla_command};
 use crate::share_tools::run;
 
 /// The addresses that the nodes of `tests/upgrade/store.sh` have had since release 0.3.0.
@@ -140,7 +140,7 @@ fn open_secured(archive: &str, settings: &str) -> Cluster {
          sasl.jaas.config={module} username=\"ada\" password=\"secret\";\n"
     );
     fs::write(&login, text).unwrap();
-    let tokens = Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let tokens = ottla_command()
         .args(["delegation-tokens", "--describe", "--bootstrap-server"])
         .arg(format!("127.0.0.1:{port}"))
         .arg("--command-config")

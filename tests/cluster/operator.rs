@@ -2,9 +2,9 @@
 //! the health of the cluster in the working directory.
 
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
-use crate::harness::{Cluster, eventually, free_port};
+use crate::harness::{ChildProcess, Cluster, eventually, free_port, ottla_command};
 
 fn complaint(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
@@ -81,18 +81,8 @@ fn throttled_client_is_named_in_the_log_and_the_timeline() {
     });
 }
 
-/// A process that ends with the test.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 fn health(folder: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    let mut command = ottla_command();
     command.arg("health").args(arguments).current_dir(folder).output().unwrap()
 }
 
@@ -100,15 +90,15 @@ fn health(folder: &Path, arguments: &[&str]) -> Output {
 fn health_without_an_address_finds_the_ottla_dev_of_the_folder() {
     let folder = tempfile::tempdir().unwrap();
     let ports = ["--port", "--controller-port", "--http-port"];
-    let dev = Command::new(env!("CARGO_BIN_EXE_ottla"))
-        .args(["dev", "--brokers=1"])
-        .args(ports.map(|flag| format!("{flag}={}", free_port())))
-        .current_dir(&folder)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn();
-    let dev = Running(dev.unwrap());
+    let dev = ChildProcess::spawn(
+        ottla_command()
+            .args(["dev", "--brokers=1"])
+            .args(ports.map(|flag| format!("{flag}={}", free_port())))
+            .current_dir(&folder)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null()),
+    );
     // Before its files are written the tool would ask at the default address, which is not this test's.
     let file = folder.path().join("ottla-data/broker-1.properties");
     eventually("its files", || {

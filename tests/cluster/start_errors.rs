@@ -2,9 +2,9 @@
 
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use crate::harness::{Cluster, eventually, free_port};
+use crate::harness::{Cluster, eventually, free_port, ottla_command};
 
 fn properties(directory: &Path, port: u16, controller_port: u16) -> String {
     format!(
@@ -27,7 +27,7 @@ fn refused_saying(text: &str) -> String {
     let root = tempfile::tempdir().unwrap();
     let config = root.path().join("server.properties");
     std::fs::write(&config, text).unwrap();
-    let mut process = Command::new(env!("CARGO_BIN_EXE_ottla"))
+    let mut process = ottla_command()
         .arg("broker")
         .arg("--config")
         .arg(&config)

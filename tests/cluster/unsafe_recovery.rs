@@ -1,11 +1,11 @@
 //! Two of three controllers are lost for good; `--unsafe-recover` makes the third the only voter.
 
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use rdkafka::admin::{AdminOptions, NewTopic, TopicReplication};
 
-use crate::harness::{Cluster, eventually};
+use crate::harness::{Cluster, eventually, ottla_command};
 use crate::history::{Load, settle_and_check};
 
 const TOPIC: &str = "survives";
@@ -14,7 +14,7 @@ const SURVIVOR: i32 = 1;
 
 /// Runs `ottla metadata-quorum --unsafe-recover` on the survivor.
 fn recover(cluster: &Cluster, flags: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_ottla"))
+    ottla_command()
         .args(["metadata-quorum", "--unsafe-recover", "--config"])
         .arg(&cluster.node(SURVIVOR).config)
         .args(flags)

@@ -14,7 +14,7 @@ use ottla::protocol::messages::streams_group_heartbeat::{
 };
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
-use crate::harness::{Cluster, PATIENCE, eventually};
+use crate::harness::{Cluster, OTTLA, PATIENCE, eventually};
 use crate::history::{History, Load, await_one_length, stop_all};
 use crate::members::{Event, Member, await_all_taken};
 use crate::share_tools::run;
@@ -35,7 +35,7 @@ pub fn released() -> PathBuf {
 }
 
 fn today() -> PathBuf {
-    PathBuf::from(env!("CARGO_BIN_EXE_ottla"))
+    PathBuf::from(OTTLA)
 }
 
 /// Restarts one node after the other with `program`, as an operator does it.

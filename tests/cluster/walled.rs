@@ -1,8 +1,6 @@
 //! A firewall keeps everybody away from the controller, which still reaches all others.
 
-use std::process::Command;
-
-use crate::harness::{Cluster, Node, eventually};
+use crate::harness::{Cluster, Node, eventually, ottla_command};
 use crate::namespaces::{Needs, is_inside, run_inside};
 use crate::networks::{NEEDS, Networks};
 
@@ -31,7 +29,7 @@ fn inside() {
     let others = cluster.nodes.iter().filter(|node| node.id != walled).map(Node::server);
     let others = others.collect::<Vec<_>>().join(",");
     let ask = |arguments: &[&str]| {
-        let mut ottla = Command::new(env!("CARGO_BIN_EXE_ottla"));
+        let mut ottla = ottla_command();
         ottla.args(arguments).args(["--bootstrap-server", &others]).output().expect("the tool")
     };
     networks.wall(walled);

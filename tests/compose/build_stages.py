@@ -12,7 +12,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent.parent
 CARGO = """#!/bin/sh
     [ "$1 $2" = "build --profile" ] || exit 2
-    "$CARGO" metadata --locked --no-deps --format-version 1 >/dev/null || exit
+    "$CARGO" metadata --locked --format-version 1 >/dev/null || exit
     mkdir -p "target/$3" && cat src/main.rs > "target/$3/ottla"
 """
 
@@ -28,12 +28,18 @@ def build(profile: str, folder: Path) -> None:
     is_build_stage = takes_profile = False
     for name, _, rest in (line.partition(" ") for line in instructions):
         if name == "FROM":
-            is_build_stage, takes_profile = rest.endswith((" AS dependencies", " AS build")), False
+            is_build_stage, takes_profile = rest.endswith((" AS manifests", " AS dependencies", " AS build")), False
         elif name == "ARG" and rest == "PROFILE":
             takes_profile = True
+        elif name == "COPY" and "--from=manifests" in rest:
+            # All stages run in one folder. Any code in it would keep this stage from being cached.
+            code = [file for file in (folder / "src").rglob("*") if file.is_file() and file.suffix not in (".toml", ".lock")]
+            assert sum(file.stat().st_size for file in code) == len("fn main() {}\n"), code
         elif name == "COPY" and is_build_stage:
             *sources, destination = rest.split()
-            subprocess.check_call(["cp", "-r", *(ROOT / source for source in sources), destination], cwd=folder / "src")
+            if destination.endswith("/"):
+                (folder / "src" / destination).mkdir(parents=True, exist_ok=True)
+            subprocess.check_call(["cp", "-r", *(ROOT / source for source in sources), "." if destination == "src" else destination], cwd=folder / "src")
         elif name == "RUN" and is_build_stage:
             # The image's root is the folder.
             command = re.sub(r"(?<= )/(?=\w)", f"{folder}/", rest)

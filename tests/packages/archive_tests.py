@@ -32,6 +32,15 @@ def test_archive_has_binary_manuals_and_contents_where_binstall_looks(folder: Pa
     assert "openraft 0.9" in (share / "doc/ottla/THIRD-PARTY-LICENSES").read_text()
 
 
+def test_source_package_is_a_whole_workspace(folder: Path) -> None:
+    run(SCRIPT, "--out", folder, "source")
+    run("tar", "-xf", folder / f"ottla-{VERSION}-source.tar.gz", "-C", folder)
+    manifest = folder / f"ottla-{VERSION}-source/Cargo.toml"
+    packages = json.loads(run("cargo", "metadata", "--locked", "--format-version", "1", "--manifest-path", manifest, cwd=PROJECT))["packages"]
+    roots = [Path(it["src_path"]) for part in packages for it in part["targets"] if not part["source"] and it["kind"] in (["lib"], ["bin"])]
+    assert len(roots) > 20 and all(root.is_file() and root.is_relative_to(folder) for root in roots), roots
+
+
 def test_wheel_runs_dev_in_a_fresh_environment(folder: Path) -> None:
     run(sys.executable, "-m", "venv", folder / "venv")
     started = time.monotonic()

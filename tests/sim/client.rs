@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::net::client::{ClientError, ClientOptions, Connection};
-use ottla::protocol::Request;
-use ottla::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use ottla::protocol::messages::metadata::{
+use ottla_net::HostPort;
+use ottla_net::client::{ClientError, ClientOptions, Connection};
+use ottla_protocol::Request;
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
 };
-use ottla::types::{ErrorCode, Random};
+use ottla_types::{ErrorCode, Random};
 use uuid::Uuid;
 
 use crate::world::network::SimNetwork;

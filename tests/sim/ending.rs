@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla::log::Log;
-use ottla::log::ReadMode;
-use ottla::metadata::Image;
-use ottla::replication::Partition;
-use ottla::types::{NodeId, Offset, TopicPartition};
+use ottla_log::Log;
+use ottla_log::ReadMode;
+use ottla_metadata::Image;
+use ottla_replication::Partition;
+use ottla_types::{NodeId, Offset, TopicPartition};
 use uuid::Uuid;
 
 use crate::checker::history::{self, FinalRead, Value};

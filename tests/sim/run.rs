@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use ottla::types::random::mix;
+use ottla_types::random::mix;
 use turmoil::Sim;
 
 use crate::checker::{self, report::Report};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use ottla_node::logging::targets::for_crates;
 use parking_lot::Mutex;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
@@ -56,7 +57,8 @@ impl Trace {
 /// Adds nodes' log events on this thread to the timeline, while the guard lives.
 pub fn listen(trace: &Arc<Trace>) -> tracing::subscriber::DefaultGuard {
     let wanted = std::env::var("OTTLA_SIM_LOG").unwrap_or_else(|_| "ottla=info".to_owned());
-    let wanted: Targets = wanted.parse().unwrap_or_else(|error| panic!("OTTLA_SIM_LOG: {error}"));
+    let wanted: Targets =
+        for_crates(&wanted).parse().unwrap_or_else(|error| panic!("OTTLA_SIM_LOG: {error}"));
     let wanted = wanted.with_target("turmoil::sim", Level::INFO);
     let lines = LogLines { wanted, machines: Mutex::default(), trace: Arc::clone(trace) };
     tracing::subscriber::set_default(lines)

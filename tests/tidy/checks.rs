@@ -3,59 +3,22 @@
 use std::collections::BTreeSet;
 
 use crate::source::{Source, block_length};
-use crate::{EMPTY_NAMES, FLOORS, MAX_LINES, PURE, SEAM_WORDS, SEAMS};
+use crate::{EMPTY_NAMES, LAYERS, MAX_LINES, PURE, SEAM_WORDS, SEAMS};
 
-fn floor_of(room: &str) -> Option<u8> {
-    FLOORS.iter().find(|(name, _)| *name == room).map(|(_, floor)| *floor)
+fn layer_of(name: &str) -> Option<u8> {
+    LAYERS.iter().find(|(known, _)| *known == name).map(|(_, layer)| *layer)
 }
 
-/// A room uses only rooms on lower floors.
-pub fn floors(source: &Source) -> Vec<String> {
-    let Some(room) = source.room() else { return Vec::new() };
-    let Some(floor) = floor_of(room) else {
-        return vec![format!(
-            "src/{}:1: the room '{room}' has no floor: give it one in tests/tidy",
-            source.path
-        )];
+/// A crate depends only on crates in lower layers, for its tests too.
+pub fn layers(name: &str, manifest: &str) -> Vec<String> {
+    let Some(layer) = layer_of(name) else {
+        return vec![format!("src/{name} has no layer: give it one in tests/tidy")];
     };
-    rooms_used(source)
-        .into_iter()
-        .filter(|(_, used)| used != room && floor_of(used).is_some_and(|other| other >= floor))
-        .map(|(line, used)| {
-            format!(
-                "src/{}:{line}: '{room}' (floor {floor}) uses '{used}' (floor {}): only lower floors",
-                source.path,
-                floor_of(&used).unwrap_or_default()
-            )
-        })
+    let used =
+        manifest.lines().filter_map(|line| line.strip_prefix("ottla-")?.split(['.', ' ']).next());
+    used.filter(|used| layer_of(&used.replace('-', "_")).is_none_or(|other| other >= layer))
+        .map(|used| format!("src/{name}/Cargo.toml: ottla-{used} is in no layer below {layer}"))
         .collect()
-}
-
-/// Returns the names behind `crate::`, also in braces, and those that `super::` reaches outside of
-/// the room, each with its line.
-fn rooms_used(source: &Source) -> Vec<(usize, String)> {
-    let mut used = Vec::new();
-    for (at, _) in source.code.match_indices("crate::") {
-        let line = line_of(&source.code, at);
-        let rest = source.code[at + "crate::".len()..].trim_start();
-        match rest.strip_prefix('{') {
-            Some(group) => used.extend(heads_of_group(group).map(|head| (line, head))),
-            None => used.push((line, word(rest).to_owned())),
-        }
-    }
-    for (at, _) in source.shipped.match_indices("super::") {
-        let before = &source.shipped[..at];
-        if before.ends_with("super::") {
-            continue;
-        }
-        let rest = &source.shipped[at..];
-        let after = rest.trim_start_matches("super::");
-        let steps = (rest.len() - after.len()) / "super::".len();
-        if steps >= source.depth() {
-            used.push((line_of(&source.shipped, at), word(after).to_owned()));
-        }
-    }
-    used
 }
 
 /// The first word of each branch of `a::b, c::{d, e}, f}`.
@@ -293,8 +256,8 @@ pub fn name(source: &Source) -> Vec<String> {
 
 /// A room has to open with its layout, and a request handler with its behaviour and deviations.
 pub fn header(source: &Source) -> Vec<String> {
-    let handler = source.is_in("broker/handlers") && !source.shipped.trim().is_empty();
-    let opens_room = source.path.ends_with("mod.rs") || source.path == "lib.rs";
+    let handler = source.is_in("handlers") && !source.shipped.trim().is_empty();
+    let opens_room = source.path.ends_with("mod.rs") || source.path.ends_with("lib.rs");
     if !(handler || opens_room) || source.raw.starts_with("//! ") {
         return Vec::new();
     }
@@ -415,23 +378,16 @@ fn functions_that_do_not_exist_are_found() {
 }
 
 #[test]
-fn a_room_uses_only_lower_floors() {
-    for (path, text, complaints) in [
-        ("net/x.rs", "use crate::types::NodeId;", 0),
-        ("net/x.rs", "use crate::net::y;", 0),
-        ("net/x.rs", "use crate::log::Log;", 1),
-        ("net/x.rs", "use crate::{types::A, log::{B, C}, broker};", 2),
-        ("net/x.rs", "fn a() { crate::cli::run() }", 1),
-        ("net/x.rs", "pub(crate) fn a() {}", 0),
-        ("net/x.rs", "use crate::message;", 0),
-        ("net/x.rs", "// use crate::log::Log;", 0),
-        ("net/x.rs", "use super::super::log::Log;", 1),
-        ("net/x.rs", "use super::log::Log;", 0),
-        ("protocol/x.rs", "use crate::record::Batch;", 1),
-        ("main.rs", "use ottla::cli;", 0),
-        ("cellar/x.rs", "", 1),
+fn crate_depends_only_on_lower_layers() {
+    for (name, manifest, complaints) in [
+        ("net", "name = \"ottla-net\"\nottla-types.workspace = true\nbytes.workspace = true", 0),
+        ("log", "ottla-topic-config.workspace = true", 0),
+        ("net", "ottla-log.workspace = true\nottla-broker = { workspace = true }", 2),
+        ("protocol", "ottla-record.workspace = true", 1),
+        ("net", "ottla-cellar.workspace = true", 1),
+        ("cellar", "", 1),
     ] {
-        assert_eq!(count(floors, path, text), complaints, "{path}: {text}");
+        assert_eq!(layers(name, manifest).len(), complaints, "{name}: {manifest}");
     }
 }
 
@@ -504,8 +460,8 @@ fn rooms_and_handlers_open_with_a_header() {
     for (path, text, complaints) in [
         ("net/mod.rs", "mod x;", 1),
         ("net/mod.rs", "//! Layout.\nmod x;", 0),
-        ("broker/handlers/records/produce.rs", "fn a() {}", 1),
-        ("broker/handlers/records/produce.rs", "//! Produce 3-13.\nfn a() {}", 0),
+        ("handlers/records/produce.rs", "fn a() {}", 1),
+        ("handlers/records/produce.rs", "//! Produce 3-13.\nfn a() {}", 0),
         ("net/x.rs", "fn a() {}", 0),
     ] {
         assert_eq!(count(header, path, text), complaints, "{path}: {text}");

@@ -49,7 +49,7 @@ fn circles(sources: &[Source]) -> BTreeSet<BTreeSet<&str>> {
 /// `log/append/mod.rs` is `log::append`.
 fn module(path: &str) -> String {
     let path = path.strip_suffix(".rs").unwrap_or(path);
-    path.strip_suffix("/mod").unwrap_or(path).replace('/', "::")
+    path.strip_suffix("/mod").or(path.strip_suffix("/lib")).unwrap_or(path).replace('/', "::")
 }
 
 /// Returns the file that defines `path`, which may end in an item of that file.
@@ -63,12 +63,12 @@ fn file<'a>(files: &BTreeMap<String, &'a str>, path: &str) -> Option<&'a str> {
     }
 }
 
-/// Returns every path behind `crate::` or `super::` in the text of `module`, from the crate's root on. Each name of a group
+/// Returns every path behind `crate::` or `super::` in the text of `module`, from the crate's name on. Each name of a group
 /// stands by itself.
 fn paths(module: &str, text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for (at, start) in text.match_indices("crate::") {
-        spread("", &text[at + start.len()..], &mut found);
+        spread(module.split("::").next().unwrap_or(module), &text[at + start.len()..], &mut found);
     }
     for (at, _) in text.match_indices("super::").filter(|(at, _)| !text[..*at].ends_with("::")) {
         let (mut parent, mut rest) = (module, &text[at..]);
@@ -113,7 +113,7 @@ fn spread<'a>(before: &str, text: &'a str, found: &mut Vec<String>) -> &'a str {
 fn groups_are_spread() {
     let text = "use crate::a::{b, c::{D, e::F}, self}; crate::g::h(); use crate::{i, j::K};";
     let expected = ["a::b", "a::c::D", "a::c::e::F", "a::self", "g::h", "i", "j::K"];
-    assert_eq!(paths("x", text), expected);
+    assert_eq!(paths("x::y", text), expected.map(|path| format!("x::{path}")));
 }
 
 #[test]
@@ -126,11 +126,11 @@ fn super_paths_are_resolved_from_the_module() {
 fn circles_are_found() {
     let source = |path, text| Source::new(path, text);
     let sources = [
-        source("a/mod.rs", "mod b; pub use b::B;"),
-        source("a/b.rs", "use crate::a::{c::C, d};"),
+        source("a/lib.rs", "mod b; pub use b::B;"),
+        source("a/b.rs", "use crate::{c::C, d};"),
         source("a/c.rs", "use super::b::B;"),
-        source("a/d.rs", "#[cfg(test)]\nmod tests { use crate::a::b::B; }"),
-        source("e.rs", "use crate::a::b::B;"),
+        source("a/d.rs", "#[cfg(test)]\nmod tests { use crate::b::B; }"),
+        source("a/e.rs", "use crate::b::B;"),
     ];
     assert_eq!(circles(&sources), BTreeSet::from([BTreeSet::from(["a/b.rs", "a/c.rs"])]));
     for (natural, count) in [(&[][..], 1), (&[("a", "")], 0), (&[("a/b", "")], 2)] {

@@ -47,7 +47,13 @@ pub fn private(source: &Source) -> Vec<String> {
 pub fn unlisted_files(sources: &[Source]) -> Vec<String> {
     let mut complaints = Vec::new();
     for source in sources {
-        let Some(folder) = source.path.strip_suffix("mod.rs") else { continue };
+        let Some(folder) = source
+            .path
+            .strip_suffix("mod.rs")
+            .or(source.path.strip_suffix("lib.rs").filter(|it| !it.is_empty()))
+        else {
+            continue;
+        };
         let header: Vec<&str> = source.raw.lines().map_while(|it| it.strip_prefix("//!")).collect();
         let header = header.concat();
         if folder == "protocol/messages/" {
@@ -58,7 +64,7 @@ pub fn unlisted_files(sources: &[Source]) -> Vec<String> {
         for other in sources.iter().filter(|other| !other.shipped.trim().is_empty()) {
             let Some(name) = other.path.strip_prefix(folder) else { continue };
             let name = name.strip_suffix("/mod.rs").or(name.strip_suffix(".rs")).unwrap_or(name);
-            if name != "mod" && !name.contains('/') && !listed.contains(&name) {
+            if !["mod", "lib"].contains(&name) && !name.contains('/') && !listed.contains(&name) {
                 complaints
                     .push(format!("src/{}:1: the header does not list `{name}`", source.path));
             }

@@ -1,6 +1,6 @@
 //! Holds the pages for contributors to the source.
 
-use crate::FLOORS;
+use crate::LAYERS;
 use crate::source::Source;
 
 /// The table of rooms has each room with its floor, the highest first.
@@ -10,7 +10,7 @@ pub fn floors(guide: &str) -> Vec<String> {
         Some((rest.split('`').next()?.to_owned(), floor.parse::<u8>().ok()?))
     };
     let rows: Vec<(String, u8)> = guide.lines().filter_map(row).collect();
-    let missing = FLOORS.iter().filter(|(room, floor)| !rows.contains(&(room.to_string(), *floor)));
+    let missing = LAYERS.iter().filter(|(room, floor)| !rows.contains(&(room.to_string(), *floor)));
     let missing = missing.map(|(room, floor)| format!("the table lacks `{room}` on floor {floor}"));
     let rising = rows.windows(2).filter(|pair| pair[0].1 < pair[1].1);
     missing.chain(rising.map(|pair| format!("`{}` stands too low", pair[1].0))).collect()
@@ -36,10 +36,10 @@ pub fn named_files_and_tests(page: &str, sources: &[Source], tests: &[Source]) -
 #[test]
 fn missing_and_misplaced_rooms_are_found() {
     let row = |(room, floor): &(&str, u8)| format!("| {floor} | `{room}` ◦ | text |\n");
-    let table: String = FLOORS.iter().rev().map(row).collect();
+    let table: String = LAYERS.iter().rev().map(row).collect();
     assert_eq!(floors(&table).len(), 0);
     assert_eq!(floors(&table.replace("`log`", "`logs`")).len(), 1);
-    assert_eq!(floors(&(row(&FLOORS[0]) + &table)).len(), 1);
+    assert_eq!(floors(&(row(&LAYERS[0]) + &table)).len(), 1);
 }
 
 #[test]

@@ -95,8 +95,7 @@ fn only_what_older_nodes_skip_may_be_new() {
 #[test]
 #[ignore = "prints what a release has to add"]
 fn print() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    for (head, fields) in declared(&crate::source::read_tree(&root)) {
+    for (head, fields) in declared(&crate::read_folder("src")) {
         println!("{head}");
         fields.iter().for_each(|field| println!("    {field}"));
     }

@@ -22,23 +22,9 @@ impl Source {
         Self { path: path.to_owned(), raw: raw.to_owned(), code, shipped }
     }
 
-    /// Returns the file's room; none for `lib.rs` and `main.rs`.
-    pub fn room(&self) -> Option<&str> {
-        match self.path.split_once('/') {
-            Some((room, _)) => Some(room),
-            None => self.path.strip_suffix(".rs").filter(|stem| !matches!(*stem, "lib" | "main")),
-        }
-    }
-
     /// True if it is `place.rs` or lies in `place/`.
     pub fn is_in(&self, place: &str) -> bool {
         self.path.strip_prefix(place).is_some_and(|rest| rest == ".rs" || rest.starts_with('/'))
-    }
-
-    /// Returns the number of `super::` steps from its module to the crate's root.
-    pub fn depth(&self) -> usize {
-        let parts = self.path.split('/').count();
-        if self.path.ends_with("/mod.rs") { parts - 1 } else { parts }
     }
 }
 
@@ -62,11 +48,11 @@ pub fn read_tree(root: &Path) -> Vec<Source> {
 }
 
 /// Files that hold nothing but tests are declared `#[cfg(test)] mod tests;` or
-/// `#[cfg(test)] mod something_tests;` and are known by that name.
+/// `#[cfg(test)] mod something_tests;` and are known by that name. So is `testing`, which tests of several crates share.
 fn is_test_file(path: &str) -> bool {
     path.split('/').any(|part| {
         let stem = part.strip_suffix(".rs").unwrap_or(part);
-        stem == "tests" || stem.ends_with("_tests")
+        stem == "tests" || stem == "testing" || stem.ends_with("_tests")
     })
 }
 
@@ -76,8 +62,11 @@ fn blank(text: &str) -> String {
 
 /// Blanks each `#[cfg(test)] mod name { ... }`.
 fn blank_test_modules(code: &str) -> String {
+    // The feature's name is blanked already. Both forms keep their length.
+    let shared = format!("#[cfg(any(test, feature = {}))]", blank("\"testing\""));
+    let code = code.replace(&shared, &format!("{:1$}", "#[cfg(test)]", shared.len()));
     let mut kept = String::new();
-    let mut rest = code;
+    let mut rest = code.as_str();
     while let Some(at) = rest.find("#[cfg(test)]") {
         let (before, from) = rest.split_at(at);
         kept.push_str(before);
@@ -225,16 +214,7 @@ fn test_modules_are_not_shipped() {
 }
 
 #[test]
-fn a_file_knows_its_room() {
-    for (path, room, depth) in [
-        ("lib.rs", None, 1),
-        ("net/mod.rs", Some("net"), 1),
-        ("net/transport.rs", Some("net"), 2),
-        ("record.rs", Some("record"), 1),
-    ] {
-        let source = Source::new(path, "");
-        assert_eq!((source.room(), source.depth()), (room, depth), "{path}");
-    }
+fn file_knows_its_folder() {
     assert!(Source::new("controller/machine/decide.rs", "").is_in("controller/machine"));
     assert!(Source::new("controller/machine.rs", "").is_in("controller/machine"));
     assert!(!Source::new("controller/machinery.rs", "").is_in("controller/machine"));

@@ -7,7 +7,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-[ -n "${OTTLA:-}" ] || LIB_TESTS="cargo test --locked --quiet --lib"
+[ -n "${OTTLA:-}" ] || LIB_TESTS="cargo test --locked --quiet -p ottla-features -p ottla-remote-store --lib"
 export LIB_TESTS=${LIB_TESTS:-}
 . tests/tiering/prepare.sh
 exec "${python[@]}" tests/tiering/cases.py "$@"

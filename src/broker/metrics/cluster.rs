@@ -8,10 +8,10 @@ use super::families::{
     RAFT_UNCOMMITTED, TOPICS,
 };
 use super::page::{Page, Value};
-use crate::controller::tally::Turn;
-use crate::controller::{Controller, QuorumInfo, QuorumMember};
-use crate::metadata::{BrokerRegistration, Image};
-use crate::types::{NodeId, Offset};
+use ottla_controller::tally::Turn;
+use ottla_controller::{Controller, QuorumInfo, QuorumMember};
+use ottla_metadata::{BrokerRegistration, Image};
+use ottla_types::{NodeId, Offset};
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,
@@ -121,8 +121,8 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::broker::tests::world::image;
-    use crate::types::{DirectoryId, TimestampMs};
+    use ottla_node::testing::image;
+    use ottla_types::{DirectoryId, TimestampMs};
 
     #[test]
     fn cluster_metrics_are_counted_from_the_metadata_image() {

@@ -28,7 +28,7 @@ macro_rules! families {
 
         /// Every family, in the order of the documentation.
         #[cfg(test)]
-        pub(in crate::broker::metrics) static ALL: &[&Family] = &[$(&$constant),*];
+        pub(in crate::metrics) static ALL: &[&Family] = &[$(&$constant),*];
     };
 }
 pub(super) use families;

@@ -5,7 +5,7 @@ use std::fmt;
 use super::families::{COMMITTED, GROUP_LAG, GROUPS, REBALANCES};
 use super::page::{Page, Value};
 use super::rebalances::Rebalances;
-use crate::coordinator::group_coordinator::{CommittedOffset, GroupCoordinator, GroupsOverview};
+use ottla_coordinator::group_coordinator::{CommittedOffset, GroupCoordinator, GroupsOverview};
 
 /// The states of groups of all protocols.
 const STATES: [&str; 8] = [

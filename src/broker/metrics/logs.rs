@@ -8,9 +8,9 @@ use super::families::{
     SYNC_SECONDS,
 };
 use super::page::{Page, Value};
-use crate::broker::start::directories::Directories;
-use crate::log::LogDirectory;
-use crate::metadata::BrokerRegistration;
+use ottla_log::LogDirectory;
+use ottla_metadata::BrokerRegistration;
+use ottla_node::directories::Directories;
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,

@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::families::{MIRROR_HALTED, MIRROR_LAG, MIRROR_LAG_SECONDS, MIRROR_WAITING};
 use super::page::{Page, Value};
-use crate::broker::mirror::{MirrorFetcher, PartitionStatus};
+use ottla_mirror::{MirrorFetcher, PartitionStatus};
 
 pub(super) fn write_metrics(page: &mut Page<'_>, fetcher: Option<&MirrorFetcher>) -> fmt::Result {
     let statuses = fetcher.map(MirrorFetcher::statuses).unwrap_or_default();

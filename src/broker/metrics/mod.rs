@@ -6,7 +6,7 @@
 //! - `jmx`: the same under the names that the JMX exporter gives to Kafka's metrics
 //! - `rebalances`: counts the rebalances of groups by cause
 //!
-//! States are read when somebody asks; events were counted where they happened ([`crate::meters`]).
+//! States are read when somebody asks; events were counted where they happened ([`ottla_meters`]).
 //! No other node is asked.
 
 mod cluster;
@@ -35,7 +35,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::encoding::prometheus_text;
 use prometheus_client::registry::Registry;
 
-use crate::storage::{Offload, OffloadError, offload};
+use ottla_storage::{Offload, OffloadError, offload};
 
 use families::LEFT_OUT;
 use page::Page;

@@ -10,7 +10,7 @@ use prometheus_client::encoding::{
 use prometheus_client::metrics::MetricType;
 
 use super::families::{Family, Kind};
-use crate::meters::histogram::{BOUNDS_MICROS, Recorded};
+use ottla_meters::histogram::{BOUNDS_MICROS, Recorded};
 
 /// The most samples of a family on a page. The rest are left out, and counted.
 pub(super) const MAX_SAMPLES: usize = 20_000;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::coordinator::group::rebalance::RebalanceCause;
+use ottla_coordinator::group::rebalance::RebalanceCause;
 
 /// In the order of their declaration.
 const CAUSES: [RebalanceCause; 14] = [

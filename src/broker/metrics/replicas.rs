@@ -10,9 +10,9 @@ use super::families::{
     PRODUCED_BYTES, PRODUCED_RECORDS, REPLICAS, REPLICATED_BYTES, UNDER_MIN_ISR, UNDER_REPLICATED,
 };
 use super::page::{Page, Value};
-use crate::meters::traffic::{Counted, Flow, Totals};
-use crate::replication::{Partition, PartitionDescription, Replicas};
-use crate::types::{Monotonic, NodeId, Offset};
+use ottla_meters::traffic::{Counted, Flow, Totals};
+use ottla_replication::{Partition, PartitionDescription, Replicas};
+use ottla_types::{Monotonic, NodeId, Offset};
 
 /// Stands for all topics that have no labels of their own. It is not a valid topic name.
 const OTHERS: &str = "(other)";
@@ -138,8 +138,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::replication::FollowerDescription;
-    use crate::types::{LeaderEpoch, PartitionEpoch};
+    use ottla_replication::FollowerDescription;
+    use ottla_types::{LeaderEpoch, PartitionEpoch};
 
     fn led(isr: &[i32], min_isr: usize, followers: &[(i32, i64, u64)]) -> PartitionDescription {
         let follower = |&(node, log_end, caught_up): &(i32, i64, u64)| FollowerDescription {

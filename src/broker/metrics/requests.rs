@@ -7,12 +7,12 @@ use super::families::{
     THROTTLED_REQUESTS,
 };
 use super::page::{Page, Value};
-use crate::broker::security::Limits;
-use crate::meters::{Phase, Requests};
+use ottla_meters::{Phase, Requests};
+use ottla_node::security::Limits;
 
 pub(super) fn write_metrics(page: &mut Page<'_>, requests: &Requests) -> fmt::Result {
     let apis = requests.all();
-    let name = |api: &crate::meters::requests::ApiRequests| Value::Text(api.api.name());
+    let name = |api: &ottla_meters::requests::ApiRequests| Value::Text(api.api.name());
     let mut totals = page.family(&REQUESTS)?;
     for api in &apis {
         totals.counter(&[name(api)], api.phases[Phase::Handling as usize].count())?;

@@ -9,11 +9,11 @@ use super::families::{
     SHARE_SLEEPERS, SHARE_SLEEPING,
 };
 use super::page::{Page, Value};
-use crate::broker::background::group_lag::share_progress;
-use crate::broker::shares::ShareServices;
-use crate::coordinator::group_coordinator::GroupCoordinator;
-use crate::metadata::Image;
-use crate::types::TopicPartition;
+use ottla_coordinator::group_coordinator::GroupCoordinator;
+use ottla_metadata::Image;
+use ottla_node::background::group_lag::share_progress;
+use ottla_shares::ShareServices;
+use ottla_types::TopicPartition;
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,

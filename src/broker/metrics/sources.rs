@@ -12,20 +12,20 @@ use super::rebalances::Rebalances;
 use super::{
     cluster, groups, logs, mirrors, process, replicas, requests, shares, tiering, transactions,
 };
-use crate::broker::health::{HealthProbe, HealthState};
-use crate::broker::mirror::MirrorFetcher;
-use crate::broker::security::{Entrances, Limits};
-use crate::broker::shares::ShareServices;
-use crate::broker::start::directories::Directories;
-use crate::broker::tiering::Tiering;
-use crate::coordinator::group_coordinator::GroupCoordinator;
-use crate::coordinator::transaction_coordinator::TransactionCoordinator;
-use crate::net::server::Server as NetServer;
-use crate::replication::Replicas;
-use crate::types::Clock;
+use crate::health::{HealthProbe, HealthState};
+use ottla_coordinator::group_coordinator::GroupCoordinator;
+use ottla_coordinator::transaction_coordinator::TransactionCoordinator;
+use ottla_mirror::MirrorFetcher;
+use ottla_net::server::Server as NetServer;
+use ottla_node::directories::Directories;
+use ottla_node::security::{Entrances, Limits};
+use ottla_replication::Replicas;
+use ottla_shares::ShareServices;
+use ottla_tiering::Tiering;
+use ottla_types::Clock;
 
 /// The parts that every node has.
-pub(in crate::broker) struct Sources {
+pub(crate) struct Sources {
     pub health: HealthProbe,
     pub net: Arc<NetServer>,
     pub directories: Directories,
@@ -36,7 +36,7 @@ pub(in crate::broker) struct Sources {
 }
 
 /// The parts that only a broker has.
-pub(in crate::broker) struct BrokerSources {
+pub(crate) struct BrokerSources {
     pub replicas: Arc<Replicas>,
     pub groups: Arc<GroupCoordinator>,
     pub shares: ShareServices,

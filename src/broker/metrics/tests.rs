@@ -9,18 +9,18 @@ use bytes::Bytes;
 use super::families::{ALL, Kind};
 use super::page::MAX_SAMPLES;
 use super::{MetricsProbe, Names, jmx};
-use crate::broker::tests::coordinators::coordinates_group;
-use crate::broker::tests::world::Node;
-use crate::net::client::Connection;
-use crate::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
-use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use crate::protocol::messages::offset_commit::{
+use crate::testing::Node;
+use crate::tests::coordinators::coordinates_group;
+use ottla_net::client::Connection;
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::record::BatchBuilder;
-use crate::types::{Offset, TimestampMs};
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_record::BatchBuilder;
+use ottla_types::{Offset, TimestampMs};
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -9,9 +9,9 @@ use super::families::{
     REMOTE_TROUBLED,
 };
 use super::page::{Page, Value};
-use crate::broker::tiering::Tiering;
-use crate::broker::tiering::view::RemoteSummary;
-use crate::types::TopicName;
+use ottla_tiering::Tiering;
+use ottla_tiering::view::RemoteSummary;
+use ottla_types::TopicName;
 
 /// What is known of each topic's partitions, in the order of [`write_by_topic`]'s families.
 type Sums = [u64; 6];

@@ -4,9 +4,9 @@ use std::fmt;
 
 use super::families::{OLDEST_TRANSACTION, TRANSACTIONS};
 use super::page::{Page, Value};
-use crate::coordinator::transaction::State;
-use crate::coordinator::transaction_coordinator::{TransactionCoordinator, TransactionsOverview};
-use crate::types::TimestampMs;
+use ottla_coordinator::transaction::State;
+use ottla_coordinator::transaction_coordinator::{TransactionCoordinator, TransactionsOverview};
+use ottla_types::TimestampMs;
 
 pub(super) fn write_metrics(
     page: &mut Page<'_>,

@@ -1,10 +1,10 @@
 //! Binds the listeners. That is a node's first step, so that a busy port is reported before anything
 //! is changed.
 
-use crate::broker::config::{BrokerConfig, ListenerConfig};
-use crate::broker::start::seams::Seams;
-use crate::broker::start::start_error::StartError;
-use crate::net::Listener;
+use crate::start::start_error::StartError;
+use ottla_config::{BrokerConfig, ListenerConfig};
+use ottla_net::Listener;
+use ottla_node::seams::Seams;
 
 /// A listener that is bound but not served yet.
 pub(super) struct Bound {

@@ -8,22 +8,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::broker::config::BrokerConfig;
-use crate::broker::config::bootstrap::BootstrapTopic;
-use crate::broker::start::bootstrap_file::{BOOTSTRAP_FILE, BootstrapFile, SaltedUser};
-use crate::broker::start::directories::Directories;
-use crate::broker::start::seams::Seams;
-use crate::broker::start::start_error::StartError;
-use crate::controller::machine::{
+use crate::start::start_error::StartError;
+use ottla_config::BrokerConfig;
+use ottla_config::bootstrap::BootstrapTopic;
+use ottla_controller::machine::{
     AlterAccess, Command, ControllerRefusal, FeatureUpdate, FeatureUpdateKind, NewTopic, Reply,
 };
-use crate::controller::{BrokerState, Controller, Submitter};
-use crate::metadata::features::{SHARE_VERSION, STREAMS_VERSION};
-use crate::metadata::topic_name::SHARE_GROUP_STATE;
-use crate::metadata::{AccessRecord, Image};
-use crate::replication::Replicas;
-use crate::storage::offload;
-use crate::types::{ErrorCode, Monotonic, watch};
+use ottla_controller::{BrokerState, Controller, Submitter};
+use ottla_metadata::features::{SHARE_VERSION, STREAMS_VERSION};
+use ottla_metadata::topic_name::SHARE_GROUP_STATE;
+use ottla_metadata::{AccessRecord, Image};
+use ottla_node::bootstrap_file::{BOOTSTRAP_FILE, BootstrapFile, SaltedUser};
+use ottla_node::directories::Directories;
+use ottla_node::seams::Seams;
+use ottla_replication::Replicas;
+use ottla_storage::offload;
+use ottla_types::{ErrorCode, Monotonic, watch};
 
 /// The longest that topics which lack brokers keep a node from being ready.
 const BROKERS_PATIENCE: Duration = Duration::from_secs(3);

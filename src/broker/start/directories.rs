@@ -1,28 +1,16 @@
-//! The data directories of a node, opened together.
+//! Opens the data directories of a node.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::broker::config::BrokerConfig;
-use crate::broker::start::seams::Seams;
-use crate::broker::start::start_error::StartError;
-use crate::broker::takeover::own_root;
-use crate::controller::machine::{self, RegisteredDirectory};
-use crate::log::to_kafka::Staging;
-use crate::log::{LogDirectory, LogDirectoryOptions, OpenError, PreviousRun, settle_moves};
-use crate::storage::offload;
-
-/// The data directories of a node.
-#[derive(Clone)]
-pub(crate) struct Directories {
-    /// The directory with the cluster's metadata. It is one of `data`, unless `metadata.log.dir` is
-    /// elsewhere.
-    pub metadata: Arc<LogDirectory>,
-    /// The directories of `log.dirs` that could be opened.
-    pub data: Vec<Arc<LogDirectory>>,
-    /// The directories of `log.dirs` that could not be opened: the replicas there are offline.
-    pub unopened: Vec<PathBuf>,
-}
+use crate::start::start_error::StartError;
+use ottla_config::BrokerConfig;
+use ottla_log::to_kafka::Staging;
+use ottla_log::{LogDirectory, LogDirectoryOptions, OpenError, settle_moves};
+use ottla_node::directories::Directories;
+use ottla_node::seams::Seams;
+use ottla_storage::offload;
+use ottla_takeover::own_root;
 
 /// Opens every directory, recovers its logs, and starts its checkpoints. If a disk fails, the node
 /// starts without it, unless it has the cluster's metadata. A directory that is in use, or that
@@ -117,37 +105,4 @@ pub(crate) async fn open_one(
         .await
         .map_err(|error| StartError::Blocking(error.to_string()))?
         .map_err(|error| StartError::Directory { path: path.to_owned(), error })
-}
-
-impl Directories {
-    /// Returns every directory once.
-    pub fn all(&self) -> Vec<Arc<LogDirectory>> {
-        let mut all = self.data.clone();
-        if !all.iter().any(|directory| Arc::ptr_eq(directory, &self.metadata)) {
-            all.push(Arc::clone(&self.metadata));
-        }
-        all
-    }
-
-    /// Returns the data directories as the broker registers them.
-    pub fn registered(&self) -> Vec<RegisteredDirectory> {
-        let directories = self.data.iter();
-        directories
-            .map(|directory| RegisteredDirectory {
-                id: directory.directory_id(),
-                previous_run: previous_run(directory.previous_run()),
-            })
-            .collect()
-    }
-}
-
-fn previous_run(run: PreviousRun) -> machine::PreviousRun {
-    match run {
-        PreviousRun::Fresh => machine::PreviousRun::Fresh,
-        PreviousRun::Clean { broker_epoch } => machine::PreviousRun::Clean { broker_epoch },
-        PreviousRun::ProcessDied { broker_epoch } => {
-            machine::PreviousRun::ProcessDied { broker_epoch }
-        }
-        PreviousRun::Unclean { .. } => machine::PreviousRun::Unclean,
-    }
 }

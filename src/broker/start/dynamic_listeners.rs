@@ -4,12 +4,12 @@
 
 use std::sync::Arc;
 
-use crate::broker::config::{ListenerConfig, LiveConfig};
-use crate::broker::security::Entrances;
-use crate::controller::lifecycle::BrokerLifecycle;
-use crate::metadata::Endpoint;
-use crate::net::Network;
-use crate::net::server::{Class, Server, Service};
+use ottla_config::{ListenerConfig, LiveConfig};
+use ottla_controller::lifecycle::BrokerLifecycle;
+use ottla_metadata::Endpoint;
+use ottla_net::Network;
+use ottla_net::server::{Class, Server, Service};
+use ottla_node::security::Entrances;
 
 /// Opens and closes a broker's listeners.
 pub(crate) struct DynamicListeners {

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::broker::background::cordons::Cordons;
-use crate::broker::start::remote_storage::StoreCheck;
-use crate::broker::start::service::Gate;
-use crate::controller::Controller;
-use crate::controller::lifecycle::{BrokerLifecycle, BrokerState};
-use crate::log::{LogDirectory, LogOwner, OpenError};
-use crate::metadata::BrokerRegistration;
-use crate::replication::Replicas;
-use crate::storage::{Offload, offload};
-use crate::types::{BrokerEpoch, NodeId, watch};
+use crate::start::remote_storage::StoreCheck;
+use ottla_controller::Controller;
+use ottla_controller::lifecycle::{BrokerLifecycle, BrokerState};
+use ottla_log::{LogDirectory, LogOwner, OpenError};
+use ottla_metadata::BrokerRegistration;
+use ottla_node::background::cordons::Cordons;
+use ottla_node::gate::Gate;
+use ottla_replication::Replicas;
+use ottla_storage::{Offload, offload};
+use ottla_types::{BrokerEpoch, NodeId, watch};
 
 /// The longest wait of clients for the heartbeat that makes an unfenced broker live.
 const LIVE_WAIT: Duration = Duration::from_millis(500);

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::broker::config::BrokerConfig;
-use crate::broker::start::binding::Bound;
-use crate::broker::start::directories::Directories;
-use crate::broker::start::seams::Seams;
-use crate::broker::start::start_error::StartError;
-use crate::controller::liveness::LivenessOptions;
-use crate::controller::machine;
-use crate::controller::membership::MembershipOptions;
-use crate::controller::{
-    Bootstrap, Controller, ControllerOptions, Environment, KafkaMetadata, MemberNode, RaftTimings,
+use crate::start::binding::Bound;
+use crate::start::start_error::StartError;
+use ottla_config::BrokerConfig;
+use ottla_controller::liveness::LivenessOptions;
+use ottla_controller::machine;
+use ottla_controller::membership::MembershipOptions;
+use ottla_controller::{
+    Bootstrap, Controller, ControllerOptions, KafkaMetadata, MemberNode, RaftTimings,
 };
-use crate::net::HostPort;
+use ottla_net::HostPort;
+use ottla_node::directories::Directories;
+use ottla_node::seams::Seams;
 
 pub(super) async fn start_controller(
     config: &BrokerConfig,
@@ -70,12 +70,5 @@ pub(super) async fn start_controller(
             keep_entries: config.snapshot_entries / 5,
         },
     };
-    let environment = Environment {
-        network: Arc::clone(&seams.network),
-        clock: Arc::clone(&seams.clock),
-        random: Arc::clone(&seams.random),
-        offload: Arc::clone(&seams.quorum_offload),
-        disk: Arc::clone(&seams.disk),
-    };
-    Ok(Controller::start(options, environment).await?)
+    Ok(Controller::start(options, seams.quorum_environment()).await?)
 }

@@ -6,21 +6,21 @@ use std::sync::Arc;
 
 use tokio::task::JoinSet;
 
-use crate::broker::auto_create::AutoCreate;
-use crate::broker::config::{BrokerConfig, LiveConfig};
-use crate::broker::connections::BrokerConnections;
-use crate::broker::start::directories::Directories;
-use crate::broker::start::seams::Seams;
-use crate::broker::start::start_error::StartError;
-use crate::broker::tiering::cache::ChunkCache;
-use crate::broker::tiering::metadata_client::RemoteMetadataClient;
-use crate::broker::tiering::{RemoteServices, Tiering, TieringParts, follower};
-use crate::controller::Controller;
-use crate::coordinator::remote_coordinator::RemoteCoordinator;
-use crate::coordinator::shard::{ShardOptions, ShardSeams};
-use crate::metadata::Image;
-use crate::remote_store::{Bucket, StoreError};
-use crate::replication::Replicas;
+use crate::start::start_error::StartError;
+use ottla_config::{BrokerConfig, LiveConfig};
+use ottla_controller::Controller;
+use ottla_coordinator::remote_coordinator::RemoteCoordinator;
+use ottla_coordinator::shard::{ShardOptions, ShardSeams};
+use ottla_metadata::Image;
+use ottla_node::auto_create::AutoCreate;
+use ottla_node::connections::BrokerConnections;
+use ottla_node::directories::Directories;
+use ottla_node::seams::Seams;
+use ottla_remote_store::{Bucket, StoreError};
+use ottla_replication::Replicas;
+use ottla_tiering::cache::ChunkCache;
+use ottla_tiering::metadata_client::RemoteMetadataClient;
+use ottla_tiering::{RemoteServices, Tiering, TieringParts, follower};
 
 /// The cache's folder in a data directory. Kafka knows this name, so it starts on such a directory too,
 /// and `ottla storage to-kafka` removes the folder.
@@ -105,7 +105,7 @@ fn cache_folder(config: &BrokerConfig, directories: &Directories) -> PathBuf {
 }
 
 /// Decides whether a broker may come into service with its store, or without one.
-pub(in crate::broker) struct StoreCheck {
+pub(crate) struct StoreCheck {
     pub bucket: Option<Arc<Bucket>>,
     /// True if nobody has named the store. Release 0.2.0 started with such a file, so this one does too.
     pub is_default: bool,

@@ -11,38 +11,39 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use crate::broker::background::balancer::Balancer;
-use crate::broker::background::internal_topics::InternalTopics;
-use crate::broker::config::internal_replicas::InternalReplicas;
-use crate::broker::config::{BrokerConfig, LiveConfig, ignored};
-use crate::broker::health::{BrokerProbe, HealthProbe};
-use crate::broker::metrics::{self, MetricsProbe};
-use crate::broker::mirror::MirrorFetcher;
-use crate::broker::own_client::OwnClient;
-use crate::broker::schemas::Schemas;
-use crate::broker::security::entrances::{self, EntranceParts};
-use crate::broker::security::http_authenticator::HttpAuthenticator;
-use crate::broker::security::{Dialers, Entrances, Limits, Notices};
-use crate::broker::start::binding::{Bound, bind};
-use crate::broker::start::bootstrap::{self, Bootstrapping};
-use crate::broker::start::bootstrap_file::BootstrapFile;
-use crate::broker::start::broker_parts::Broker;
-use crate::broker::start::directories::{self, Directories};
-use crate::broker::start::open_files;
-use crate::broker::start::quorum::start_controller;
-use crate::broker::start::remote_storage::open_bucket;
-use crate::broker::start::seams::Seams;
-use crate::broker::start::serving::{Serving, Started};
-use crate::broker::start::start_error::StartError;
-use crate::broker::takeover;
-use crate::controller::Controller;
-use crate::controller::lifecycle::BrokerState;
-use crate::net::server::Server as NetServer;
-use crate::net::{HostPort, Network};
-use crate::remote_store::Bucket;
-use crate::replication::Replicas;
-use crate::storage::{DirLock, Offload, offload};
-use crate::types::{Clock, watch};
+use crate::health::{BrokerProbe, HealthProbe};
+use crate::metrics::{self, MetricsProbe};
+use crate::start::binding::{Bound, bind};
+use crate::start::bootstrap::{self, Bootstrapping};
+use crate::start::broker_parts::Broker;
+use crate::start::directories;
+use crate::start::quorum::start_controller;
+use crate::start::remote_storage::open_bucket;
+use crate::start::serving::{Serving, Started};
+use crate::start::start_error::StartError;
+use ottla_config::internal_replicas::InternalReplicas;
+use ottla_config::{BrokerConfig, LiveConfig, ignored};
+use ottla_controller::Controller;
+use ottla_controller::lifecycle::BrokerState;
+use ottla_mirror::MirrorFetcher;
+use ottla_net::server::Server as NetServer;
+use ottla_net::{HostPort, Network};
+use ottla_node::background::balancer::Balancer;
+use ottla_node::background::internal_topics::InternalTopics;
+use ottla_node::bootstrap_file::BootstrapFile;
+use ottla_node::directories::Directories;
+use ottla_node::open_files;
+use ottla_node::own_client::OwnClient;
+use ottla_node::schemas::Schemas;
+use ottla_node::seams::Seams;
+use ottla_node::security::entrances::{self, EntranceParts};
+use ottla_node::security::http_authenticator::HttpAuthenticator;
+use ottla_node::security::{Dialers, Entrances, Limits, Notices};
+use ottla_remote_store::Bucket;
+use ottla_replication::Replicas;
+use ottla_storage::{DirLock, Offload, offload};
+use ottla_takeover as takeover;
+use ottla_types::{Clock, watch};
 
 /// The longest wait for leaders to move away from a broker that stops.
 const CONTROLLED_SHUTDOWN_PATIENCE: Duration = Duration::from_secs(20);
@@ -340,12 +341,12 @@ impl Server {
     }
 
     /// The listeners' entrances, with their certificates.
-    pub(crate) fn entrances(&self) -> &Arc<Entrances> {
+    pub fn entrances(&self) -> &Arc<Entrances> {
         &self.entrances
     }
 
     /// Returns what lets users in who come over HTTP; none if everybody may do everything.
-    pub(crate) fn http_authenticator(&self) -> Option<Arc<HttpAuthenticator>> {
+    pub fn http_authenticator(&self) -> Option<Arc<HttpAuthenticator>> {
         self.http_authenticator.clone()
     }
 

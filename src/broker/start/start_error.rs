@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use crate::broker::config::ConfigError;
-use crate::broker::takeover::error::TakeoverError;
-use crate::controller::StartError as ControllerStartError;
-use crate::log::OpenError;
-use crate::net::HostPort;
-use crate::net::secure::TlsError;
+use ottla_config::ConfigError;
+use ottla_controller::StartError as ControllerStartError;
+use ottla_log::OpenError;
+use ottla_net::HostPort;
+use ottla_net::secure::TlsError;
+use ottla_takeover::error::TakeoverError;
 
 /// The reason why a node does not start.
 #[derive(Debug, thiserror::Error)]

@@ -7,17 +7,17 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::broker::config::LiveConfig;
-use crate::controller::lifecycle::BrokerLifecycle;
-use crate::controller::machine::{
+use ottla_config::LiveConfig;
+use ottla_controller::lifecycle::BrokerLifecycle;
+use ottla_controller::machine::{
     AlterPartition, AlterPartitionItem, AssignedDirectory, Command, IsrMember, Reply,
 };
-use crate::controller::{Controller, Submitter};
-use crate::metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic, topic_name};
-use crate::replication::leader::IsrConfirmed;
-use crate::replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Side};
-use crate::topic_config::TopicConfig;
-use crate::types::{Clock, ErrorCode, NodeId};
+use ottla_controller::{Controller, Submitter};
+use ottla_metadata::{BrokerRegistration, Image, LeaderRecoveryState, Topic, topic_name};
+use ottla_replication::leader::IsrConfirmed;
+use ottla_replication::{AlterIsr, IsrChange, PlacedReplica, ReplicaHost, Side};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Clock, ErrorCode, NodeId};
 
 /// The time limit of one proposal of an ISR, before it is repeated.
 const ALTER_ISR_PATIENCE: Duration = Duration::from_secs(5);

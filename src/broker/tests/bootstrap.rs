@@ -5,14 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::world::{self, CONFIG};
-use crate::broker::start::bootstrap_file::{BOOTSTRAP_FILE, BootstrapFile, SaltedUser};
-use crate::broker::{BrokerConfig, Seams, Server};
-use crate::controller::Submitter;
-use crate::controller::machine::{AlterAccess, Command};
-use crate::controller::test_network::{NodeNetwork, Switch};
-use crate::metadata::{AccessRecord, Image};
-use crate::security::sasl::scram_user::{Backslash, ScramUser};
-use crate::security::sasl::{Mechanism, ScramCredential};
+use crate::Server;
+use ottla_config::BrokerConfig;
+use ottla_controller::Submitter;
+use ottla_controller::machine::{AlterAccess, Command};
+use ottla_controller::test_network::{NodeNetwork, Switch};
+use ottla_metadata::{AccessRecord, Image};
+use ottla_node::bootstrap_file::{BOOTSTRAP_FILE, BootstrapFile, SaltedUser};
+use ottla_node::seams::Seams;
+use ottla_security::sasl::scram_user::{Backslash, ScramUser};
+use ottla_security::sasl::{Mechanism, ScramCredential};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const USERS: &str = "ottla.bootstrap.scram.users=SCRAM-SHA-256=[name=ada,password=a],\

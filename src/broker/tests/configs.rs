@@ -1,23 +1,21 @@
 //! Tests that a running node takes changes of its configuration, and that they hold at once.
 
 use super::world::{Node, seams};
-use crate::net::HostPort;
-use crate::net::client::{ClientOptions, Connection};
-use crate::protocol::messages::alter_configs::{
+use ottla_net::HostPort;
+use ottla_net::client::{ClientOptions, Connection};
+use ottla_protocol::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource as ReplacedResource, AlterableConfig as Replaced,
 };
-use crate::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
-use crate::protocol::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use crate::protocol::messages::incremental_alter_configs::{
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use crate::protocol::messages::metadata::MetadataRequest;
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
-use crate::record::BatchBuilder;
-use crate::types::{ErrorCode, Offset, TimestampMs};
+use ottla_protocol::messages::metadata::MetadataRequest;
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
+use ottla_record::BatchBuilder;
+use ottla_types::{ErrorCode, Offset, TimestampMs};
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -48,7 +46,7 @@ async fn alter(connection: &Connection, changes: &[Change<'_>]) -> Vec<(i16, Str
     let response = connection.call(&request(changes, false)).await.unwrap();
     assert_eq!(response.responses.len(), changes.len());
     let message =
-        |text: &Option<crate::protocol::Str>| text.as_deref().unwrap_or_default().to_owned();
+        |text: &Option<ottla_protocol::Str>| text.as_deref().unwrap_or_default().to_owned();
     response.responses.iter().map(|it| (it.error_code, message(&it.error_message))).collect()
 }
 
@@ -307,8 +305,8 @@ async fn dynamic_max_connections_limits_new_connections() {
     let patience = std::time::Duration::from_secs(60);
     let connect = async |port: u16, connect_timeout: std::time::Duration| {
         let network = std::sync::Arc::clone(&node.seams.network);
-        let options = crate::net::client::ClientOptions { connect_timeout, ..Default::default() };
-        Connection::connect(&*network, &crate::net::HostPort::new("1", port), options).await
+        let options = ottla_net::client::ClientOptions { connect_timeout, ..Default::default() };
+        Connection::connect(&*network, &ottla_net::HostPort::new("1", port), options).await
     };
     // Controllers are neither kept out nor counted.
     let of_controller = connect(9093, patience).await.unwrap();

@@ -1,16 +1,12 @@
 //! Waits for the coordinators of groups and transactions. A node names them as soon as their topic is
 //! created, and each partition is loaded only afterwards.
 
-use std::time::Duration;
-
-use crate::net::client::Connection;
-use crate::protocol::messages::describe_groups::DescribeGroupsRequest;
-use crate::protocol::messages::describe_transactions::DescribeTransactionsRequest;
-use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use crate::types::ErrorCode;
-
-/// The longest that loading may take, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+use ottla_net::client::Connection;
+use ottla_protocol::messages::describe_groups::DescribeGroupsRequest;
+use ottla_protocol::messages::describe_transactions::DescribeTransactionsRequest;
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_types::ErrorCode;
+use ottla_types::testing::Polling;
 
 /// Returns once the node coordinates `group`.
 pub async fn coordinates_group(connection: &Connection, group: &str) {
@@ -39,12 +35,9 @@ async fn serves<F: Future<Output = i16>>(
 ) {
     let coordinator_keys = vec![key.into()];
     let find = FindCoordinatorRequest { key_type, coordinator_keys, ..Default::default() };
-    let polling = async {
-        connection.call(&find).await.unwrap();
-        while ErrorCode::from_code(ask().await).unwrap().is_retriable() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    let served = tokio::time::timeout(PATIENCE, polling).await;
-    served.unwrap_or_else(|_| panic!("waited for the coordinator of {key}"));
+    let found = tokio::time::timeout(Polling::DEFAULT.patience, connection.call(&find)).await;
+    found.expect("waited for FindCoordinator").unwrap();
+    let served =
+        async || (!ErrorCode::from_code(ask().await).unwrap().is_retriable()).then_some(());
+    Polling::every_ms(1).until(&format!("the coordinator of {key}"), served).await;
 }

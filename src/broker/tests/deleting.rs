@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use super::world::Node;
-use crate::net::client::Connection;
-use crate::protocol::messages::create_topics::{
+use ottla_net::client::Connection;
+use ottla_protocol::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use crate::protocol::messages::delete_records::{
+use ottla_protocol::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
-use crate::protocol::messages::list_offsets::{
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::record::BatchBuilder;
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, ErrorCode, Offset};
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_record::BatchBuilder;
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, ErrorCode, Offset};
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -7,14 +7,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use uuid::Uuid;
 
 use super::world::{Node, seams};
-use crate::net::HostPort;
-use crate::protocol::messages::api_versions::ApiVersionsResponse;
-use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
-use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use crate::protocol::{ApiKey, Message};
-use crate::types::ErrorCode;
+use ottla_net::HostPort;
+use ottla_protocol::messages::api_versions::ApiVersionsResponse;
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::{ApiKey, Message};
+use ottla_types::ErrorCode;
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -5,24 +5,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::world::{Node, seams};
-use crate::broker::Seams;
-use crate::net::client::Connection;
-use crate::protocol::messages::alter_replica_log_dirs::{
+use ottla_net::client::Connection;
+use ottla_node::seams::Seams;
+use ottla_protocol::messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
-use crate::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
-use crate::protocol::messages::describe_log_dirs::{
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_protocol::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
 };
-use crate::protocol::messages::incremental_alter_configs::{
+use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataResponsePartition};
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::record::BatchBuilder;
-use crate::storage::{MemoryDisk, MountedDisks};
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, ErrorCode, Offset};
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataResponsePartition};
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_record::BatchBuilder;
+use ottla_storage::{MemoryDisk, MountedDisks};
+use ottla_types::clock::SystemClock;
+use ottla_types::testing::Polling;
+use ottla_types::{Clock, ErrorCode, Offset};
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -85,16 +86,11 @@ async fn cordon(connection: &Connection, value: Option<&str>) -> ErrorCode {
 
 /// Produces one record to a partition of the topic, once that has a leader, and returns the error.
 async fn produce(connection: &Connection, partition: i32) -> ErrorCode {
-    let polling = async {
-        loop {
-            let error = try_produce(connection, partition).await;
-            if error != ErrorCode::NotLeaderOrFollower {
-                return error;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let led = async || {
+        let error = try_produce(connection, partition).await;
+        (error != ErrorCode::NotLeaderOrFollower).then_some(error)
     };
-    tokio::time::timeout(PATIENCE, polling).await.expect("waited for the partition to be led")
+    Polling::DEFAULT.until("the partition to be led", led).await
 }
 
 async fn try_produce(connection: &Connection, partition: i32) -> ErrorCode {
@@ -142,12 +138,7 @@ async fn until(
     connection: &Connection,
     such: impl Fn(&[MetadataResponsePartition]) -> bool,
 ) {
-    let polling = async {
-        while !such(&registered(connection).await) {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("waited for {what}"));
+    Polling::DEFAULT.until(what, async || such(&registered(connection).await).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -257,12 +248,8 @@ async fn full_disk_does_not_take_its_log_dir_offline() {
     tokio::time::timeout(PATIENCE, full).await.expect("waited for a refusal");
     assert_eq!(produce(&connection, 0).await, ErrorCode::None);
     machine.two.set_capacity(None);
-    let recovered = async {
-        while produce(&connection, 1).await != ErrorCode::None {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, recovered).await.expect("waited for writes to be taken again");
+    let recovered = async || (produce(&connection, 1).await == ErrorCode::None).then_some(());
+    Polling::every_ms(20).until("writes to be taken again", recovered).await;
     let described = describe(&connection, None).await;
     assert!(described.iter().all(|result| result.error_code == 0));
     node.stop().await;

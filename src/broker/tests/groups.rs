@@ -7,28 +7,28 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 
-use crate::client::consumer::group::{GroupConsumer, GroupOptions, Subscription};
-use crate::client::options::ConsumerOptions;
-use crate::client::properties::Properties;
-use crate::client::{Cluster, ClusterOptions};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::{history, partition_of};
-use crate::metadata::topic_name::GROUP_HISTORY;
-use crate::net::client::Connection;
-use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use crate::protocol::messages::offset_commit::{
+use ottla_client::consumer::group::{GroupConsumer, GroupOptions, Subscription};
+use ottla_client::options::ConsumerOptions;
+use ottla_client::properties::Properties;
+use ottla_client::{Cluster, ClusterOptions};
+use ottla_coordinator::group::rebalance::RebalanceCause;
+use ottla_coordinator::{history, partition_of};
+use ottla_metadata::topic_name::GROUP_HISTORY;
+use ottla_net::client::Connection;
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use crate::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::protocol::messages::sync_group::SyncGroupRequest;
-use crate::record::{BatchBuilder, batches};
-use crate::types::{ErrorCode, Offset, TimestampMs, TopicName};
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_protocol::messages::sync_group::SyncGroupRequest;
+use ottla_record::{BatchBuilder, batches};
+use ottla_types::{ErrorCode, Offset, TimestampMs, TopicName};
 
 fn metadata_of(name: &str) -> MetadataRequest {
     let topic = MetadataRequestTopic { name: Some(name.into()), ..Default::default() };

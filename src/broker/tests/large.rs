@@ -7,29 +7,27 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::coordinators::coordinates_group;
 use super::world::{Node, seams};
-use crate::broker::metrics::Names;
-use crate::metadata::ConfigResource;
-use crate::net::client::Connection;
-use crate::net::{BoxStream, HostPort};
-use crate::protocol::header::encode_request;
-use crate::protocol::messages::create_topics::{
+use crate::metrics::Names;
+use ottla_metadata::ConfigResource;
+use ottla_net::client::Connection;
+use ottla_net::{BoxStream, HostPort};
+use ottla_protocol::header::encode_request;
+use ottla_protocol::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use crate::protocol::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use crate::protocol::messages::describe_groups::DescribeGroupsRequest;
-use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use crate::protocol::messages::offset_commit::{
+use ottla_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ottla_protocol::messages::describe_groups::DescribeGroupsRequest;
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use crate::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
-use crate::protocol::messages::sync_group::SyncGroupRequest;
-use crate::protocol::{Part, Request, Str};
+use ottla_protocol::messages::sync_group::SyncGroupRequest;
+use ottla_protocol::{Part, Request, Str};
 
 /// One partition for all groups, so that the tests know where a group's records are.
 const SETTINGS: &str = "offsets.topic.num.partitions=1\n";

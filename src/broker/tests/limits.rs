@@ -6,17 +6,17 @@ use std::time::Duration;
 use futures::FutureExt;
 
 use super::world::{Still, context, image};
-use crate::broker::handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
-use crate::broker::security::limits::Limits;
-use crate::metadata::{AccessRecord, Limit, MetadataRecord};
-use crate::net::server::{Handled, RequestContext, ServiceResponse};
-use crate::protocol::ApiKey;
-use crate::protocol::codec::{Message, Writer};
-use crate::protocol::header::RequestHeader;
-use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
-use crate::security::quota::{Entity, Named, Quantity};
-use crate::types::TimestampMs;
-use crate::types::clock::ManualClock;
+use ottla_handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
+use ottla_metadata::{AccessRecord, Limit, MetadataRecord};
+use ottla_net::server::{Handled, RequestContext, ServiceResponse};
+use ottla_node::security::limits::Limits;
+use ottla_protocol::ApiKey;
+use ottla_protocol::codec::{Message, Writer};
+use ottla_protocol::header::RequestHeader;
+use ottla_protocol::messages::fetch::{FetchRequest, FetchResponse};
+use ottla_security::quota::{Entity, Named, Quantity};
+use ottla_types::TimestampMs;
+use ottla_types::clock::ManualClock;
 
 const MIB: usize = 1 << 20;
 

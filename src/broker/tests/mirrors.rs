@@ -4,21 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::world::{CONFIG, Node, seams};
-use crate::broker::Seams;
-use crate::client::admin::NewTopic;
-use crate::client::configs::{Resource, ResourceType};
-use crate::client::groups::offsets::Committed;
-use crate::client::mirrors::{
+use ottla_client::admin::NewTopic;
+use ottla_client::configs::{Resource, ResourceType};
+use ottla_client::groups::offsets::Committed;
+use ottla_client::mirrors::{
     GroupState, MirrorStart, Promotion, PromotionProgress, PromotionReport,
 };
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
-use crate::controller::Submitter;
-use crate::controller::machine::{AlterMirrors, Command};
-use crate::controller::test_network::{NodeNetwork, Switch};
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::record::BatchBuilder;
-use crate::schema::registry::Change;
-use crate::types::{LeaderEpoch, Offset, TopicPartition};
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_controller::Submitter;
+use ottla_controller::machine::{AlterMirrors, Command};
+use ottla_controller::test_network::{NodeNetwork, Switch};
+use ottla_node::seams::Seams;
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_record::BatchBuilder;
+use ottla_schema::registry::Change;
+use ottla_types::testing::until;
+use ottla_types::{LeaderEpoch, Offset, TopicPartition};
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -34,18 +35,6 @@ struct Side {
 async fn pair() -> (Side, Side) {
     let switch = Arc::<Switch>::default();
     tokio::join!(biased; Side::start(&switch, "1", ""), Side::start(&switch, "2", "log.retention.hours=720\n"))
-}
-
-async fn until<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
-    let polling = async {
-        loop {
-            if let Some(answer) = ask().await {
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("waited for {what}"))
 }
 
 fn mirror(from: &str, topics: &[&str]) -> MirrorStart {

@@ -9,7 +9,8 @@
 //! - `groups`: members of groups, and committed offsets
 //! - `large`: large responses, and clients that do not read them
 //! - `limits`: which requests count towards which quota
-//! - `mirrors`: one node mirrors another
+//! - `mirrors`: one node mirrors another; `mirror_fetcher`: a node mirrors a stand-in for Kafka
+//! - `producer_ids`: requests that wait for a block of ids
 //! - `remote_start`: a start with a wrong store or none; the store in health and metrics
 //! - `remote_metadata`: the lists of objects in remote storage, as another broker uses them
 //! - `requests`: one request of each API; `rights`: what each demands of a client; `versions`: the responses to
@@ -35,7 +36,9 @@ mod disks;
 mod groups;
 mod large;
 mod limits;
+mod mirror_fetcher;
 mod mirrors;
+mod producer_ids;
 mod remote_metadata;
 mod remote_start;
 pub(crate) mod requests;

@@ -8,27 +8,27 @@ use tokio::sync::mpsc;
 
 use super::deleting::{create, delete, fill};
 use super::world::{self, CONFIG, Node};
-use crate::broker::auto_create::AutoCreate;
-use crate::broker::config::BrokerConfig;
-use crate::broker::connections::BrokerConnections;
-use crate::broker::history::group_history::ADMIN_CLIENT;
-use crate::broker::start::controller_link::ControllerLink;
-use crate::broker::tiering::metadata_client::RemoteMetadataClient;
-use crate::coordinator::remote::command::MAX_SEGMENTS;
-use crate::coordinator::remote_coordinator::RemoteCoordinator;
-use crate::coordinator::shard::{ShardOptions, ShardSeams};
-use crate::metadata::topic_name::REMOTE_LOG_METADATA;
-use crate::net::HostPort;
-use crate::net::client::{ClientOptions, Connection};
-use crate::protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
-use crate::protocol::messages::metadata::MetadataRequest;
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::protocol::own::remote_log_metadata::{CHANGE, RemoteLogMetadataRequest, SegmentInState};
-use crate::record::BatchBuilder;
-use crate::remote_store::{MemoryStore, StoreCall, StoreFault};
-use crate::types::remote::tests::segment;
-use crate::types::remote::{RemoteChange, RemoteLog, RemoteSegment, RemoteSegmentState};
-use crate::types::{
+use ottla_config::BrokerConfig;
+use ottla_coordinator::remote::command::MAX_SEGMENTS;
+use ottla_coordinator::remote_coordinator::RemoteCoordinator;
+use ottla_coordinator::shard::{ShardOptions, ShardSeams};
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla_net::HostPort;
+use ottla_net::client::{ClientOptions, Connection};
+use ottla_node::auto_create::AutoCreate;
+use ottla_node::connections::BrokerConnections;
+use ottla_node::controller_link::ControllerLink;
+use ottla_node::history::group_history::ADMIN_CLIENT;
+use ottla_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use ottla_protocol::messages::metadata::MetadataRequest;
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_protocol::own::remote_log_metadata::{CHANGE, RemoteLogMetadataRequest, SegmentInState};
+use ottla_record::BatchBuilder;
+use ottla_remote_store::{MemoryStore, StoreCall, StoreFault};
+use ottla_tiering::metadata_client::RemoteMetadataClient;
+use ottla_types::remote::{RemoteChange, RemoteLog, RemoteSegment, RemoteSegmentState};
+use ottla_types::testing::segment;
+use ottla_types::{
     ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, TimestampMs, TopicIdPartition,
     TopicPartition,
 };

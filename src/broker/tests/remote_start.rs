@@ -3,14 +3,14 @@
 
 use super::configs::set;
 use super::deleting::{create, fill};
-use super::sleeper_queue::until;
 use super::world::{CONFIG, Node, seams};
-use crate::broker::config::BrokerConfig;
-use crate::broker::health::HealthState;
-use crate::broker::metrics::Names;
-use crate::broker::start::seams::Seams;
-use crate::broker::start::server::Server;
-use crate::remote_store::{MemoryStore, StoreCondition};
+use crate::health::HealthState;
+use crate::metrics::Names;
+use crate::start::server::Server;
+use ottla_config::BrokerConfig;
+use ottla_node::seams::Seams;
+use ottla_remote_store::{MemoryStore, StoreCondition};
+use ottla_types::testing::until;
 
 const TOPIC: i8 = 2;
 const STORE: &str = "ottla.remote.storage.url=s3://bucket/prefix\n\

@@ -2,10 +2,10 @@
 
 use uuid::Uuid;
 
-use crate::broker::handlers::guards::Guarded;
-use crate::protocol::messages::*;
-use crate::protocol::own;
-use crate::types::ErrorCode;
+use ottla_handlers::guards::Guarded;
+use ottla_protocol::messages::*;
+use ottla_protocol::own;
+use ottla_types::ErrorCode;
 
 /// What is made of the requests.
 pub trait Table {

@@ -7,37 +7,39 @@ use std::time::Duration;
 use futures::FutureExt;
 
 use super::world::*;
-use crate::broker::config::LiveConfig;
-use crate::broker::handlers::cluster::api_versions::ApiVersions;
-use crate::broker::handlers::cluster::describe_timeline::DescribeTimeline;
-use crate::broker::handlers::configuration::describe_configs::{ConfigView, DescribeConfigs};
-use crate::broker::handlers::configuration::list_config_resources::ListConfigResources;
-use crate::broker::handlers::leaders::Leaders;
-use crate::broker::handlers::topics::describe_topic_partitions::DescribeTopicPartitions;
-use crate::broker::handlers::topics::metadata::brokers;
-use crate::broker::security::Limits;
-use crate::broker::start::controller_link::timeout;
-use crate::broker::start::directories;
-use crate::broker::start::service::{Gate, KafkaService, NodeService};
-use crate::broker::{BrokerConfig, StartError};
-use crate::log::{LogDirectory, LogDirectoryOptions, LogEnvironment};
-use crate::metadata::timeline::Occasion;
-use crate::metadata::{ConfigResource, Image, MetadataRecord};
-use crate::net::server::{Handled, Service, ServiceResponse};
-use crate::protocol::ApiKey;
-use crate::protocol::header::RequestHeader;
-use crate::protocol::messages::api_versions::ApiVersionsRequest;
-use crate::protocol::messages::describe_configs::{
+use crate::StartError;
+use crate::start::directories;
+use ottla_config::BrokerConfig;
+use ottla_config::LiveConfig;
+use ottla_handlers::cluster::api_versions::ApiVersions;
+use ottla_handlers::cluster::describe_timeline::DescribeTimeline;
+use ottla_handlers::configuration::describe_configs::{ConfigView, DescribeConfigs};
+use ottla_handlers::configuration::list_config_resources::ListConfigResources;
+use ottla_handlers::leaders::Leaders;
+use ottla_handlers::service::{KafkaService, NodeService};
+use ottla_handlers::topics::describe_topic_partitions::DescribeTopicPartitions;
+use ottla_handlers::topics::metadata::brokers;
+use ottla_log::{LogDirectory, LogDirectoryOptions, LogEnvironment};
+use ottla_metadata::timeline::Occasion;
+use ottla_metadata::{ConfigResource, Image, MetadataRecord};
+use ottla_net::server::{Handled, Service, ServiceResponse};
+use ottla_node::controller_link::timeout;
+use ottla_node::gate::Gate;
+use ottla_node::security::Limits;
+use ottla_protocol::ApiKey;
+use ottla_protocol::header::RequestHeader;
+use ottla_protocol::messages::api_versions::ApiVersionsRequest;
+use ottla_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
 };
-use crate::protocol::messages::describe_topic_partitions::{
+use ottla_protocol::messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponseTopic, TopicRequest,
 };
-use crate::protocol::messages::list_config_resources::ListConfigResourcesRequest;
-use crate::protocol::messages::{fetch, produce};
-use crate::protocol::own::describe_timeline::DescribeTimelineRequest;
-use crate::types::clock::SystemClock;
-use crate::types::{ErrorCode, NodeId, Offset, TimestampMs, TopicName};
+use ottla_protocol::messages::list_config_resources::ListConfigResourcesRequest;
+use ottla_protocol::messages::{fetch, produce};
+use ottla_protocol::own::describe_timeline::DescribeTimelineRequest;
+use ottla_types::clock::SystemClock;
+use ottla_types::{ErrorCode, NodeId, Offset, TimestampMs, TopicName};
 
 #[test]
 fn metadata_lists_the_responding_broker_if_all_are_fenced() {
@@ -203,7 +205,7 @@ fn fetch_response_has_leader_endpoints_from_version_16() {
 }
 
 /// Returns broker 1's view of a topic `a`, with values set on every level.
-fn configured() -> ConfigView {
+fn configured_metadata() -> Arc<Still> {
     let mut image = image(&[("a", &[1])]).as_ref().clone();
     for (resource, key, value) in [
         (ConfigResource::Topic(TopicName::new("a")), "retention.ms", "7"),
@@ -217,12 +219,16 @@ fn configured() -> ConfigView {
         let (key, value) = (key.to_owned(), Some(value.to_owned()));
         image.apply(&MetadataRecord::Config { resource, key, value }).unwrap();
     }
+    Arc::new(Still(Arc::new(image)))
+}
+
+fn configured() -> ConfigView {
     let text = format!(
         "{CONFIG}log.retention.ms=70\nmin.insync.replicas=2\nlog.roll.ms=13\n\
          group.consumer.session.timeout.ms=46000\n"
     );
     let config = Arc::new(BrokerConfig::load(&text, &[], |_| None).unwrap());
-    ConfigView::new(Arc::new(Still(Arc::new(image))), LiveConfig::new(config))
+    ConfigView::new(configured_metadata(), LiveConfig::new(config))
 }
 
 async fn describe(resource_type: i8, name: &str, keys: &[&str]) -> DescribeConfigsResult {
@@ -341,7 +347,7 @@ async fn describe_configs_refuses_unknown_and_invalid_resources() {
 
 #[tokio::test]
 async fn list_config_resources_filters_by_type_and_v0_lists_client_metrics() {
-    let metadata = configured().metadata();
+    let metadata = configured_metadata();
     let handler = Arc::new(ListConfigResources { metadata });
     for (version, types, error, expected) in [
         (0, vec![], ErrorCode::None, "16:m"),
@@ -386,7 +392,7 @@ async fn api_versions_up_to_3_has_no_feature_whose_lowest_level_is_0() {
 
 #[test]
 fn api_versions_shows_a_feature_of_ottlas_own_only_once_it_is_on() {
-    crate::metadata::features::OWN.into_iter().for_each(is_shown_only_once_it_is_on);
+    ottla_metadata::features::OWN.into_iter().for_each(is_shown_only_once_it_is_on);
 }
 
 fn is_shown_only_once_it_is_on(name: &str) {

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use super::dialogues::documented;
 use super::requests;
 use super::world::{Still, context, image, topic_id};
-use crate::broker::config::security::AccessConfig;
-use crate::broker::handlers::guards::{Guarded, Right, Verdict};
-use crate::broker::security::{Authority, Notices, Rights};
-use crate::metadata::{AccessRecord, MetadataRecord};
-use crate::protocol::{ApiKey, Message, Writer, own};
-use crate::security::ANONYMOUS;
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::types::clock::SystemClock;
-use crate::types::{ErrorCode, NodeId};
+use ottla_config::security::AccessConfig;
+use ottla_handlers::guards::{Guarded, Right, Verdict};
+use ottla_metadata::{AccessRecord, MetadataRecord};
+use ottla_node::security::{Authority, Notices, Rights};
+use ottla_protocol::{ApiKey, Message, Writer, own};
+use ottla_security::ANONYMOUS;
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_types::clock::SystemClock;
+use ottla_types::{ErrorCode, NodeId};
 
 /// The rights of a client for whom there are these rules, on a topic, a group and a transactional id.
 pub fn rights(granted: &[Right], super_users: &[&str]) -> Rights {

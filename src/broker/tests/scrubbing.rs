@@ -12,21 +12,21 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::world::{CONFIG, log_directory};
-use crate::broker::BrokerConfig;
-use crate::broker::background::mending::Mender;
-use crate::broker::background::scrubber::{Pass, Scrubber};
-use crate::broker::background::verification::{State, VerificationRefusal, Verifications};
-use crate::broker::config::LiveConfig;
-use crate::log::{AppendOrigin, Log, LogDirectory};
-use crate::metadata::{ConfigResource, Image, MetadataRecord};
-use crate::protocol::ApiKey;
-use crate::protocol::own::verify_logs::VerifyLogsRequest;
-use crate::record::BatchBuilder;
-use crate::replication::{MendOutcome, SegmentMend};
-use crate::storage::{Disk, InlineOffload, MemoryCatalog, MemoryDisk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::clock::ManualClock;
-use crate::types::{
+use ottla_config::BrokerConfig;
+use ottla_config::LiveConfig;
+use ottla_log::{AppendOrigin, Log, LogDirectory};
+use ottla_metadata::{ConfigResource, Image, MetadataRecord};
+use ottla_node::background::mending::Mender;
+use ottla_node::background::scrubber::{Pass, Scrubber};
+use ottla_node::background::verification::{State, VerificationRefusal, Verifications};
+use ottla_protocol::ApiKey;
+use ottla_protocol::own::verify_logs::VerifyLogsRequest;
+use ottla_record::BatchBuilder;
+use ottla_replication::{MendOutcome, SegmentMend};
+use ottla_storage::{Disk, InlineOffload, MemoryCatalog, MemoryDisk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::clock::ManualClock;
+use ottla_types::{
     ErrorCode, LeaderEpoch, Offset, PartitionId, TimestampMs, TopicId, TopicName, TopicPartition,
 };
 

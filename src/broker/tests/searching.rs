@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::world::log_directory;
-use crate::broker::search::{Scan, Searches, SliceSpec};
-use crate::log::{AppendOrigin, Log};
-use crate::record::{BatchBuilder, Search, SearchQuery};
-use crate::storage::{InlineOffload, MemoryCatalog, MemoryDisk};
-use crate::topic_config::TopicConfig;
-use crate::types::clock::ManualClock;
-use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
+use ottla_log::{AppendOrigin, Log};
+use ottla_node::search::{Scan, Searches, SliceSpec};
+use ottla_record::{BatchBuilder, Search, SearchQuery};
+use ottla_storage::{InlineOffload, MemoryCatalog, MemoryDisk};
+use ottla_topic_config::TopicConfig;
+use ottla_types::clock::ManualClock;
+use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
 const RECORDS: i64 = 90;
 const BATCH_RECORDS: i64 = 5;

@@ -1,33 +1,30 @@
 //! Share sessions on a node: long polls, the end of a connection, resets, retention, and dead letters.
 
-use std::time::Duration;
-
 use uuid::Uuid;
 
 use super::configs::set;
 use super::deleting::{create, delete, fill};
 use super::world::{self, Node};
-use crate::net::client::Connection;
-use crate::protocol::messages::alter_share_group_offsets::{
+use ottla_net::client::Connection;
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
     AlterShareGroupOffsetsRequestTopic,
 };
-use crate::protocol::messages::share_acknowledge::{
+use ottla_protocol::messages::share_acknowledge::{
     AcknowledgementBatch, ShareAcknowledgePartition, ShareAcknowledgeRequest, ShareAcknowledgeTopic,
 };
-use crate::protocol::messages::share_fetch::{
+use ottla_protocol::messages::share_fetch::{
     ShareFetchPartition, ShareFetchRequest, ShareFetchResponse, ShareFetchTopic,
 };
-use crate::protocol::own::describe_share_partitions::{
+use ottla_protocol::own::describe_share_partitions::{
     DescribeSharePartitionsRequest, DescribedSharePartition, RequestedSharePartition,
 };
-use crate::record::{Header, batches};
-use crate::replication::share::AcknowledgeType::{self, Accept, Reject, Release};
-use crate::types::share::dead_letter;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use ottla_record::{Header, batches};
+use ottla_shares::in_flight::AcknowledgeType::{self, Accept, Reject, Release};
+use ottla_types::share::dead_letter;
+use ottla_types::testing::until;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
-/// The longest that any step may take, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// A fetch that waits so long has failed its test.
 const FOR_EVER_MS: i32 = 600_000;
 const GROUP: &str = "team:a";
@@ -83,18 +80,11 @@ impl Queue {
         let partitions =
             vec![RequestedSharePartition { topic: "orders".into(), ..Default::default() }];
         let request = DescribeSharePartitionsRequest { group_id: GROUP.into(), partitions };
-        let reached = async {
-            loop {
-                let described = self.admin.call_at(0, &request).await.unwrap().partitions.remove(0);
-                if is_reached(&described) {
-                    return described;
-                }
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, reached)
-            .await
-            .unwrap_or_else(|_| panic!("waited for {what}"))
+        until(what, async || {
+            let described = self.admin.call_at(0, &request).await.unwrap().partitions.remove(0);
+            is_reached(&described).then_some(described)
+        })
+        .await
     }
 }
 

@@ -3,9 +3,9 @@
 use uuid::Uuid;
 
 use super::requests::Table;
-use crate::protocol::messages::*;
-use crate::protocol::own;
-use crate::types::ErrorCode;
+use ottla_protocol::messages::*;
+use ottla_protocol::own;
+use ottla_types::ErrorCode;
 
 /// `g` is a consumer group. The tests' rules cover all groups whose ids begin like it.
 const GROUP: &str = "g-shared";

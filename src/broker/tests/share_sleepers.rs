@@ -2,22 +2,23 @@
 
 use super::coordinators::coordinates_transactions;
 use super::deleting::delete;
-use super::sleeper_queue::{GROUP, Job, Queue, TOPIC, altering, describing, listed, until};
-use crate::protocol::messages::describe_share_group_offsets::{
+use super::sleeper_queue::{GROUP, Job, Queue, TOPIC, altering, describing, listed};
+use ottla_protocol::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
 };
-use crate::protocol::messages::end_txn::EndTxnRequest;
-use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
-use crate::protocol::own::alter_sleepers::{AlterSleepersRequest, CANCEL, WAKE};
-use crate::protocol::own::describe_sleepers::{
+use ottla_protocol::messages::end_txn::EndTxnRequest;
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_protocol::own::alter_sleepers::{AlterSleepersRequest, CANCEL, WAKE};
+use ottla_protocol::own::describe_sleepers::{
     DescribeSleepersRequest, DescribeSleepersResponse, MAX_OFFSETS, MAX_SLEEPERS,
 };
-use crate::record::delay::DELAY_MS;
-use crate::record::{BatchBuilder, Compression, Header, batches};
-use crate::replication::share::AcknowledgeType::{Accept, Reject, Release};
-use crate::replication::share::Reading::{Found, Gone};
-use crate::types::share::dead_letter;
-use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId};
+use ottla_record::delay::DELAY_MS;
+use ottla_record::{BatchBuilder, Compression, Header, batches};
+use ottla_shares::in_flight::AcknowledgeType::{Accept, Reject, Release};
+use ottla_shares::in_flight::Reading::{Found, Gone};
+use ottla_types::share::dead_letter;
+use ottla_types::testing::until;
+use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId};
 
 const DAY_MS: i64 = 86_400_000;
 const PLAIN: Job = ("key", 0, 5);

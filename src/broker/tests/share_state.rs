@@ -7,29 +7,30 @@ use futures::future::join_all;
 
 use super::deleting::create;
 use super::world::{self, CONFIG, Node};
-use crate::broker::auto_create::AutoCreate;
-use crate::broker::config::BrokerConfig;
-use crate::broker::connections::BrokerConnections;
-use crate::broker::shares::state_client::{ShareStateClient, ShareStateSummary};
-use crate::broker::start::controller_link::ControllerLink;
-use crate::coordinator::shard::{ShardOptions, ShardSeams};
-use crate::coordinator::share::ShareStateConfig;
-use crate::coordinator::share::command::{StateOperation, StateResponse};
-use crate::coordinator::share::tests::{numbered, page, sleeper};
-use crate::coordinator::share_coordinator::ShareCoordinator;
-use crate::metadata::topic_name::SHARE_GROUP_STATE;
-use crate::metadata::{Cause, Image, MetadataRecord, MetadataSource, Partition};
-use crate::net::HostPort;
-use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use crate::protocol::messages::read_share_group_state::{
+use ottla_config::BrokerConfig;
+use ottla_coordinator::shard::{ShardOptions, ShardSeams};
+use ottla_coordinator::share::ShareStateConfig;
+use ottla_coordinator::share::command::{StateOperation, StateResponse};
+use ottla_coordinator::share_coordinator::ShareCoordinator;
+use ottla_coordinator::testing::{numbered, page, sleeper};
+use ottla_metadata::testing::Seen;
+use ottla_metadata::topic_name::SHARE_GROUP_STATE;
+use ottla_metadata::{Cause, Image, MetadataRecord, MetadataSource, Partition};
+use ottla_net::HostPort;
+use ottla_node::auto_create::AutoCreate;
+use ottla_node::connections::BrokerConnections;
+use ottla_node::controller_link::ControllerLink;
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::read_share_group_state::{
     ReadShareGroupStateRequest, ReadStatePartition, ReadStateTopic,
 };
-use crate::replication::tests::seen::Seen;
-use crate::types::share::{
+use ottla_shares::state_client::{ShareStateClient, ShareStateSummary};
+use ottla_types::share::{
     DeliveryState, SharePartitionKey, ShareStateWrite, StateBatch, StateEpoch, StoredShareState,
 };
-use crate::types::sleepers::{PageId, SleeperLosses, SleeperSummary, SleeperWrite, StoredSleepers};
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition};
+use ottla_types::sleepers::{PageId, SleeperLosses, SleeperSummary, SleeperWrite, StoredSleepers};
+use ottla_types::testing::eventually;
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition};
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -190,12 +191,7 @@ async fn log_is_pruned_up_to_the_last_snapshot_and_loads_from_there() {
         }
         let name = TopicPartition::new(SHARE_GROUP_STATE, 0);
         let log = node.server().replicas().unwrap().partition(&name).unwrap().log();
-        let pruned = async {
-            while log.log_start_offset() < Offset(last_snapshot) {
-                tokio::time::sleep(Duration::from_millis(1)).await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, pruned).await.expect("waited for the pruning");
+        eventually("the pruning", || log.log_start_offset() >= Offset(last_snapshot)).await;
         assert_eq!(log.log_start_offset(), Offset(last_snapshot));
         let seams = node.seams.clone();
         drop((before, log));

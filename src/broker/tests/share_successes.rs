@@ -3,8 +3,8 @@
 use uuid::Uuid;
 
 use super::successes::{Round, TIMEOUT_MS};
-use crate::protocol::messages::*;
-use crate::protocol::{Str, own};
+use ottla_protocol::messages::*;
+use ottla_protocol::{Str, own};
 
 impl Round<'_> {
     /// A member takes the round's one record and accepts it.

@@ -10,30 +10,31 @@ use super::configs::set;
 use super::coordinators::coordinates_group;
 use super::deleting::create;
 use super::world::{self, Node};
-use crate::broker::Seams;
-use crate::net::client::Connection;
-use crate::protocol::messages::alter_share_group_offsets::{
+use ottla_net::client::Connection;
+use ottla_node::seams::Seams;
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
     AlterShareGroupOffsetsRequestTopic,
 };
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::protocol::messages::share_acknowledge::{
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_protocol::messages::share_acknowledge::{
     AcknowledgementBatch, ShareAcknowledgePartition, ShareAcknowledgeRequest, ShareAcknowledgeTopic,
 };
-use crate::protocol::messages::share_fetch::{
+use ottla_protocol::messages::share_fetch::{
     ShareFetchPartition, ShareFetchRequest, ShareFetchTopic,
 };
-use crate::protocol::own::alter_sleepers::{AlterSleepersRequest, AlterSleepersResponse};
-use crate::protocol::own::describe_share_partitions::{
+use ottla_protocol::own::alter_sleepers::{AlterSleepersRequest, AlterSleepersResponse};
+use ottla_protocol::own::describe_share_partitions::{
     DescribeSharePartitionsRequest, DescribedSharePartition, RequestedSharePartition,
 };
-use crate::protocol::own::describe_sleepers::{DescribeSleepersRequest, DescribeSleepersResponse};
-use crate::record::delay::DELAY_MS;
-use crate::record::{Batch, BatchBuilder, Compression, Header, Record, batches};
-use crate::replication::Partition;
-use crate::replication::share::AcknowledgeType;
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, ErrorCode, Monotonic, Offset, TimestampMs, TopicPartition};
+use ottla_protocol::own::describe_sleepers::{DescribeSleepersRequest, DescribeSleepersResponse};
+use ottla_record::delay::DELAY_MS;
+use ottla_record::{Batch, BatchBuilder, Compression, Header, Record, batches};
+use ottla_replication::Partition;
+use ottla_shares::in_flight::AcknowledgeType;
+use ottla_types::clock::SystemClock;
+use ottla_types::testing::until;
+use ottla_types::{Clock, ErrorCode, Monotonic, Offset, TimestampMs, TopicPartition};
 
 /// The longest that any step may take, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -60,19 +61,6 @@ impl Clock for HeldClock {
     fn wall(&self) -> TimestampMs {
         TimestampMs(self.wall_ms.load(Ordering::SeqCst))
     }
-}
-
-/// Repeats `attempt` until it has something.
-pub async fn until<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let polling = async {
-        loop {
-            if let Some(reached) = attempt().await {
-                return reached;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("waited for {what}"))
 }
 
 /// A record's key, its delay in milliseconds (0: no header), and the size of its value.

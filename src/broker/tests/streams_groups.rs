@@ -1,37 +1,39 @@
 //! Streams groups on whole nodes: their internal topics, rights, failover and large descriptions.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::coordinators::coordinates_group;
 use super::large::{leave_unread, queued_bytes};
 use super::streams_requests::{describe, join, reading, update};
 use super::world::{CONFIG, Node, seams};
-use crate::broker::Seams;
-use crate::broker::metrics::Names;
-use crate::controller::test_network::{NodeNetwork, Switch};
-use crate::metadata::features::STREAMS_VERSION;
-use crate::metadata::{ConfigResource, Image};
-use crate::net::HostPort;
-use crate::net::client::{ClientOptions, Connection};
-use crate::protocol::messages::alter_client_quotas::{
+use crate::metrics::Names;
+use ottla_controller::test_network::{NodeNetwork, Switch};
+use ottla_metadata::features::STREAMS_VERSION;
+use ottla_metadata::{ConfigResource, Image};
+use ottla_net::HostPort;
+use ottla_net::client::{ClientOptions, Connection};
+use ottla_node::seams::Seams;
+use ottla_protocol::messages::alter_client_quotas::{
     AlterClientQuotasEntry, AlterClientQuotasRequest, QuotaEntity, QuotaOp,
 };
-use crate::protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
-use crate::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
-use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestTopic};
-use crate::protocol::messages::streams_group_describe::{
+use ottla_protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestTopic};
+use ottla_protocol::messages::streams_group_describe::{
     DescribedStreamsGroup, StreamsGroupDescribeRequest,
 };
-use crate::protocol::messages::streams_group_heartbeat::{
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsKeyValue, StreamsStatus,
     StreamsSubtopology, StreamsTopicInfo,
 };
-use crate::security::ANONYMOUS;
-use crate::security::acl::{Acl, Operation, Permission, ResourceType};
-use crate::types::random::SeededRandom;
-use crate::types::{ErrorCode, Random, TopicName};
+use ottla_security::ANONYMOUS;
+use ottla_security::acl::{Acl, Operation, Permission, ResourceType};
+use ottla_types::random::SeededRandom;
+use ottla_types::testing::Polling;
+use ottla_types::{ErrorCode, Random, TopicName};
+
+const POLLING: Polling = Polling::every_ms(100);
 
 const GROUP: &str = "app";
 const SETTINGS: &str = "offsets.topic.num.partitions=1\n\
@@ -83,26 +85,17 @@ fn missing(response: &StreamsGroupHeartbeatResponse) -> Option<&str> {
     status.map(|status| &*status.status_detail)
 }
 
-async fn until<T>(what: &str, find: impl AsyncFn() -> Option<T>) -> T {
-    for _ in 0..600 {
-        if let Some(found) = find().await {
-            return found;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    panic!("waited for {what}")
-}
-
 /// Joins again and again, until the member has tasks.
 async fn assigned(
     connection: &Connection,
     join: &StreamsGroupHeartbeatRequest,
 ) -> StreamsGroupHeartbeatResponse {
-    until("tasks", async || {
-        let response = connection.call(join).await.unwrap();
-        response.active_tasks.as_ref().is_some_and(|it| !it.is_empty()).then_some(response)
-    })
-    .await
+    POLLING
+        .until("tasks", async || {
+            let response = connection.call(join).await.unwrap();
+            response.active_tasks.as_ref().is_some_and(|it| !it.is_empty()).then_some(response)
+        })
+        .await
 }
 
 async fn described(connection: &Connection) -> DescribedStreamsGroup {
@@ -159,11 +152,12 @@ async fn two_nodes() -> [(Node, Connection); 2] {
 async fn group_of_broker_2(connection: &Connection) -> String {
     let coordinator_keys = vec!["a".into(), "b".into()];
     let find = FindCoordinatorRequest { coordinator_keys, ..Default::default() };
-    until("a group of broker 2", async || {
-        let found = connection.call(&find).await.unwrap().coordinators;
-        found.into_iter().find(|it| it.node_id == 2).map(|it| it.key.to_string())
-    })
-    .await
+    POLLING
+        .until("a group of broker 2", async || {
+            let found = connection.call(&find).await.unwrap().coordinators;
+            found.into_iter().find(|it| it.node_id == 2).map(|it| it.key.to_string())
+        })
+        .await
 }
 
 /// Repartitions `in` into 6 partitions, and keeps a store of each part.
@@ -193,7 +187,7 @@ async fn one_heartbeat_creates_internal_topics_with_their_partitions_replicas_an
     let response = to_two.call(&join).await.unwrap();
     assert_eq!(missing(&response), Some("Internal topics are missing: first, middle, second"));
     let has_all = async || Some(image(&one)).filter(|image| image.topic("second").is_some());
-    let image = until("the topics", has_all).await;
+    let image = POLLING.until("the topics", has_all).await;
     assert!(image.features.contains_key(STREAMS_VERSION));
     for (name, partitions, replicas, policy) in
         [("first", 4, 1, "compact"), ("middle", 6, 2, "delete"), ("second", 6, 2, "compact,delete")]

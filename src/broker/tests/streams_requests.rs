@@ -2,12 +2,12 @@
 
 use super::requests::Table;
 use super::successes::Round;
-use crate::protocol::messages::streams_group_describe::StreamsGroupDescribeRequest;
-use crate::protocol::messages::streams_group_heartbeat::{
+use ottla_protocol::messages::streams_group_describe::StreamsGroupDescribeRequest;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsSubtopology, StreamsTopology,
 };
-use crate::protocol::messages::streams_group_topology_description_update::StreamsGroupTopologyDescriptionUpdateRequest;
-use crate::types::ErrorCode;
+use ottla_protocol::messages::streams_group_topology_description_update::StreamsGroupTopologyDescriptionUpdateRequest;
+use ottla_types::ErrorCode;
 
 /// `g` is a consumer group. The tests' rules cover all groups whose ids begin like it.
 const GROUP: &str = "g-streams";

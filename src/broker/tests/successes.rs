@@ -7,12 +7,12 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::versions::errors;
-use crate::metadata::topic_name::REMOTE_LOG_METADATA;
-use crate::net::client::Connection;
-use crate::protocol::messages::*;
-use crate::protocol::{ApiKey, Request, Str, own};
-use crate::record::BatchBuilder;
-use crate::types::{ErrorCode, Offset, TimestampMs};
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla_net::client::Connection;
+use ottla_protocol::messages::*;
+use ottla_protocol::{ApiKey, Request, Str, own};
+use ottla_record::BatchBuilder;
+use ottla_types::{ErrorCode, Offset, TimestampMs};
 
 /// The highest version of all these APIs: that of Produce.
 const LAST_ROUND: i16 = 13;

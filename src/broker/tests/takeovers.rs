@@ -9,16 +9,16 @@ use tokio::time::{Instant, sleep};
 use super::requests;
 use super::versions::{Exchanges, STARTING};
 use super::world::{Node, seams};
-use crate::broker::Seams;
-use crate::coordinator::takeovers::TAKEOVER_WAIT;
-use crate::net::client::Connection;
-use crate::protocol::ApiKey;
-use crate::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
-use crate::protocol::messages::describe_groups::DescribeGroupsRequest;
-use crate::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
-use crate::storage::Offload;
-use crate::types::{ErrorCode, watch};
+use ottla_coordinator::takeovers::TAKEOVER_WAIT;
+use ottla_net::client::Connection;
+use ottla_node::seams::Seams;
+use ottla_protocol::ApiKey;
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_protocol::messages::describe_groups::DescribeGroupsRequest;
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_storage::Offload;
+use ottla_types::{ErrorCode, watch};
 
 const OF_COORDINATORS: [ApiKey; 27] = [
     ApiKey::JoinGroup,

@@ -9,32 +9,33 @@ use bytes::Bytes;
 use super::configs::set;
 use super::coordinators::coordinates_transactions;
 use super::deleting::delete;
-use super::sleeper_queue::{Job, Queue, TOPIC, until};
+use super::sleeper_queue::{Job, Queue, TOPIC};
 use super::world::{Node, seams, topic_id};
-use crate::broker::Seams;
-use crate::controller::test_network::{NodeNetwork, Switch};
-use crate::log::Log;
-use crate::net::HostPort;
-use crate::net::client::{ClientOptions, Connection};
-use crate::protocol::messages::alter_partition_reassignments::{
+use ottla_controller::test_network::{NodeNetwork, Switch};
+use ottla_log::Log;
+use ottla_net::HostPort;
+use ottla_net::client::{ClientOptions, Connection};
+use ottla_node::seams::Seams;
+use ottla_protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
-use crate::protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
-use crate::protocol::messages::end_txn::EndTxnRequest;
-use crate::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
-use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
-use crate::protocol::messages::list_offsets::{
+use ottla_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use ottla_protocol::messages::end_txn::EndTxnRequest;
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::protocol::own::describe_remote_logs::{DescribeRemoteLogsRequest, RequestedRemoteLog};
-use crate::protocol::own::search_records::SearchRecordsRequest;
-use crate::record::{BatchBuilder, batches};
-use crate::remote_store::{MemoryStore, StoreCondition};
-use crate::replication::share::AcknowledgeType::{Accept, Reject};
-use crate::storage::{Disk, MemoryDisk};
-use crate::types::remote::ObjectKey;
-use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TopicPartition};
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_protocol::own::describe_remote_logs::{DescribeRemoteLogsRequest, RequestedRemoteLog};
+use ottla_protocol::own::search_records::SearchRecordsRequest;
+use ottla_record::{BatchBuilder, batches};
+use ottla_remote_store::{MemoryStore, StoreCondition};
+use ottla_shares::in_flight::AcknowledgeType::{Accept, Reject};
+use ottla_storage::{Disk, MemoryDisk};
+use ottla_types::remote::ObjectKey;
+use ottla_types::testing::until;
+use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TopicPartition};
 
 /// A fetch that does not wait for new records still waits for remote ones, here until the test has failed.
 const SETTINGS: &str = "ottla.remote.storage.url=s3://bucket/tests\n\

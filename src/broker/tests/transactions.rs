@@ -1,53 +1,37 @@
 //! Transactions from their clients' side: what is refused, and what is left of them when topics,
 //! records or clients go away.
 
-use std::time::Duration;
-
 use futures::future::join_all;
 use uuid::Uuid;
 
 use super::coordinators::{coordinates_group, coordinates_transactions};
 use super::deleting::{create, delete};
 use super::world::{Node, seams};
-use crate::net::client::Connection;
-use crate::protocol::messages::add_partitions_to_txn::{
+use ottla_net::client::Connection;
+use ottla_protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
 };
-use crate::protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
-use crate::protocol::messages::end_txn::{EndTxnRequest, EndTxnResponse};
-use crate::protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
-use crate::protocol::messages::list_offsets::{
+use ottla_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use ottla_protocol::messages::end_txn::{EndTxnRequest, EndTxnResponse};
+use ottla_protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
-use crate::protocol::messages::list_transactions::ListTransactionsRequest;
-use crate::protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
-use crate::protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use crate::protocol::messages::txn_offset_commit::{
+use ottla_protocol::messages::list_transactions::ListTransactionsRequest;
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_protocol::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use crate::protocol::messages::write_txn_markers::{
+use ottla_protocol::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
-use crate::record::BatchBuilder;
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, ErrorCode, Offset, ProducerIdAndEpoch};
+use ottla_record::BatchBuilder;
+use ottla_types::clock::SystemClock;
+use ottla_types::testing::until;
+use ottla_types::{Clock, ErrorCode, Offset, ProducerIdAndEpoch};
 
-/// The longest that any step may take, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
 const TIMEOUT_MS: i32 = 60_000;
-
-/// Asks until the answer is what is waited for.
-async fn until<T, F: Future<Output = Option<T>>>(what: &str, ask: impl Fn() -> F) -> T {
-    let polling = async {
-        loop {
-            if let Some(response) = ask().await {
-                return response;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, polling).await.unwrap_or_else(|_| panic!("waited for {what}"))
-}
 
 fn begin(id: &str, timeout_ms: i32) -> InitProducerIdRequest {
     InitProducerIdRequest {
@@ -61,7 +45,7 @@ fn begin(id: &str, timeout_ms: i32) -> InitProducerIdRequest {
 async fn take(connection: &Connection, id: &str, timeout_ms: i32) -> ProducerIdAndEpoch {
     coordinates_transactions(connection, id).await;
     let request = begin(id, timeout_ms);
-    let taken = until("the end of the one before", || async {
+    let taken = until("the end of the one before", async || {
         let response: InitProducerIdResponse = connection.call(&request).await.unwrap();
         (response.error_code == 0).then_some(response)
     });
@@ -98,7 +82,7 @@ async fn error_of(connection: &Connection, request: &ProduceRequest) -> ErrorCod
 /// Writes a record, once the topic has a leader.
 async fn write(connection: &Connection, id: &str, producer: ProducerIdAndEpoch, topic_id: Uuid) {
     let request = record(id, producer, topic_id);
-    until("a written record", || async {
+    until("a written record", async || {
         (error_of(connection, &request).await == ErrorCode::None).then_some(())
     })
     .await;
@@ -254,7 +238,7 @@ async fn invalid_transaction_requests_get_kafkas_error_codes() {
     }
     let ended = end(connection, 5, "billing", producer, true).await;
     assert_eq!((ended.0, ended.1.epoch.0), (None, producer.epoch.0 + 1));
-    let again = until("the markers", || async {
+    let again = until("the markers", async || {
         let again = end(connection, 5, "billing", producer, true).await;
         (again.0 != ConcurrentTransactions).then_some(again)
     });
@@ -302,7 +286,7 @@ async fn a_transaction_ends_whose_topic_or_records_are_gone() {
         connection.call(&remove("short")).await.unwrap();
         let (error, next) = end(connection, 5, "billing", producer, committed).await;
         assert_eq!(error, ErrorCode::None);
-        until("the end of the transaction", || async {
+        until("the end of the transaction", async || {
             (log_end(connection, "cut", READ_COMMITTED).await == 2).then_some(())
         })
         .await;
@@ -338,7 +322,7 @@ async fn clients_that_vanish_in_mid_transaction_leave_nothing_behind() {
         written += some.into_iter().filter(|is_written| *is_written).count();
     }
     assert!(written > 0, "some were there before their time was over");
-    until("no transactional id", || async {
+    until("no transactional id", async || {
         let all = ListTransactionsRequest::default();
         let listed = connection.call(&all).await.unwrap();
         listed.transaction_states.is_empty().then_some(())

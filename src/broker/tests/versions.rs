@@ -13,23 +13,21 @@ use super::requests::{self, Table};
 use super::rights::{guard_errors, rights};
 use super::successes;
 use super::world::{CONFIG, Node, context, seams, topic_id};
-use crate::broker::handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
-use crate::broker::handlers::guards::Guarded;
-use crate::net::HostPort;
-use crate::net::client::{ClientOptions, Connection};
-use crate::net::secure::{ClientSecurity, Dialer, SecureNetwork};
-use crate::net::server::{Handled, ServiceResponse};
-use crate::protocol::codec::{Part, Reader};
-use crate::protocol::header::{RequestHeader, decode_response_header};
-use crate::protocol::messages::add_partitions_to_txn::{
+use ottla_handlers::dispatch::{Bounds, Call, DispatchRow, Handler, Outcome};
+use ottla_handlers::guards::Guarded;
+use ottla_net::HostPort;
+use ottla_net::client::{ClientOptions, Connection};
+use ottla_net::secure::{ClientSecurity, Dialer, SecureNetwork};
+use ottla_net::server::{Handled, ServiceResponse};
+use ottla_protocol::codec::{Part, Reader};
+use ottla_protocol::header::{RequestHeader, decode_response_header};
+use ottla_protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
 };
-use crate::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
-use crate::protocol::messages::find_coordinator::{
-    FindCoordinatorRequest, FindCoordinatorResponse,
-};
-use crate::protocol::{ApiKey, Message, Request, Writer};
-use crate::types::ErrorCode;
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
+use ottla_protocol::{ApiKey, Message, Request, Writer};
+use ottla_types::ErrorCode;
 
 /// Returns a request as a broker reads it in this version.
 fn sent<R: Request>(request: &R, version: i16) -> R {

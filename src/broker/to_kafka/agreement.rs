@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::broker::to_kafka::error::ToKafkaError;
-use crate::broker::to_kafka::leaders::choose_leaders;
-use crate::broker::to_kafka::report::{Report, ReportedMetadata};
-use crate::broker::to_kafka::sleepers;
-use crate::kraft::{self, Position, Snapshot, SnapshotOptions, Voter, VoterEndpoint};
-use crate::metadata::features::{ELIGIBLE_LEADER_REPLICAS, NEWEST_METADATA_LEVEL};
-use crate::metadata::{BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord};
-use crate::types::text::{first_of, printable};
-use crate::types::{LeaderEpoch, NodeId, Offset, TimestampMs};
+use crate::to_kafka::error::ToKafkaError;
+use crate::to_kafka::leaders::choose_leaders;
+use crate::to_kafka::report::{Report, ReportedMetadata};
+use crate::to_kafka::sleepers;
+use ottla_kraft::{self as kraft, Position, Snapshot, SnapshotOptions, Voter, VoterEndpoint};
+use ottla_metadata::features::{ELIGIBLE_LEADER_REPLICAS, NEWEST_METADATA_LEVEL};
+use ottla_metadata::{BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord};
+use ottla_types::text::{first_of, printable};
+use ottla_types::{LeaderEpoch, NodeId, Offset, TimestampMs};
 
 /// The distance of the snapshot from the greatest known epoch and offset.
 const ROOM: i64 = 1_000;

@@ -3,19 +3,19 @@
 
 use std::path::Path;
 
-use crate::broker::config::BrokerConfig;
-use crate::broker::start::seams::Seams;
-use crate::broker::takeover;
-use crate::broker::to_kafka::agreement::{Agreement, Options, Outcome, agree};
-use crate::broker::to_kafka::error::ToKafkaError;
-use crate::broker::to_kafka::prepare::{cancel, prepare, trial_report};
-use crate::broker::to_kafka::progress::{self, Progress, SNAPSHOT_ID};
-use crate::broker::to_kafka::report::Report;
-use crate::kraft::METADATA_FOLDER;
-use crate::log::MetaProperties;
-use crate::log::to_kafka::{Barrier, Staging, foreign_folders, switch};
-use crate::storage::Disk;
-use crate::types::DirectoryId;
+use crate::to_kafka::agreement::{Agreement, Options, Outcome, agree};
+use crate::to_kafka::error::ToKafkaError;
+use crate::to_kafka::prepare::{cancel, prepare, trial_report};
+use crate::to_kafka::progress::{self, Progress, SNAPSHOT_ID};
+use crate::to_kafka::report::Report;
+use ottla_config::BrokerConfig;
+use ottla_kraft::METADATA_FOLDER;
+use ottla_log::MetaProperties;
+use ottla_log::to_kafka::{Barrier, Staging, foreign_folders, switch};
+use ottla_node::seams::Seams;
+use ottla_storage::Disk;
+use ottla_takeover as takeover;
+use ottla_types::DirectoryId;
 
 /// Prepares and converts all nodes of a cluster.
 ///
@@ -29,7 +29,7 @@ pub async fn convert_all(
 }
 
 /// As [`convert_all`]. `announce` learns what Kafka will get while the nodes can still stay Ottla's.
-pub(crate) async fn convert_all_announced(
+pub async fn convert_all_announced(
     nodes: &[(BrokerConfig, Seams)],
     options: &Options,
     announce: impl FnOnce(&Outcome),
@@ -63,7 +63,7 @@ pub(crate) async fn convert_all_announced(
 }
 
 /// Returns what [`convert_all`] would, but for the snapshot's id and position. Prepares and converts no node.
-pub(crate) async fn preview_all(
+pub async fn preview_all(
     nodes: &[(BrokerConfig, Seams)],
     options: &Options,
 ) -> Result<Outcome, ToKafkaError> {
@@ -116,7 +116,7 @@ pub async fn convert(
 }
 
 /// Returns what [`convert`] would, and changes nothing.
-pub(crate) fn preview(
+pub fn preview(
     config: &BrokerConfig,
     seams: &Seams,
     reports: &[Report],

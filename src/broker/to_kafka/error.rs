@@ -2,23 +2,21 @@
 
 use std::path::PathBuf;
 
-use crate::broker::start::start_error::StartError;
-use crate::broker::takeover::error::TakeoverError;
-use crate::controller::stopped::StoppedError;
-use crate::kraft::KraftError;
-use crate::log::to_kafka::StageError;
-use crate::log::{OpenError, StorageError};
-use crate::storage::OffloadError;
-use crate::types::{DirectoryId, NodeId, PartitionId, TopicPartition};
+use crate::start::start_error::StartError;
+use ottla_controller::stopped::StoppedError;
+use ottla_kraft::KraftError;
+use ottla_log::to_kafka::{Barrier, StageError};
+use ottla_log::{OpenError, StorageError};
+use ottla_storage::OffloadError;
+use ottla_takeover::error::TakeoverError;
+use ottla_takeover::half_way::advice;
+use ottla_types::{DirectoryId, NodeId, PartitionId, TopicPartition};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ToKafkaError {
-    #[error(
-        "{0} was prepared for Kafka, and its logs must stay as its report says: go on with \
-         `ottla storage to-kafka`, or stay with Ottla by `ottla storage to-kafka --cancel`"
-    )]
+    #[error("{} {}", .0.display(), advice(Barrier::Prepared))]
     Prepared(PathBuf),
-    #[error("{0} is half way to Kafka: run the same `ottla storage to-kafka` again to complete it")]
+    #[error("{} {}", .0.display(), advice(Barrier::Switching))]
     Switching(PathBuf),
     #[error(
         "{0} is Kafka's already. If the rest of its cluster runs Ottla, start Ottla on this node once, \

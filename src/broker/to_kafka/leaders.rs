@@ -5,15 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::broker::takeover::some_of;
-use crate::broker::to_kafka::error::ToKafkaError;
-use crate::broker::to_kafka::report::Report;
-use crate::log::to_kafka::LogEnd;
-use crate::metadata::features::ELIGIBLE_LEADER_REPLICAS;
-use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
-use crate::types::{
-    DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition,
-};
+use crate::to_kafka::error::ToKafkaError;
+use crate::to_kafka::report::Report;
+use ottla_log::to_kafka::LogEnd;
+use ottla_metadata::features::ELIGIBLE_LEADER_REPLICAS;
+use ottla_metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
+use ottla_types::text::some_of;
+use ottla_types::{DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, TopicId, TopicPartition};
 
 /// A replica on a node that has reported.
 #[derive(Debug, Clone, Copy)]

@@ -23,7 +23,7 @@ mod tests;
 
 pub use agreement::{Options, Outcome};
 pub use convert::{convert, convert_all};
-pub(crate) use convert::{convert_all_announced, preview, preview_all};
+pub use convert::{convert_all_announced, preview, preview_all};
 pub use error::ToKafkaError;
 pub use prepare::{cancel, prepare};
 pub use progress::refuse_half_way;

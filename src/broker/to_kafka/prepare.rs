@@ -7,23 +7,23 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::broker::config::BrokerConfig;
-use crate::broker::start::directories::open_one;
-use crate::broker::start::seams::Seams;
-use crate::broker::takeover::{self, Owner, Stage};
-use crate::broker::to_kafka::agreement::check_topics;
-use crate::broker::to_kafka::error::ToKafkaError;
-use crate::broker::to_kafka::progress::{self, Progress, REPORT};
-use crate::broker::to_kafka::report::{Report, ReportedDirectory, ReportedMetadata};
-use crate::broker::to_kafka::sleepers;
-use crate::controller::stopped::StoppedMetadata;
-use crate::controller::{Environment, MemberNode};
-use crate::kraft::{self, METADATA_FOLDER};
-use crate::log::to_kafka::{Barrier, Staging};
-use crate::log::{LogDirectory, MetaProperties, Mirrored, StorageError, settle_moves};
-use crate::metadata::Mirrors;
-use crate::storage::{DirLock, Disk, OpenMode};
-use crate::types::{LeaderEpoch, Offset};
+use crate::start::directories::open_one;
+use crate::to_kafka::agreement::check_topics;
+use crate::to_kafka::error::ToKafkaError;
+use crate::to_kafka::progress::{self, Progress, REPORT};
+use crate::to_kafka::report::{Report, ReportedDirectory, ReportedMetadata};
+use crate::to_kafka::sleepers;
+use ottla_config::BrokerConfig;
+use ottla_controller::MemberNode;
+use ottla_controller::stopped::StoppedMetadata;
+use ottla_kraft::{self as kraft, METADATA_FOLDER};
+use ottla_log::to_kafka::{Barrier, Staging};
+use ottla_log::{LogDirectory, MetaProperties, Mirrored, StorageError, settle_moves};
+use ottla_metadata::Mirrors;
+use ottla_node::seams::Seams;
+use ottla_storage::{DirLock, Disk, OpenMode};
+use ottla_takeover::{self as takeover, Owner, Stage};
+use ottla_types::{LeaderEpoch, Offset};
 
 /// A directory as the configuration names it, and what is open of Ottla's there.
 type Opened = (PathBuf, Arc<LogDirectory>);
@@ -159,7 +159,7 @@ async fn open_and_stage(
     if let Some(other) = clusters.find(|id| *id != cluster_id) {
         return Err(ToKafkaError::TwoClusters(node, cluster_id, node, other));
     }
-    let metadata = StoppedMetadata::read(first, &environment(seams)).await?;
+    let metadata = StoppedMetadata::read(first, &seams.quorum_environment()).await?;
     let image = metadata.as_ref().map(|metadata| Arc::clone(&metadata.image)).unwrap_or_default();
     check_topics(&image)?;
     let metadata = metadata.map(ReportedMetadata::of).transpose();
@@ -213,16 +213,6 @@ fn stage(
         });
     }
     Ok(reported)
-}
-
-fn environment(seams: &Seams) -> Environment {
-    Environment {
-        network: Arc::clone(&seams.network),
-        clock: Arc::clone(&seams.clock),
-        random: Arc::clone(&seams.random),
-        offload: Arc::clone(&seams.quorum_offload),
-        disk: Arc::clone(&seams.disk),
-    }
 }
 
 /// Returns where Kafka's old metadata log ends. One that cannot be read wins no election.

@@ -2,13 +2,13 @@
 
 use std::io::ErrorKind;
 
-use crate::broker::config::BrokerConfig;
-use crate::broker::to_kafka::error::ToKafkaError;
-use crate::broker::to_kafka::report::Report;
-use crate::kraft::METADATA_FOLDER;
-use crate::log::to_kafka::Barrier;
-use crate::log::{CATALOG, LOCK, NEST, StorageError};
-use crate::storage::{DirLock, Disk};
+use crate::to_kafka::error::ToKafkaError;
+use crate::to_kafka::report::Report;
+use ottla_config::BrokerConfig;
+use ottla_kraft::METADATA_FOLDER;
+use ottla_log::to_kafka::Barrier;
+use ottla_log::{CATALOG, LOCK, NEST, StorageError};
+use ottla_storage::{DirLock, Disk};
 
 /// The node's report. It stays after the conversion, as other nodes may still need it.
 pub(super) const REPORT: &str = "to-kafka.report";

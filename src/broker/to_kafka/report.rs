@@ -9,11 +9,11 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::controller::MemberNode;
-use crate::controller::stopped::StoppedMetadata;
-use crate::log::to_kafka::LogEnd;
-use crate::metadata::{Image, MetadataRecord, MirrorRecord};
-use crate::types::{BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, TopicId};
+use ottla_controller::MemberNode;
+use ottla_controller::stopped::StoppedMetadata;
+use ottla_log::to_kafka::LogEnd;
+use ottla_metadata::{Image, MetadataRecord, MirrorRecord};
+use ottla_types::{BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, TopicId};
 
 const HEADING: &str = "ottla storage to-kafka, report of version 1";
 

@@ -6,16 +6,16 @@
 
 use std::sync::Arc;
 
-use crate::broker::to_kafka::error::ToKafkaError;
-use crate::broker::to_kafka::report::{Report, ReportedShareState, ReportedSleepers};
-use crate::coordinator::shard::replay_stopped;
-use crate::coordinator::share::{ShareStateConfig, ShareStateMachine};
-use crate::log::Log;
-use crate::metadata::Image;
-use crate::metadata::topic_name::SHARE_GROUP_STATE;
-use crate::storage::Offload;
-use crate::types::text::{first_of, printable};
-use crate::types::{LeaderEpoch, TimestampMs};
+use crate::to_kafka::error::ToKafkaError;
+use crate::to_kafka::report::{Report, ReportedShareState, ReportedSleepers};
+use ottla_coordinator::shard::replay_stopped;
+use ottla_coordinator::share::{ShareStateConfig, ShareStateMachine};
+use ottla_log::Log;
+use ottla_metadata::Image;
+use ottla_metadata::topic_name::SHARE_GROUP_STATE;
+use ottla_storage::Offload;
+use ottla_types::text::{first_of, printable};
+use ottla_types::{LeaderEpoch, TimestampMs};
 
 /// Replays those of `logs` that hold the state of share partitions. Leaves out the ones without sleepers.
 pub(super) async fn find(

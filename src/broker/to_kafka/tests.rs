@@ -10,32 +10,34 @@ use uuid::Uuid;
 use super::agreement::{Agreement, agree};
 use super::report::{ReportedDirectory, ReportedMetadata, ReportedShareState, ReportedSleepers};
 use super::*;
-use crate::broker::tests::world::{self, CONFIG, Node};
-use crate::broker::{BrokerConfig, Seams, Server};
-use crate::controller::MemberNode;
-use crate::controller::stopped::StoppedMetadata;
-use crate::coordinator::shard::ShardMachine;
-use crate::coordinator::share::ShareStateMachine;
-use crate::coordinator::share::record::{LooseChange, ShareStateRecord, ShareUpdate};
-use crate::kraft::{self, KafkaMetadata, Position};
-use crate::log::to_kafka::LogEnd;
-use crate::log::{AppendOrigin, MetaProperties};
-use crate::metadata::features::{
-    METADATA_VERSION, MIRROR_VERSION, REMOTE_VERSION, STREAMS_VERSION,
-};
-use crate::metadata::share_settings::{BACKOFF, ORDER};
-use crate::metadata::topic_name::SHARE_GROUP_STATE;
-use crate::metadata::{
+use crate::Server;
+use crate::testing::Node;
+use ottla_config::BrokerConfig;
+use ottla_controller::MemberNode;
+use ottla_controller::stopped::StoppedMetadata;
+use ottla_coordinator::shard::ShardMachine;
+use ottla_coordinator::share::ShareStateMachine;
+use ottla_coordinator::share::record::{LooseChange, ShareStateRecord, ShareUpdate};
+use ottla_kraft::{self as kraft, KafkaMetadata, Position};
+use ottla_log::to_kafka::LogEnd;
+use ottla_log::{AppendOrigin, MetaProperties};
+use ottla_metadata::features::{METADATA_VERSION, MIRROR_VERSION, REMOTE_VERSION, STREAMS_VERSION};
+use ottla_metadata::share_settings::{BACKOFF, ORDER};
+use ottla_metadata::topic_name::SHARE_GROUP_STATE;
+use ottla_metadata::{
     AccessRecord, Cause, ConfigResource, Image, MetadataRecord, Mirror, MirrorRecord, NamePatterns,
     Partition, SourceConnection,
 };
-use crate::record::BatchBuilder;
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::storage::{Disk, InlineOffload, MemoryCatalog, MemoryDisk};
-use crate::topic_config::TopicConfig;
-use crate::types::share::SharePartitionKey;
-use crate::types::sleepers::Sleeper;
-use crate::types::{
+use ottla_node::seams::Seams;
+use ottla_node::testing as world;
+use ottla_node::testing::CONFIG;
+use ottla_record::BatchBuilder;
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_storage::{Disk, InlineOffload, MemoryCatalog, MemoryDisk};
+use ottla_topic_config::TopicConfig;
+use ottla_types::share::SharePartitionKey;
+use ottla_types::sleepers::Sleeper;
+use ottla_types::{
     BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, PartitionId, ProducerId, TimestampMs,
     TopicPartition,
 };

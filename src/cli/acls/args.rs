@@ -3,10 +3,10 @@
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
-use crate::client::ClusterOptions;
-use crate::client::options::Endpoints;
-use crate::security::acl::{Operation, PatternFilter};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use ottla_client::ClusterOptions;
+use ottla_client::options::Endpoints;
+use ottla_security::acl::{Operation, PatternFilter};
 
 /// List, explain and change who may do what
 #[derive(Debug, Clone, Args)]

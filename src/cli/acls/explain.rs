@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::security::acl::{
+use ottla_security::acl::{
     AccessRequest, Acl, AclIndex, Operation, PatternType, Permission, ResourceType, Ruling,
 };
-use crate::types::text::printable;
+use ottla_types::text::printable;
 
 /// All that decides about access.
 pub(super) struct Facts {

@@ -15,16 +15,16 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 
-use crate::cli::connection::connect;
-use crate::cli::kafka_name;
-use crate::client::configs::{Resource, ResourceType};
-use crate::client::{ClientFailure, Cluster};
-use crate::security::acl::{Acl, AclFilter};
-use crate::types::ErrorCode;
-use crate::types::text::printable;
+use crate::connection::connect;
+use crate::kafka_name;
 pub use args::AclsArgs;
 use args::Action;
 use explain::{Explainer, Facts, Question};
+use ottla_client::configs::{Resource, ResourceType};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_security::acl::{Acl, AclFilter};
+use ottla_types::ErrorCode;
+use ottla_types::text::printable;
 use rules::{AccessEntry, Target};
 
 /// Runs the one action that the flags ask for.

@@ -7,7 +7,7 @@ use anyhow::bail;
 
 use super::args::AclsArgs;
 use super::explain::Question;
-use crate::security::acl::{
+use ottla_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
 };
 

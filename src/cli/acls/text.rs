@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 
 use super::rules::{AccessEntry, Target};
-use crate::security::acl::{Acl, PatternFilter};
-use crate::types::text::printable;
+use ottla_security::acl::{Acl, PatternFilter};
+use ottla_types::text::printable;
 
 /// The resources of a rule or of a filter.
 pub(super) fn pattern(target: &Target) -> String {

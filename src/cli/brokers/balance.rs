@@ -6,15 +6,15 @@ use std::io::Write;
 use anyhow::ensure;
 use indicatif::HumanBytes;
 
-use crate::cli::brokers::progress::Progress;
-use crate::cli::known_cluster::KnownCluster;
-use crate::cli::reassign_partitions::{execute, throttles};
-use crate::client::configs::{Resource, ResourceType};
-use crate::client::log_sizes::LogSizes;
-use crate::client::{ClientFailure, Cluster};
-use crate::metadata::balance::Weights;
-use crate::metadata::layout::Layout;
-use crate::metadata::plan::{Cost, NewReplicas, Share, Sizes, balanced, cost};
+use crate::brokers::progress::Progress;
+use crate::known_cluster::KnownCluster;
+use crate::reassign_partitions::{execute, throttles};
+use ottla_client::configs::{Resource, ResourceType};
+use ottla_client::log_sizes::LogSizes;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::balance::Weights;
+use ottla_metadata::layout::Layout;
+use ottla_metadata::plan::{Cost, NewReplicas, Share, Sizes, balanced, cost};
 
 pub(super) async fn run(
     cluster: &Cluster,
@@ -112,7 +112,7 @@ fn report(layout: &Layout, sizes: &Sizes, new: &NewReplicas) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{NodeId, TopicPartition};
+    use ottla_types::{NodeId, TopicPartition};
 
     #[test]
     fn balance_report_shows_replicas_leaders_and_bytes_to_copy() {

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use anyhow::bail;
 
-use crate::client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
-use crate::client::{ClientFailure, Cluster};
-use crate::metadata::CORDONED_LOG_DIRS;
-use crate::types::NodeId;
+use ottla_client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::CORDONED_LOG_DIRS;
+use ottla_types::NodeId;
 
 /// The value that stands for all log directories.
 const ALL: &str = "*";
@@ -78,7 +78,7 @@ fn missing(configs: &[DescribedConfig]) -> Option<Option<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::configs::Synonym;
+    use ottla_client::configs::Synonym;
 
     #[test]
     fn undoing_a_cordon_restores_the_previous_cordoned_log_dirs() {

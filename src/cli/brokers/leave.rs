@@ -4,13 +4,13 @@
 
 use anyhow::{Context, anyhow};
 
-use crate::cli::brokers::cordon::Cordon;
-use crate::cli::brokers::progress::Progress;
-use crate::cli::known_cluster::KnownCluster;
-use crate::cli::reassign_partitions::{execute, plural, throttles};
-use crate::client::Cluster;
-use crate::metadata::plan::{PlanError, without};
-use crate::types::{NodeId, TopicPartition};
+use crate::brokers::cordon::Cordon;
+use crate::brokers::progress::Progress;
+use crate::known_cluster::KnownCluster;
+use crate::reassign_partitions::{execute, plural, throttles};
+use ottla_client::Cluster;
+use ottla_metadata::plan::{PlanError, without};
+use ottla_types::{NodeId, TopicPartition};
 
 pub(super) async fn run(
     cluster: &Cluster,
@@ -61,7 +61,7 @@ async fn cordon(cluster: &Cluster, leaving: NodeId) -> Option<Cordon> {
 async fn give_up(cluster: &Cluster, leaving: NodeId, cordon: &Cordon) {
     let reassignments = cluster.reassignments(None).await;
     let is_emptied =
-        |it: &crate::client::reassignments::Reassignment| it.removing.contains(&leaving);
+        |it: &ottla_client::reassignments::Reassignment| it.removing.contains(&leaving);
     if !reassignments.is_ok_and(|all| !all.values().any(is_emptied)) {
         return;
     }

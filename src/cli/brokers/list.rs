@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::io::Write;
 
-use crate::cli::known_cluster::KnownCluster;
-use crate::metadata::layout::Held;
-use crate::types::text::printable;
+use crate::known_cluster::KnownCluster;
+use ottla_metadata::layout::Held;
+use ottla_types::text::printable;
 
 pub(super) fn run(known: &KnownCluster) -> std::io::Result<()> {
     std::io::stdout().write_all(table(known).as_bytes())
@@ -48,8 +48,8 @@ fn table(KnownCluster { layout, addresses }: &KnownCluster) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metadata::layout::Layout;
-    use crate::types::NodeId;
+    use ottla_metadata::layout::Layout;
+    use ottla_types::NodeId;
 
     #[test]
     fn broker_table_shows_state_and_replica_counts() {

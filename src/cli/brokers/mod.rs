@@ -19,10 +19,10 @@ use std::sync::Arc;
 
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{self, CommandConfigArgs, ConnectionArgs, warn_of_unknown};
-use crate::cli::known_cluster::KnownCluster;
-use crate::client::{Cluster, ClusterOptions};
-use crate::types::NodeId;
+use crate::connection::{self, CommandConfigArgs, ConnectionArgs, warn_of_unknown};
+use crate::known_cluster::KnownCluster;
+use ottla_client::{Cluster, ClusterOptions};
+use ottla_types::NodeId;
 
 /// Show how partitions would be spread evenly over the brokers, and how many bytes that copies, or spread them so:
 /// the same as 'ottla brokers --balance'

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::bail;
 
-use crate::cli::kafka_name;
-use crate::client::options::Endpoints;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::NodeId;
+use crate::kafka_name;
+use ottla_client::options::Endpoints;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::NodeId;
 
 /// A broker that was stopped a moment ago gets this long to be found gone.
 const STOPPING: Duration = Duration::from_secs(3);

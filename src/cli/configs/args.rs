@@ -7,9 +7,9 @@ use anyhow::bail;
 use clap::Args;
 
 use super::entity::{Entity, EntityArgs};
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
-use crate::client::options::Endpoints;
-use crate::client::properties::Properties;
+use crate::connection::{CommandConfigArgs, ConnectionArgs};
+use ottla_client::options::Endpoints;
+use ottla_client::properties::Properties;
 
 /// Show and change configurations while the cluster runs
 #[derive(Debug, Clone, Args)]
@@ -188,8 +188,8 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::super::entity::Resources;
     use super::*;
-    use crate::client::configs::ResourceType;
     use clap::Parser;
+    use ottla_client::configs::ResourceType;
 
     #[derive(Debug, Parser)]
     struct Only {

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use anyhow::bail;
 
 use super::entity::{ClientType, EntityType};
-use crate::security::quota::{Entity, Named, Quantity};
-use crate::security::sasl::Mechanism;
-use crate::security::sasl::scram::MIN_ITERATIONS;
+use ottla_security::quota::{Entity, Named, Quantity};
+use ottla_security::sasl::Mechanism;
+use ottla_security::sasl::scram::MIN_ITERATIONS;
 
 /// Users, client ids, both or an address, as the flags name them.
 pub(super) type Clients = [(ClientType, Option<Named>)];

@@ -6,13 +6,13 @@ use anyhow::bail;
 
 use super::change::{Change, Clients};
 use super::entity::{ClientType, EntityType};
-use crate::cli::kafka_name;
-use crate::client::Cluster;
-use crate::client::access::{NewPassword, Quota};
-use crate::security::quota::{Entity, Match, Named};
-use crate::security::sasl::Mechanism;
-use crate::types::random::{Random, SystemRandom};
-use crate::types::text::printable;
+use crate::kafka_name;
+use ottla_client::Cluster;
+use ottla_client::access::{NewPassword, Quota};
+use ottla_security::quota::{Entity, Match, Named};
+use ottla_security::sasl::Mechanism;
+use ottla_types::random::{Random, SystemRandom};
+use ottla_types::text::printable;
 
 /// Applies a change, and prints what Kafka's tool prints.
 pub(super) async fn alter(

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use anyhow::bail;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 
-use crate::client::configs::{Resource, ResourceType};
-use crate::security::quota::Named;
+use ottla_client::configs::{Resource, ResourceType};
+use ottla_security::quota::Named;
 
 /// What is configured.
 #[derive(Debug, Clone, Args)]

@@ -13,16 +13,16 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 
-use crate::cli::connection::{connect, warn_of_unknown};
-use crate::cli::kafka_name;
-use crate::client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
-use crate::client::options::Endpoints;
-use crate::client::{Cluster, ClusterOptions};
-use crate::metadata::topic_name;
+use crate::connection::{connect, warn_of_unknown};
+use crate::kafka_name;
 use args::Action;
 pub use args::ConfigsArgs;
 use change::Change;
 use entity::{Entity, Resources};
+use ottla_client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
+use ottla_client::options::Endpoints;
+use ottla_client::{Cluster, ClusterOptions};
+use ottla_metadata::topic_name;
 
 /// Runs the one action that the flags ask for.
 pub(super) async fn run(args: ConfigsArgs) -> anyhow::Result<ExitCode> {
@@ -247,7 +247,7 @@ fn print<'a>(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::client::configs::Synonym;
+    use ottla_client::configs::Synonym;
 
     #[test]
     fn configs_output_matches_kafka() {

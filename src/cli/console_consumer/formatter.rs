@@ -5,12 +5,12 @@ use std::io::{self, Write};
 
 use anyhow::bail;
 
-use crate::cli::console_consumer::deserializer::Deserializer;
-use crate::cli::dump_log::offsets::{self, StoredKind};
-use crate::cli::dump_log::{share_state, transactions};
-use crate::client::consumed::{ConsumedRecord, TimestampKind};
-use crate::client::properties::Properties;
-use crate::types::text::printable;
+use crate::console_consumer::deserializer::Deserializer;
+use crate::dump_log::offsets::{self, StoredKind};
+use crate::dump_log::{share_state, transactions};
+use ottla_client::consumed::{ConsumedRecord, TimestampKind};
+use ottla_client::properties::Properties;
+use ottla_types::text::printable;
 
 #[derive(Debug, Clone)]
 pub(super) enum Formatter {
@@ -326,8 +326,8 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::record::Header;
-    use crate::types::{LeaderEpoch, Offset, PartitionId, TimestampMs, TopicName};
+    use ottla_record::Header;
+    use ottla_types::{LeaderEpoch, Offset, PartitionId, TimestampMs, TopicName};
 
     fn record() -> ConsumedRecord {
         ConsumedRecord {

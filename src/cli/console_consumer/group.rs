@@ -5,9 +5,9 @@ use std::path::Path;
 
 use anyhow::bail;
 
-use crate::cli::console_consumer::ConsoleConsumerArgs;
-use crate::client::consumer::group::GroupOptions;
-use crate::client::properties::Properties;
+use crate::console_consumer::ConsoleConsumerArgs;
+use ottla_client::consumer::group::GroupOptions;
+use ottla_client::properties::Properties;
 
 impl ConsoleConsumerArgs {
     /// The options for joining a group, if one is named.
@@ -31,7 +31,7 @@ impl ConsoleConsumerArgs {
 }
 
 /// The group that a flag, pairs or a file name. All that name one must agree.
-pub(in crate::cli) fn named_group(
+pub(crate) fn named_group(
     flag: Option<&str>,
     pairs: &[String],
     file: Option<&Path>,

@@ -10,9 +10,9 @@
 
 mod deserializer;
 mod formatter;
-pub(in crate::cli) mod group;
-pub(in crate::cli) mod printer;
-pub(in crate::cli) mod source;
+pub(crate) mod group;
+pub(crate) mod printer;
+pub(crate) mod source;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -22,12 +22,12 @@ use anyhow::{Context, bail};
 use clap::{ArgGroup, Args};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
-use crate::client::ClusterOptions;
-use crate::client::consumer::Start;
-use crate::client::options::ConsumerOptions;
-use crate::client::properties::Properties;
-use crate::types::{Offset, PartitionId};
+use crate::connection::{ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::ClusterOptions;
+use ottla_client::consumer::Start;
+use ottla_client::options::ConsumerOptions;
+use ottla_client::properties::Properties;
+use ottla_types::{Offset, PartitionId};
 use printer::{FormatterArgs, Printer};
 use source::{Source, Wanted};
 

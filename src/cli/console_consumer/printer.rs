@@ -6,16 +6,16 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use crate::cli::console_consumer::formatter::{Formatter, PrintError};
-use crate::cli::schemas::codec::Decoder;
-use crate::client::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::options::ConsumerOptions;
-use crate::client::properties::Properties;
+use crate::console_consumer::formatter::{Formatter, PrintError};
+use crate::schemas::codec::Decoder;
+use ottla_client::Cluster;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::options::ConsumerOptions;
+use ottla_client::properties::Properties;
 
 /// How records are printed.
 #[derive(Debug, Clone, Args)]
-pub(in crate::cli) struct FormatterArgs {
+pub(crate) struct FormatterArgs {
     /// What is printed: DefaultMessageFormatter, LoggingMessageFormatter (also logs it), NoOpMessageFormatter
     /// (only counts); of __consumer_offsets OffsetsMessageFormatter and GroupMetadataMessageFormatter
     #[arg(long, value_name = "CLASS")]
@@ -57,14 +57,14 @@ impl FormatterArgs {
     }
 }
 
-pub(in crate::cli) struct Printer {
+pub(crate) struct Printer {
     formatter: Formatter,
     decoder: Option<Decoder>,
     out: BufWriter<Stdout>,
 }
 
 impl Printer {
-    pub(in crate::cli) fn new(args: &FormatterArgs) -> anyhow::Result<Self> {
+    pub(crate) fn new(args: &FormatterArgs) -> anyhow::Result<Self> {
         let (formatter, unknown) = Formatter::new(args.formatter.as_deref(), &args.properties()?)?;
         for key in unknown {
             eprintln!("WARN The formatter has no property '{key}'.");
@@ -77,14 +77,14 @@ impl Printer {
     }
 
     /// Prints keys and values that name a schema of this cluster as JSON.
-    pub(in crate::cli) fn with_schemas_of(self, cluster: &Arc<Cluster>) -> anyhow::Result<Self> {
+    pub(crate) fn with_schemas_of(self, cluster: &Arc<Cluster>) -> anyhow::Result<Self> {
         let reading = ConsumerOptions::from_properties(&Properties::default())?;
         let decoder = self.formatter.decodes().then(|| Decoder::new(Arc::clone(cluster), reading));
         Ok(Self { decoder, ..self })
     }
 
     /// The inner error says why this record cannot be printed. After the outer one, none can.
-    pub(in crate::cli) async fn print(
+    pub(crate) async fn print(
         &mut self,
         record: ConsumedRecord,
         delivery_count: Option<i16>,
@@ -105,7 +105,7 @@ impl Printer {
         }
     }
 
-    pub(in crate::cli) fn flush(&mut self) -> io::Result<()> {
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
     }
 }

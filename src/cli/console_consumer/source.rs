@@ -5,34 +5,34 @@ use std::time::Duration;
 
 use anyhow::bail;
 
-use crate::cli::missing_topic;
-use crate::cli::topics::TopicFilter;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::group::{GroupConsumer, GroupOptions, Subscription};
-use crate::client::consumer::{Consumer, Start};
-use crate::client::options::ConsumerOptions;
-use crate::client::{ClientFailure, Cluster};
-use crate::metadata::topic_name::is_internal;
-use crate::types::{PartitionId, TopicName, TopicPartition};
+use crate::missing_topic;
+use crate::topics::TopicFilter;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::consumer::group::{GroupConsumer, GroupOptions, Subscription};
+use ottla_client::consumer::{Consumer, Start};
+use ottla_client::options::ConsumerOptions;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::topic_name::is_internal;
+use ottla_types::{PartitionId, TopicName, TopicPartition};
 
 /// The topics and partitions to read.
 #[derive(Debug, Clone)]
-pub(in crate::cli) struct Wanted {
+pub(crate) struct Wanted {
     /// A single topic.
-    pub(in crate::cli) topic: Option<String>,
+    pub(crate) topic: Option<String>,
     /// A regular expression for topic names, if no single topic is given.
-    pub(in crate::cli) include: Option<String>,
-    pub(in crate::cli) partition: Option<PartitionId>,
+    pub(crate) include: Option<String>,
+    pub(crate) partition: Option<PartitionId>,
     /// The start position for partitions without a committed offset.
-    pub(in crate::cli) start: Start,
+    pub(crate) start: Start,
     /// True if brokers may create the topic.
-    pub(in crate::cli) may_create: bool,
+    pub(crate) may_create: bool,
     /// The longest wait for a topic that does not exist yet.
-    pub(in crate::cli) patience: Duration,
+    pub(crate) patience: Duration,
 }
 
 #[derive(Debug)]
-pub(in crate::cli) enum Source {
+pub(crate) enum Source {
     /// Reads assigned partitions.
     Assigned(Box<Consumer>),
     /// Reads the partitions that a consumer group assigns to it.
@@ -41,7 +41,7 @@ pub(in crate::cli) enum Source {
 
 impl Source {
     /// Starts to read: as a member of `group`, or all partitions if there is none.
-    pub(in crate::cli) async fn open(
+    pub(crate) async fn open(
         cluster: Arc<Cluster>,
         options: ConsumerOptions,
         group: Option<GroupOptions>,
@@ -58,7 +58,7 @@ impl Source {
     }
 
     /// Waits until the partitions to read are known.
-    pub(in crate::cli) async fn joined(&mut self) -> Result<(), ClientFailure> {
+    pub(crate) async fn joined(&mut self) -> Result<(), ClientFailure> {
         match self {
             Source::Assigned(_) => Ok(()),
             Source::Member(consumer) => consumer.joined().await,
@@ -66,7 +66,7 @@ impl Source {
     }
 
     /// Waits until there are records. Cancel-safe: may be dropped and called again.
-    pub(in crate::cli) async fn fill(&mut self) -> Result<(), ClientFailure> {
+    pub(crate) async fn fill(&mut self) -> Result<(), ClientFailure> {
         match self {
             Source::Assigned(consumer) => consumer.fill_until_ready().await,
             Source::Member(consumer) => consumer.fill().await,
@@ -74,7 +74,7 @@ impl Source {
     }
 
     /// Takes a record that has already arrived.
-    pub(in crate::cli) fn take_ready(&mut self) -> Option<ConsumedRecord> {
+    pub(crate) fn take_ready(&mut self) -> Option<ConsumedRecord> {
         match self {
             Source::Assigned(consumer) => consumer.take_one(),
             Source::Member(consumer) => consumer.take_ready(),
@@ -82,7 +82,7 @@ impl Source {
     }
 
     /// Marks all taken records as processed.
-    pub(in crate::cli) fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         match self {
             Source::Assigned(_) => {}
             Source::Member(consumer) => consumer.settle(),
@@ -90,7 +90,7 @@ impl Source {
     }
 
     /// Commits and leaves the group, if there is one.
-    pub(in crate::cli) async fn close(self) {
+    pub(crate) async fn close(self) {
         match self {
             Source::Assigned(_) => {}
             Source::Member(consumer) => consumer.close().await,

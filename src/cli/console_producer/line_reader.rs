@@ -4,8 +4,8 @@
 use anyhow::bail;
 use bytes::Bytes;
 
-use crate::client::properties::Properties;
-use crate::record::Header;
+use ottla_client::properties::Properties;
+use ottla_record::Header;
 
 /// The properties that the reader knows; the user is warned of others.
 const KNOWN: [&str; 8] = [

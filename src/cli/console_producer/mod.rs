@@ -18,15 +18,15 @@ use clap::Args;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cli::connection::{ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::missing_topic;
-use crate::cli::schemas::codec::Encoder;
-use crate::client::options::{ConsumerOptions, ProducerOptions};
-use crate::client::producer::{Producer, ProducerRecord};
-use crate::client::properties::Properties;
-use crate::client::{ClientFailure, ClusterOptions, TopicMetadata};
-use crate::types::TopicName;
+use crate::connection::{ConnectionArgs, connect, warn_of_unknown};
+use crate::missing_topic;
+use crate::schemas::codec::Encoder;
 use line_reader::{Line, LineReader};
+use ottla_client::options::{ConsumerOptions, ProducerOptions};
+use ottla_client::producer::{Producer, ProducerRecord};
+use ottla_client::properties::Properties;
+use ottla_client::{ClientFailure, ClusterOptions, TopicMetadata};
+use ottla_types::TopicName;
 use progress::Progress;
 
 /// The size of the buffer for stdin.

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use crate::client::producer::Delivery;
-use crate::types::{Clock, Monotonic, TopicName};
+use ottla_client::producer::Delivery;
+use ottla_types::{Clock, Monotonic, TopicName};
 
 #[derive(Debug)]
 pub(super) struct Progress {

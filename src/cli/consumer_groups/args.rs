@@ -3,9 +3,9 @@
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
-use crate::cli::consumer_groups::reset::flags::ScenarioArgs;
-use crate::cli::consumer_groups::reset::scenario::Scenario;
+use crate::connection::{CommandConfigArgs, ConnectionArgs};
+use crate::consumer_groups::reset::flags::ScenarioArgs;
+use crate::consumer_groups::reset::scenario::Scenario;
 
 /// List, describe, reset and delete consumer groups and their offsets
 #[derive(Debug, Clone, Args)]
@@ -226,9 +226,9 @@ impl ConsumerGroupsArgs {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::cli::consumer_groups::reset::time::IsoDuration;
-    use crate::types::{Offset, TimestampMs};
+    use crate::consumer_groups::reset::time::IsoDuration;
     use clap::Parser;
+    use ottla_types::{Offset, TimestampMs};
 
     #[derive(Debug, Parser)]
     struct Only {

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::cli::consumer_groups::args::ConsumerGroupsArgs;
-use crate::cli::consumer_groups::reset::scope::{self, TopicArg};
-use crate::cli::kafka_name;
-use crate::cli::table::Table;
-use crate::client::groups::PerGroup;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::text::printable;
-use crate::types::{ErrorCode, TopicPartition};
+use crate::consumer_groups::args::ConsumerGroupsArgs;
+use crate::consumer_groups::reset::scope::{self, TopicArg};
+use crate::kafka_name;
+use crate::table::Table;
+use ottla_client::groups::PerGroup;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::text::printable;
+use ottla_types::{ErrorCode, TopicPartition};
 
 /// Deletes groups, and reports those that could not be deleted.
 pub(super) async fn groups(
@@ -23,10 +23,7 @@ pub(super) async fn groups(
 }
 
 /// Says which groups of a kind were deleted, and why the others were not.
-pub(in crate::cli) fn print_deleted(
-    outcome: &PerGroup<()>,
-    kind: &str,
-) -> anyhow::Result<ExitCode> {
+pub(crate) fn print_deleted(outcome: &PerGroup<()>, kind: &str) -> anyhow::Result<ExitCode> {
     let (said, complaint) = report(outcome, kind);
     if !complaint.is_empty() {
         super::complain(&complaint)?;
@@ -67,7 +64,7 @@ fn report(outcome: &PerGroup<()>, kind: &str) -> (String, String) {
 type Outcome = BTreeMap<TopicPartition, Result<(), ClientFailure>>;
 
 /// Deletes a group's offsets for some topics, and prints the result for each partition.
-pub(in crate::cli) async fn offsets(
+pub(crate) async fn offsets(
     cluster: &Cluster,
     group: &str,
     topics: &[String],
@@ -90,7 +87,7 @@ pub(in crate::cli) async fn offsets(
 }
 
 /// The same for `partitions`. `outcome` has what has failed before.
-pub(in crate::cli) async fn offsets_in(
+pub(crate) async fn offsets_in(
     cluster: &Cluster,
     group: &str,
     partitions: Vec<TopicPartition>,
@@ -147,7 +144,7 @@ fn table(outcome: &Outcome) -> String {
 }
 
 /// A failure in the words of the tool, by the name that it was called.
-pub(in crate::cli) fn reason(failure: &ClientFailure) -> String {
+pub(crate) fn reason(failure: &ClientFailure) -> String {
     match failure.code() {
         Some(ErrorCode::GroupSubscribedToTopic) => {
             "The group is subscribed to this topic: its offsets are in use.".to_owned()

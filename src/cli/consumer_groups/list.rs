@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use anyhow::bail;
 
-use crate::cli::table::Table;
-use crate::client::groups::listing::ListedGroup;
-use crate::types::text::printable;
+use crate::table::Table;
+use ottla_client::groups::listing::ListedGroup;
+use ottla_types::text::printable;
 
 /// Kafka's names of the states of consumer groups.
 const STATES: [&str; 7] = [
@@ -27,7 +27,7 @@ pub(super) fn states(text: &str) -> anyhow::Result<Vec<String>> {
 }
 
 /// The same for a kind of groups that has the states `valid`.
-pub(in crate::cli) fn states_among(text: &str, valid: &[&str]) -> anyhow::Result<Vec<String>> {
+pub(crate) fn states_among(text: &str, valid: &[&str]) -> anyhow::Result<Vec<String>> {
     match known(text, valid) {
         Some(states) => Ok(states),
         None => bail!("Invalid state list '{text}'. Valid states are: {}", valid.join(", ")),
@@ -59,7 +59,7 @@ pub(super) fn plain(groups: &[ListedGroup]) -> String {
 
 /// The list of the tools for share groups and streams groups. With `states` it is a table of the
 /// groups in these states, or of all if there are none.
-pub(in crate::cli) fn in_states(groups: Vec<ListedGroup>, states: Option<&[String]>) -> String {
+pub(crate) fn in_states(groups: Vec<ListedGroup>, states: Option<&[String]>) -> String {
     let Some(states) = states else { return plain(&groups) };
     let mut table = Table::new(&[("GROUP", 15), ("STATE", 0)]);
     for ListedGroup { group_id, state, .. } in groups {

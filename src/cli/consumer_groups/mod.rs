@@ -17,11 +17,11 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::kafka_name;
-use crate::client::{Cluster, ClusterOptions};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::kafka_name;
 use args::Action;
 pub use args::ConsumerGroupsArgs;
+use ottla_client::{Cluster, ClusterOptions};
 
 /// Runs the one action that the flags ask for.
 pub(super) async fn run(args: ConsumerGroupsArgs) -> anyhow::Result<ExitCode> {

@@ -9,9 +9,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 
-use crate::cli::broker::STOP_WITH_STDIN;
-use crate::cli::dev::plan::{BrokerPlan, Plan, quote};
-use crate::types::NodeId;
+use crate::broker::STOP_WITH_STDIN;
+use crate::dev::plan::{BrokerPlan, Plan, quote};
+use ottla_types::NodeId;
 
 /// The running processes.
 #[derive(Debug)]
@@ -168,7 +168,7 @@ impl Running {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::cli::dev::plan::FirstPorts;
+    use crate::dev::plan::FirstPorts;
 
     /// A stand-in for a broker, which exits when its stdin closes.
     fn stand_in(directory: &Path) -> PathBuf {

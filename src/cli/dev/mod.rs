@@ -18,9 +18,9 @@ use anyhow::{Context, bail};
 use clap::Args;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::client::properties::SettingError;
-use crate::client::{Cluster, ClusterOptions};
 use children::{Children, Ended};
+use ottla_client::properties::SettingError;
+use ottla_client::{Cluster, ClusterOptions};
 use plan::{FirstPorts, Plan};
 
 /// The longest wait for a broker to stop before it is killed.

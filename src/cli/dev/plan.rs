@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
-use crate::broker::config::log_dirs::{self, lies_at};
-use crate::client::properties::Properties;
-use crate::log::{LOCK, META_PROPERTIES};
-use crate::storage::{Disk, FileDisk};
-use crate::types::{NodeId, properties};
+use ottla_client::properties::Properties;
+use ottla_config::log_dirs::{self, lies_at};
+use ottla_log::{LOCK, META_PROPERTIES};
+use ottla_storage::{Disk, FileDisk};
+use ottla_types::{NodeId, properties};
 
 /// Where the brokers keep their files, unless the user says otherwise.
-pub(in crate::cli) const DEFAULT_DIRECTORY: &str = "./ottla-data";
+pub(crate) const DEFAULT_DIRECTORY: &str = "./ottla-data";
 /// The folder in it that all brokers use as the store of tiered topics.
 const STORE: &str = "remote";
 /// The first port to try for HTTP.
@@ -29,18 +29,18 @@ const MOST_VOTERS: usize = 3;
 
 /// The first broker's ports. The other brokers take the next ones.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::cli) struct FirstPorts {
-    pub(in crate::cli) clients: u16,
+pub(crate) struct FirstPorts {
+    pub(crate) clients: u16,
     /// None: [`CONTROLLER_PORT_DISTANCE`] above the ports for clients.
-    pub(in crate::cli) controllers: Option<u16>,
+    pub(crate) controllers: Option<u16>,
     /// None: the first free ones from [`FIRST_HTTP_PORT`] on.
-    pub(in crate::cli) http: Option<u16>,
+    pub(crate) http: Option<u16>,
 }
 
 impl FirstPorts {
     /// Sets only the ports for clients.
     #[cfg(test)]
-    pub(in crate::cli) fn at(clients: u16) -> Self {
+    pub(crate) fn at(clients: u16) -> Self {
         Self { clients, controllers: None, http: None }
     }
 
@@ -71,10 +71,10 @@ impl FirstPorts {
 }
 
 #[derive(Debug, Clone)]
-pub(in crate::cli) struct Plan {
+pub(crate) struct Plan {
     /// An absolute path.
-    pub(in crate::cli) directory: PathBuf,
-    pub(in crate::cli) brokers: Vec<BrokerPlan>,
+    pub(crate) directory: PathBuf,
+    pub(crate) brokers: Vec<BrokerPlan>,
     /// True if the user chose the ports for HTTP.
     has_http_ports: bool,
     /// A second port for HTTP, for the only broker.
@@ -82,35 +82,31 @@ pub(in crate::cli) struct Plan {
 }
 
 #[derive(Debug, Clone)]
-pub(in crate::cli) struct BrokerPlan {
-    pub(in crate::cli) node: NodeId,
-    pub(in crate::cli) port: u16,
-    pub(in crate::cli) controller_port: u16,
-    pub(in crate::cli) http_port: u16,
-    pub(in crate::cli) properties_file: PathBuf,
-    pub(in crate::cli) data_directory: PathBuf,
-    pub(in crate::cli) log_file: PathBuf,
+pub(crate) struct BrokerPlan {
+    pub(crate) node: NodeId,
+    pub(crate) port: u16,
+    pub(crate) controller_port: u16,
+    pub(crate) http_port: u16,
+    pub(crate) properties_file: PathBuf,
+    pub(crate) data_directory: PathBuf,
+    pub(crate) log_file: PathBuf,
 }
 
 impl BrokerPlan {
     /// The address for clients.
-    pub(in crate::cli) fn address(&self) -> String {
+    pub(crate) fn address(&self) -> String {
         format!("{}:{}", Ipv4Addr::LOCALHOST, self.port)
     }
 
     /// The URL of the console.
-    pub(in crate::cli) fn console(&self) -> String {
+    pub(crate) fn console(&self) -> String {
         format!("http://{}:{}", Ipv4Addr::LOCALHOST, self.http_port)
     }
 }
 
 impl Plan {
     /// Plans `count` brokers that keep all their files in `directory`.
-    pub(in crate::cli) fn new(
-        count: u16,
-        directory: &Path,
-        ports: FirstPorts,
-    ) -> anyhow::Result<Self> {
+    pub(crate) fn new(count: u16, directory: &Path, ports: FirstPorts) -> anyhow::Result<Self> {
         let directory = std::path::absolute(directory)
             .with_context(|| format!("{} is not a directory's name", directory.display()))?;
         if directory.to_str().is_none() {
@@ -138,7 +134,7 @@ impl Plan {
     }
 
     /// The bootstrap servers for clients.
-    pub(in crate::cli) fn bootstrap_servers(&self) -> String {
+    pub(crate) fn bootstrap_servers(&self) -> String {
         self.brokers.iter().map(BrokerPlan::address).collect::<Vec<_>>().join(",")
     }
 
@@ -165,7 +161,7 @@ impl Plan {
 
     /// Refuses ports that another program uses, or that this cluster would use twice, before any
     /// process starts.
-    pub(in crate::cli) fn check_ports(&self) -> anyhow::Result<()> {
+    pub(crate) fn check_ports(&self) -> anyhow::Result<()> {
         let mut taken: BTreeMap<u16, (NodeId, &str, &str)> = BTreeMap::new();
         for (port, node, of, flag) in self.ports() {
             if let Some((other, other_of, other_flag)) = taken.insert(port, (node, of, flag)) {
@@ -186,7 +182,7 @@ impl Plan {
 
     /// Refuses a directory that running brokers use, or that belongs to a cluster of another size.
     /// Nothing in it is changed before this check.
-    pub(in crate::cli) fn check_directory(&self) -> anyhow::Result<()> {
+    pub(crate) fn check_directory(&self) -> anyhow::Result<()> {
         let file = |number: usize, end: &str| self.directory.join(format!("broker-{number}{end}"));
         // All properties files are written before the first broker starts. A missing data directory
         // does not count: its disk may be lost, and the data is replicated again.
@@ -215,7 +211,7 @@ impl Plan {
     }
 
     /// The warning if earlier builds misread the directory's name ([`lies_at`]).
-    pub(in crate::cli) fn misread(&self) -> Option<String> {
+    pub(crate) fn misread(&self) -> Option<String> {
         let is_elsewhere = |it: &&BrokerPlan| !it.data_directory.starts_with(&self.directory);
         let found = self.brokers.iter().find(is_elsewhere)?.data_directory.parent()?;
         Some(format!(
@@ -228,7 +224,7 @@ impl Plan {
 
     /// The warning if earlier builds split the directory's name at a comma, and kept the first
     /// broker's data under the part before it.
-    pub(in crate::cli) fn torn_apart(&self) -> Option<String> {
+    pub(crate) fn torn_apart(&self) -> Option<String> {
         let first = self.brokers.first()?;
         let directory = first.data_directory.to_str()?;
         let (beginning, _) = directory.split_once(',')?;
@@ -245,7 +241,7 @@ impl Plan {
 
     /// Gives the brokers the first free ports for HTTP, unless the user chose them. Unlike Kafka's
     /// ports, these are not written down in anybody's configuration.
-    pub(in crate::cli) fn find_http_ports(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn find_http_ports(&mut self) -> anyhow::Result<()> {
         if self.has_http_ports {
             return Ok(());
         }
@@ -270,7 +266,7 @@ impl Plan {
         Ok(())
     }
 
-    pub(in crate::cli) fn write(&self) -> anyhow::Result<()> {
+    pub(crate) fn write(&self) -> anyhow::Result<()> {
         std::fs::create_dir_all(&self.directory).with_context(|| {
             format!(
                 "cannot make the directory {}; choose another with --data-dir",
@@ -286,7 +282,7 @@ impl Plan {
         Ok(())
     }
 
-    pub(in crate::cli) fn properties(&self, broker: &BrokerPlan) -> String {
+    pub(crate) fn properties(&self, broker: &BrokerPlan) -> String {
         let host = Ipv4Addr::LOCALHOST;
         let voters = self.voters();
         let is_voter = voters.iter().any(|voter| voter.node == broker.node);
@@ -344,7 +340,7 @@ impl Plan {
 
 /// The URL of the first broker's console, as `ottla dev` has last written it into `directory`; none
 /// if it has written nothing there. The locks of the brokers are left alone: one may be starting.
-pub(in crate::cli) fn first_console(directory: &Path) -> anyhow::Result<Option<String>> {
+pub(crate) fn first_console(directory: &Path) -> anyhow::Result<Option<String>> {
     let file = directory.join("broker-1.properties");
     if !file.is_file() {
         return Ok(None);
@@ -384,7 +380,7 @@ pub(super) fn quote(path: &Path) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::broker::BrokerConfig;
+    use ottla_config::BrokerConfig;
 
     fn plan(count: u16) -> Plan {
         Plan::new(count, Path::new("/data"), FirstPorts::at(9092)).unwrap()
@@ -568,7 +564,7 @@ mod tests {
             let directory = root.path().join(name);
             let plan = Plan::new(2, &directory, FirstPorts::at(9092)).unwrap();
             plan.write().unwrap();
-            let text = crate::storage::read_text(&plan.brokers[1].properties_file).unwrap();
+            let text = ottla_storage::read_text(&plan.brokers[1].properties_file).unwrap();
             let config = BrokerConfig::load(&text, &[], |_| None).unwrap();
             assert_eq!(config.log_dirs, [directory.join("broker-2")], "{text}");
         }

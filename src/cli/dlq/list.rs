@@ -6,13 +6,13 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 
-use crate::cli::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
-use crate::cli::dlq::text::{self, brief, labelled};
-use crate::cli::table::Table;
-use crate::client::dead_letters::letter::{Letter, LetterId, Origin};
-use crate::client::dead_letters::scan::Extent;
-use crate::types::TimestampMs;
-use crate::types::text::printable;
+use crate::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
+use crate::dlq::text::{self, brief, labelled};
+use crate::table::Table;
+use ottla_client::dead_letters::letter::{Letter, LetterId, Origin};
+use ottla_client::dead_letters::scan::Extent;
+use ottla_types::TimestampMs;
+use ottla_types::text::printable;
 
 const COLUMNS: [(&str, usize); 7] = [
     ("LETTER", 8),

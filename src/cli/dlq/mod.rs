@@ -13,9 +13,9 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::ClusterOptions;
-use crate::client::options::{ConsumerOptions, ProducerOptions};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::ClusterOptions;
+use ottla_client::options::{ConsumerOptions, ProducerOptions};
 use selection::{Letters, QueueArgs};
 
 /// Look at the dead letters of a share group, edit them, and send them back to where they came from

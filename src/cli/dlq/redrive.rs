@@ -14,17 +14,17 @@ use clap::{ArgGroup, Args};
 use indicatif::ProgressBar;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::cli::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
-use crate::cli::dlq::text::{self, brief};
-use crate::client::dead_letters::letter::{Content, Edit, LetterId, Obstacle};
-use crate::client::dead_letters::redrive::{
+use crate::dlq::selection::{FilterArgs, Letters, warn_of_unsearched};
+use crate::dlq::text::{self, brief};
+use ottla_client::dead_letters::letter::{Content, Edit, LetterId, Obstacle};
+use ottla_client::dead_letters::redrive::{
     DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Progress, Redrive, Watcher,
 };
-use crate::client::dead_letters::scan::Extent;
-use crate::client::options::ProducerOptions;
-use crate::record::Header;
-use crate::types::text::printable;
-use crate::types::{TopicName, TopicPartition};
+use ottla_client::dead_letters::scan::Extent;
+use ottla_client::options::ProducerOptions;
+use ottla_record::Header;
+use ottla_types::text::printable;
+use ottla_types::{TopicName, TopicPartition};
 
 /// Without `--verbose`, the most lines about letters that are sent, and about those that are skipped.
 const MAX_LINES: u64 = 20;
@@ -255,7 +255,7 @@ impl Watcher for Printer<'_> {
 mod tests {
     use clap::Parser;
 
-    use crate::cli::Cli;
+    use crate::Cli;
 
     #[test]
     fn redrive_needs_one_way_to_choose_letters() {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::broker::schemas::search_decoded_by;
-use crate::cli::search_args::SearchArgs;
-use crate::client::Cluster;
-use crate::client::dead_letters::scan::{Extent, Scan, Selection};
-use crate::client::options::ConsumerOptions;
-use crate::record::Search;
-use crate::types::{TimestampMs, TopicName};
+use crate::search_args::SearchArgs;
+use ottla_client::Cluster;
+use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
+use ottla_client::options::ConsumerOptions;
+use ottla_node::schemas::search_decoded_by;
+use ottla_record::Search;
+use ottla_types::{TimestampMs, TopicName};
 
 /// Whose letters are meant.
 #[derive(Debug, Clone, Args)]

@@ -4,8 +4,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 
-use crate::client::dead_letters::letter::Content;
-use crate::types::text::printable;
+use ottla_client::dead_letters::letter::Content;
+use ottla_types::text::printable;
 
 /// The beginning of a key or a value, in one line of at most `most` characters.
 pub(super) fn brief(data: Option<&Bytes>, most: usize) -> String {

@@ -5,9 +5,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::log::inspect::{KnownLog, known_logs};
-use crate::storage::{Disk, FileDisk, SledCatalog};
-use crate::types::random::{Random, SystemRandom};
+use ottla_log::inspect::{KnownLog, known_logs};
+use ottla_storage::{Disk, FileDisk, SledCatalog};
+use ottla_types::random::{Random, SystemRandom};
 
 /// The result of reading a catalog.
 #[derive(Debug)]

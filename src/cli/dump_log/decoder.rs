@@ -4,8 +4,8 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 
-use crate::cli::dump_log::{metadata, offsets, share_state, transactions};
-use crate::record::{Batch, Record};
+use crate::dump_log::{metadata, offsets, share_state, transactions};
+use ottla_record::{Batch, Record};
 
 /// The format of keys or values in an ordinary topic, by the names of the decoders that come with
 /// Kafka's tools.

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::cli::dump_log::DumpLogArgs;
-use crate::cli::dump_log::catalog::{CatalogContents, read_catalog};
-use crate::cli::dump_log::target::Fact;
-use crate::log::inspect::{
+use crate::dump_log::DumpLogArgs;
+use crate::dump_log::catalog::{CatalogContents, read_catalog};
+use crate::dump_log::target::Fact;
+use ottla_log::inspect::{
     Derived, KnownLog, KnownSegment, Mismatch, derive, mismatches, segment_files,
 };
-use crate::log::{AbortedTransaction, EpochStart, Incident, ProducerState};
-use crate::storage::FileDisk;
-use crate::types::{Offset, ProducerId, TimestampMs};
+use ottla_log::{AbortedTransaction, EpochStart, Incident, ProducerState};
+use ottla_storage::FileDisk;
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 /// The data on a log, by its source.
 enum Found {

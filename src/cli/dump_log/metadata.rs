@@ -6,10 +6,10 @@ use std::path::Path;
 use bytes::Bytes;
 use openraft::EntryPayload;
 
-use crate::controller::raft::{entry, snapshot};
-use crate::kraft;
-use crate::metadata::{MetadataRecord, MirrorRecord};
-use crate::record::{Batch, BatchHeader, HEADER_BYTES, Record};
+use ottla_controller::raft::{entry, snapshot};
+use ottla_kraft as kraft;
+use ottla_metadata::{MetadataRecord, MirrorRecord};
+use ottla_record::{Batch, BatchHeader, HEADER_BYTES, Record};
 
 /// The records in an entry of the metadata log, as text; or one record of Kafka's metadata log.
 pub(super) fn lines(batch: &Batch, stored: &Record) -> Vec<String> {

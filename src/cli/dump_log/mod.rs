@@ -25,14 +25,14 @@ mod catalog;
 mod decoder;
 mod facts;
 mod metadata;
-pub(in crate::cli) mod offsets;
+pub(crate) mod offsets;
 mod segment;
-pub(in crate::cli) mod share_state;
+pub(crate) mod share_state;
 mod streams;
 mod target;
 #[cfg(test)]
 mod tests;
-pub(in crate::cli) mod transactions;
+pub(crate) mod transactions;
 
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -40,10 +40,10 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::broker::takeover::own_root;
-use crate::cli::dump_log::decoder::{Contents, PlainDecoder};
-use crate::cli::dump_log::target::Target;
-use crate::storage::FileDisk;
+use crate::dump_log::decoder::{Contents, PlainDecoder};
+use crate::dump_log::target::Target;
+use ottla_storage::FileDisk;
+use ottla_takeover::own_root;
 
 /// Print what log files hold: batches, records, indexes
 #[derive(Debug, Clone, Args)]
@@ -182,7 +182,7 @@ fn dump_log(
     if args.verify_index_only || args.index_sanity_check {
         return Ok(());
     }
-    for path in crate::log::inspect::segment_files(&crate::storage::FileDisk, directory)? {
+    for path in ottla_log::inspect::segment_files(&ottla_storage::FileDisk, directory)? {
         writeln!(out, "Dumping {}", path.display())?;
         if let Target::Segment { base_offset } = target::of(&path)? {
             segment::dump(&path, base_offset, args, out, complaints)?;

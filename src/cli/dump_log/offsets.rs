@@ -7,29 +7,29 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use super::streams;
-use crate::coordinator::group::decode_record;
-use crate::coordinator::group::record::{GroupRecord, ShareRecord};
-use crate::coordinator::group::stored::{
+use ottla_coordinator::group::decode_record;
+use ottla_coordinator::group::record::{GroupRecord, ShareRecord};
+use ottla_coordinator::group::stored::{
     ConsumerGroupMemberMetadataValue, GroupMetadataValue, OffsetCommitValue, StoredMember,
     StoredNamedPartitions, StoredTopicPartitions,
 };
-use crate::protocol::Message;
-use crate::protocol::consumer_protocol::{
+use ottla_protocol::Message;
+use ottla_protocol::consumer_protocol::{
     CONSUMER, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
     ConsumerProtocolTopicPartitions, decode_versioned,
 };
-use crate::record::Record;
+use ottla_record::Record;
 
 /// The kind of records that one of the console consumer's formatters prints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::cli) enum StoredKind {
+pub(crate) enum StoredKind {
     Offsets,
     /// Groups of the classic protocol, with their members.
     Groups,
 }
 
 /// Formats a record as those formatters do; `None` if it is of another kind.
-pub(in crate::cli) fn message(
+pub(crate) fn message(
     wanted: StoredKind,
     key: Option<Bytes>,
     value: Option<Bytes>,
@@ -154,7 +154,7 @@ fn fields(record: &GroupRecord, version: i16, opens_members: bool) -> (Value, Va
 
 /// The fields of a record of a share group; none for a tombstone.
 fn share_value(record: &ShareRecord) -> Option<Value> {
-    let id = |uuid| crate::types::TopicId(uuid).to_string();
+    let id = |uuid| ottla_types::TopicId(uuid).to_string();
     let named = |topics: &[StoredNamedPartitions]| -> Vec<Value> {
         let topic = |it: &StoredNamedPartitions| {
             let (id, name) = (id(it.topic_id), &*it.topic_name);
@@ -220,7 +220,7 @@ fn offset(value: &OffsetCommitValue, version: i16) -> Value {
         fields.insert("expireTimestamp".to_owned(), json!(value.expire_timestamp));
     }
     if !value.topic_id.is_nil() {
-        let id = crate::types::TopicId(value.topic_id).to_string();
+        let id = ottla_types::TopicId(value.topic_id).to_string();
         fields.insert("topicId".to_owned(), json!(id));
     }
     Value::Object(fields)
@@ -293,7 +293,7 @@ fn named_partitions(all: &[ConsumerProtocolTopicPartitions]) -> Vec<Value> {
 fn topic_partitions(all: &[StoredTopicPartitions]) -> Vec<Value> {
     all.iter()
         .map(|one| {
-            let id = crate::types::TopicId(one.topic_id).to_string();
+            let id = ottla_types::TopicId(one.topic_id).to_string();
             json!({ "topicId": id, "partitions": one.partitions })
         })
         .collect()

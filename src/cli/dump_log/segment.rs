@@ -6,16 +6,16 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use crate::cli::dump_log::decoder::Contents;
-use crate::cli::dump_log::{DumpLogArgs, metadata};
-use crate::kraft;
-use crate::log::inspect::{DamagedBytes, InspectedBatch, Piece, SegmentReader};
-use crate::record::{
+use crate::dump_log::decoder::Contents;
+use crate::dump_log::{DumpLogArgs, metadata};
+use ottla_kraft as kraft;
+use ottla_log::inspect::{DamagedBytes, InspectedBatch, Piece, SegmentReader};
+use ottla_record::{
     Batch, BatchHeader, ControlType, EndTransactionMarker, Header, Record, RecordError,
     TimestampType,
 };
-use crate::storage::FileDisk;
-use crate::types::Offset;
+use ottla_storage::FileDisk;
+use ottla_types::Offset;
 
 /// The most gaps between offsets that are listed for a file. Compacted logs are full of them.
 const MOST_JUMPS: usize = 1_000;

@@ -3,17 +3,14 @@
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::coordinator::share::record::{ShareStateRecord, ShareUpdate, StoredPage};
-use crate::coordinator::share::{PAGE_RECORD_KIND, decode_record, sleeper_codec};
-use crate::record::Record;
-use crate::types::Offset;
-use crate::types::sleepers::Sleeper;
+use ottla_coordinator::share::record::{ShareStateRecord, ShareUpdate, StoredPage};
+use ottla_coordinator::share::{PAGE_RECORD_KIND, decode_record, sleeper_codec};
+use ottla_record::Record;
+use ottla_types::Offset;
+use ottla_types::sleepers::Sleeper;
 
 /// Formats a record as the console consumer's formatter does; `None` if it is of another kind.
-pub(in crate::cli) fn message(
-    key: Option<Bytes>,
-    value: Option<Bytes>,
-) -> Result<Option<Value>, String> {
+pub(crate) fn message(key: Option<Bytes>, value: Option<Bytes>) -> Result<Option<Value>, String> {
     let Some(key) = key else { return Ok(None) };
     let decoded = decode_record(key, value).map_err(|error| error.to_string())?;
     Ok(decoded.map(|decoded| {
@@ -129,7 +126,7 @@ fn update_fields(update: &ShareUpdate) -> Value {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::coordinator::share::tests::encoding::{with_sleepers, written_by_kafka};
+    use ottla_coordinator::testing::{with_sleepers, written_by_kafka};
 
     #[test]
     fn sleepers_and_their_pages_are_printed() {

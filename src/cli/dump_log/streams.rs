@@ -3,13 +3,13 @@
 
 use serde_json::{Value, json};
 
-use crate::coordinator::group::record::StreamsRecord;
-use crate::coordinator::group::stored_streams::{
+use ottla_coordinator::group::record::StreamsRecord;
+use ottla_coordinator::group::stored_streams::{
     StoredTaskIds, StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue,
     StreamsGroupMetadataValue,
 };
-use crate::protocol::Str;
-use crate::protocol::messages::streams_group_heartbeat::{
+use ottla_protocol::Str;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsKeyValue, StreamsSubtopology, StreamsTaskIds, StreamsTopicInfo,
 };
 
@@ -152,9 +152,9 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
 
     use super::*;
-    use crate::coordinator::group::decode_record;
-    use crate::coordinator::group::kafkas_streams_records;
-    use crate::coordinator::group::record::GroupRecord;
+    use ottla_coordinator::group::decode_record;
+    use ottla_coordinator::group::record::GroupRecord;
+    use ottla_coordinator::testing::kafkas_streams_records;
 
     #[test]
     fn records_of_streams_groups_are_printed_as_by_kafka() {

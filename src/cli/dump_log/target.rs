@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
-use crate::types::Offset;
+use ottla_types::Offset;
 
 /// Data that Kafka keeps in separate files, and Ottla in the catalog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,16 +6,16 @@ use clap::Parser;
 use openraft::EntryPayload;
 
 use super::*;
-use crate::controller::raft::entry;
-use crate::controller::raft::types::{Entry, EntryData, log_id};
-use crate::log::{AppendOrigin, LogDirectory, LogDirectoryOptions, LogEnvironment};
-use crate::metadata::{MetadataRecord, Mirror, MirrorRecord, NamePatterns, SourceConnection};
-use crate::record::{BatchBuilder, BatchHeader, EndTransactionMarker, Header};
-use crate::storage::{Catalog, FileDisk, InlineOffload, SledCatalog};
-use crate::topic_config::TopicConfig;
-use crate::types::clock::SystemClock;
-use crate::types::random::SystemRandom;
-use crate::types::{
+use ottla_controller::raft::entry;
+use ottla_controller::raft::types::{Entry, EntryData, log_id};
+use ottla_log::{AppendOrigin, LogDirectory, LogDirectoryOptions, LogEnvironment};
+use ottla_metadata::{MetadataRecord, Mirror, MirrorRecord, NamePatterns, SourceConnection};
+use ottla_record::{BatchBuilder, BatchHeader, EndTransactionMarker, Header};
+use ottla_storage::{Catalog, FileDisk, InlineOffload, SledCatalog};
+use ottla_topic_config::TopicConfig;
+use ottla_types::clock::SystemClock;
+use ottla_types::random::SystemRandom;
+use ottla_types::{
     LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicPartition,
 };
 
@@ -62,7 +62,7 @@ fn batch_at(base_offset: i64) -> Vec<u8> {
 
 #[test]
 fn kafkas_metadata_is_printed_as_by_kafka() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/kraft/fixtures/4.4");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../kraft/fixtures/4.4");
     let path = folder.join("00000000000000000205-0000000002.checkpoint");
     let (lines, _) = dumped(&path, "--cluster-metadata-decoder");
     assert_eq!(lines[1], "Snapshot end offset: 205, epoch: 2");

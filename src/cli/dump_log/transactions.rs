@@ -3,16 +3,13 @@
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
-use crate::coordinator::transaction::{Transaction, decode_record};
-use crate::record::Record;
-use crate::types::ProducerId;
-use crate::types::ids::by_topic;
+use ottla_coordinator::transaction::{Transaction, decode_record};
+use ottla_record::Record;
+use ottla_types::ProducerId;
+use ottla_types::ids::by_topic;
 
 /// Formats a record as the console consumer's formatter does; `None` if it is of another kind.
-pub(in crate::cli) fn message(
-    key: Option<Bytes>,
-    value: Option<Bytes>,
-) -> Result<Option<Value>, String> {
+pub(crate) fn message(key: Option<Bytes>, value: Option<Bytes>) -> Result<Option<Value>, String> {
     let Some(key) = key else { return Ok(None) };
     let version = value.as_ref().map(version);
     let decoded = decode_record(key, value).map_err(|error| error.to_string())?;
@@ -56,7 +53,7 @@ fn fields(transaction: &Transaction) -> Value {
     let topics: Vec<Value> = topics
         .map(|(topic, partitions)| json!({ "topic": topic, "partitionIds": partitions }))
         .collect();
-    let has_list = transaction.state != crate::coordinator::transaction::State::Empty;
+    let has_list = transaction.state != ottla_coordinator::transaction::State::Empty;
     let mut fields = Map::new();
     let mut set = |name: &str, value: Value| _ = fields.insert(name.to_owned(), value);
     set("producerId", json!(transaction.producer.id.0));

@@ -12,12 +12,12 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 
-use crate::broker::config::http::parse_address;
-use crate::cli::connection::NodesArgs;
-use crate::cli::dev::plan::{DEFAULT_DIRECTORY, first_console};
-use crate::net::fetch;
-use crate::net::secure::SecureNetwork;
-use crate::net::transport::{Network, TcpNetwork};
+use crate::connection::NodesArgs;
+use crate::dev::plan::{DEFAULT_DIRECTORY, first_console};
+use ottla_config::http::parse_address;
+use ottla_net::fetch;
+use ottla_net::secure::SecureNetwork;
+use ottla_net::transport::{Network, TcpNetwork};
 
 /// Where a node listens by default.
 const DEFAULT_URL: &str = "http://127.0.0.1:8080";

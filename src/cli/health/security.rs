@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::broker::config::http::{is_loopback, parse_address};
-use crate::cli::connection::NodesArgs;
-use crate::client::configs::{Resource, ResourceType};
-use crate::security::ANONYMOUS;
-use crate::types::text::printable;
+use crate::connection::NodesArgs;
+use ottla_client::configs::{Resource, ResourceType};
+use ottla_config::http::{is_loopback, parse_address};
+use ottla_security::ANONYMOUS;
+use ottla_types::text::printable;
 
 /// A broker's configuration.
 type Configs = BTreeMap<String, String>;

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, bail};
 
-use crate::client::{ClientFailure, Cluster};
-use crate::types::{ErrorCode, NodeId, TopicPartition};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::{ErrorCode, NodeId, TopicPartition};
 
 /// Asks `broker` to move its replica of `topic_partition` to the directory `to`.
 pub(super) async fn run(

@@ -8,9 +8,9 @@ use std::process::ExitCode;
 use anyhow::bail;
 use serde::Serialize;
 
-use crate::client::Cluster;
-use crate::protocol::messages::describe_log_dirs::DescribeLogDirsResult;
-use crate::types::{ErrorCode, NodeId};
+use ottla_client::Cluster;
+use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
+use ottla_types::{ErrorCode, NodeId};
 
 /// Prints the contents of log directories. Without `brokers` it asks all brokers, without `topics`
 /// it shows all topics.
@@ -189,7 +189,7 @@ fn bytes(count: i64) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::protocol::messages::describe_log_dirs::{
+    use ottla_protocol::messages::describe_log_dirs::{
         DescribeLogDirsPartition, DescribeLogDirsTopic,
     };
 

@@ -14,9 +14,9 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::ClusterOptions;
-use crate::types::NodeId;
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::ClusterOptions;
+use ottla_types::NodeId;
 
 /// Show or verify what the log directories of brokers hold, or move a replica to another one
 #[derive(Debug, Clone, Args)]

@@ -11,12 +11,12 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use crate::client::{ClientFailure, Cluster};
-use crate::net::client::{BrokerClient, ClientError};
-use crate::protocol::own::verify_logs::{
+use ottla_client::{ClientFailure, Cluster};
+use ottla_net::client::{BrokerClient, ClientError};
+use ottla_protocol::own::verify_logs::{
     VerifyLogsFinding, VerifyLogsRequest, VerifyLogsResponse, VerifyLogsTopic,
 };
-use crate::types::NodeId;
+use ottla_types::NodeId;
 
 /// The interval between progress requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

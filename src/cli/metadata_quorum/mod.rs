@@ -12,13 +12,13 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::NodesArgs;
-use crate::cli::quorum_table::{Member, Quorum};
-use crate::client::Cluster;
-use crate::client::options::Endpoints;
-use crate::protocol::messages::describe_quorum::{DescribeQuorumResponse, ReplicaState};
-use crate::types::text::printable;
-use crate::types::{DirectoryId, NodeId, Offset, TimestampMs};
+use crate::connection::NodesArgs;
+use crate::quorum_table::{Member, Quorum};
+use ottla_client::Cluster;
+use ottla_client::options::Endpoints;
+use ottla_protocol::messages::describe_quorum::{DescribeQuorumResponse, ReplicaState};
+use ottla_types::text::printable;
+use ottla_types::{DirectoryId, NodeId, Offset, TimestampMs};
 
 /// The name under which the cluster knows this tool.
 const CLIENT: &str = "ottla-metadata-quorum";

@@ -8,11 +8,11 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::broker::Seams;
-use crate::broker::unsafe_recovery::StoppedNode;
-use crate::cli::broker::load;
-use crate::controller::unsafe_recovery::Survivor;
-use crate::log::LogDirectory;
+use crate::broker::load;
+use ottla_broker::unsafe_recovery::StoppedNode;
+use ottla_controller::unsafe_recovery::Survivor;
+use ottla_log::LogDirectory;
+use ottla_node::seams::Seams;
 
 /// The flags of a recovery.
 #[derive(Debug, Clone, Default, Args)]

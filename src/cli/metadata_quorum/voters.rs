@@ -4,10 +4,10 @@ use std::io::Write;
 
 use anyhow::{Context, ensure};
 
-use crate::cli::quorum_table::Quorum;
-use crate::client::Cluster;
-use crate::client::properties::Properties;
-use crate::types::{DirectoryId, ErrorCode, NodeId};
+use crate::quorum_table::Quorum;
+use ottla_client::Cluster;
+use ottla_client::properties::Properties;
+use ottla_types::{DirectoryId, ErrorCode, NodeId};
 
 /// Finds the controller that gets a vote: by its flag, or by its server.properties.
 pub(super) fn newcomer(flag: Option<i32>, file: &Properties) -> anyhow::Result<NodeId> {

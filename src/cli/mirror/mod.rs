@@ -18,11 +18,11 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::{self, ConnectionArgs, warn_of_unknown};
-use crate::cli::findings;
-use crate::client::properties::Properties;
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
-use crate::types::text::printable;
+use crate::connection::{self, ConnectionArgs, warn_of_unknown};
+use crate::findings;
+use ottla_client::properties::Properties;
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_types::text::printable;
 
 /// A leader reads from the source before it answers a request of `verify`, perhaps over a slow link.
 const VERIFY_PATIENCE: Duration = Duration::from_secs(240);

@@ -3,8 +3,8 @@
 
 use anyhow::bail;
 
-use crate::client::mirrors::MirrorStatus;
-use crate::metadata::NamePatterns;
+use ottla_client::mirrors::MirrorStatus;
+use ottla_metadata::NamePatterns;
 
 const ONLY_STAR: &str =
     "this is no regular expression: '*' stands for any characters, and all else for itself";

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::broker::takeover::{count, some_of};
-use crate::cli::findings::{NOT_READY, Progress, list, print};
-use crate::cli::mirror::patterns;
-use crate::client::mirrors::{Promotion, PromotionProgress, PromotionReport};
-use crate::client::{ClientFailure, Cluster};
-use crate::types::TopicName;
-use crate::types::text::printable;
+use crate::findings::{NOT_READY, Progress, list, print};
+use crate::mirror::patterns;
+use ottla_client::mirrors::{Promotion, PromotionProgress, PromotionReport};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::text::some_of;
+use ottla_types::TopicName;
+use ottla_types::text::count;
+use ottla_types::text::printable;
 
 /// The interval between requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -178,7 +179,7 @@ fn text(report: &PromotionReport, args: &PromoteArgs) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::mirrors::Missing;
+    use ottla_client::mirrors::Missing;
 
     #[test]
     fn promotion_that_has_begun_is_awaited_beyond_the_timeout_and_a_lasting_fault_is_not() {

@@ -5,16 +5,17 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 
-use crate::broker::mirror::source::gather;
-use crate::broker::takeover::{count, some_of};
-use crate::cli::findings::{list, print};
-use crate::cli::mirror::patterns;
-use crate::cli::table::Table;
-use crate::client::Cluster;
-use crate::client::mirrors::{MirrorStart, StartedMirror};
-use crate::client::properties::Properties;
-use crate::net::HostPort;
-use crate::types::text::printable;
+use crate::findings::{list, print};
+use crate::mirror::patterns;
+use crate::table::Table;
+use ottla_client::Cluster;
+use ottla_client::mirrors::{MirrorStart, StartedMirror};
+use ottla_client::properties::Properties;
+use ottla_mirror::source::gather;
+use ottla_net::HostPort;
+use ottla_types::text::some_of;
+use ottla_types::text::count;
+use ottla_types::text::printable;
 
 const SERVERS: &str = "bootstrap.servers";
 

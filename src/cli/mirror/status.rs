@@ -6,17 +6,18 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::broker::takeover::{count, some_of};
-use crate::cli::findings::{NOT_READY, PROBLEM, Progress, list, print};
-use crate::cli::mirror::patterns;
-use crate::cli::table::Table;
-use crate::client::Cluster;
-use crate::client::mirrors::{MirrorStatus, Phase};
-use crate::http::mirrors::{
+use crate::findings::{NOT_READY, PROBLEM, Progress, list, print};
+use crate::mirror::patterns;
+use crate::table::Table;
+use ottla_client::Cluster;
+use ottla_client::mirrors::{MirrorStatus, Phase};
+use ottla_http::mirrors::{
     MirroredGroupState, MirroredTopicState, MirroredTopicView, MirrorsView, SourceView,
 };
-use crate::types::text::printable;
-use crate::types::{Offset, PartitionId, TopicPartition};
+use ottla_types::text::some_of;
+use ottla_types::text::count;
+use ottla_types::text::printable;
+use ottla_types::{Offset, PartitionId, TopicPartition};
 
 /// The interval between looks, with `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -266,9 +267,9 @@ fn seconds(ms: Option<u64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::mirrors::{GroupState, GroupStatus};
-    use crate::http::mirrors::tests::{mirroring, orders};
-    use crate::types::NodeId;
+    use ottla_client::mirrors::{GroupState, GroupStatus};
+    use ottla_http::testing::{mirroring, orders};
+    use ottla_types::NodeId;
 
     #[test]
     fn silent_broker_is_named_although_nothing_is_mirrored() {

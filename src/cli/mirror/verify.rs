@@ -10,14 +10,15 @@ use anyhow::bail;
 use clap::Args;
 use futures::StreamExt;
 
-use crate::broker::takeover::{count, size};
-use crate::cli::findings::{PROBLEM, Progress, list, print};
-use crate::cli::mirror::patterns;
-use crate::cli::table::Table;
-use crate::client::mirrors::{MirrorStatus, Phase};
-use crate::client::{ClientFailure, Cluster};
-use crate::protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
-use crate::types::{ErrorCode, TopicName, TopicPartition};
+use crate::findings::{PROBLEM, Progress, list, print};
+use crate::mirror::patterns;
+use crate::table::Table;
+use ottla_client::mirrors::{MirrorStatus, Phase};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
+use ottla_types::text::size;
+use ottla_types::text::count;
+use ottla_types::{ErrorCode, TopicName, TopicPartition};
 
 /// The only version of the request, which is not advertised.
 const VERSION: i16 = 0;

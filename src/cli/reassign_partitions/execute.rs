@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 
-use crate::cli::kafka_name;
-use crate::cli::known_cluster::KnownCluster;
-use crate::cli::reassign_partitions::file::{Plan, json};
-use crate::cli::reassign_partitions::{joined, moves, plural, print_line, throttles};
-use crate::client::log_sizes::LogSizes;
-use crate::client::{ClientFailure, Cluster};
-use crate::metadata::layout::Layout;
-use crate::metadata::plan::{NewReplicas, cost, crowded};
-use crate::types::{NodeId, TopicPartition};
+use crate::kafka_name;
+use crate::known_cluster::KnownCluster;
+use crate::reassign_partitions::file::{Plan, json};
+use crate::reassign_partitions::{joined, moves, plural, print_line, throttles};
+use ottla_client::log_sizes::LogSizes;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::layout::Layout;
+use ottla_metadata::plan::{NewReplicas, cost, crowded};
+use ottla_types::{NodeId, TopicPartition};
 
 /// The longest wait for the sizes of a broker's logs.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -75,7 +75,7 @@ pub(super) async fn run(cluster: &Cluster, plan: &Plan, wanted: &Wanted) -> anyh
 
 /// Gives partitions new replicas, which are copied at that rate, in bytes a second. Nothing begins if a broker has no
 /// room for its part.
-pub(in crate::cli) async fn start(
+pub(crate) async fn start(
     cluster: &Cluster,
     layout: &Layout,
     replicas: &NewReplicas,

@@ -7,8 +7,8 @@ use anyhow::{Context, anyhow, bail, ensure};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::cli::reassign_partitions::joined;
-use crate::types::{NodeId, TopicPartition};
+use crate::reassign_partitions::joined;
+use ottla_types::{NodeId, TopicPartition};
 
 /// The only version of both files.
 const VERSION: i64 = 1;
@@ -69,7 +69,7 @@ pub(super) fn read_plan(path: &Path) -> anyhow::Result<Plan> {
 }
 
 fn read(path: &Path) -> anyhow::Result<String> {
-    crate::storage::read_text(path).context("the file cannot be read")
+    ottla_storage::read_text(path).context("the file cannot be read")
 }
 
 fn parsed<T: DeserializeOwned>(text: &str, form: &str) -> anyhow::Result<T> {

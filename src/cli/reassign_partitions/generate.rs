@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, bail, ensure};
 
-use crate::cli::reassign_partitions::{file, joined, print_line};
-use crate::client::Cluster;
-use crate::client::description::TopicDescription;
-use crate::client::options::Endpoints;
-use crate::metadata::placement::{Candidate, place};
-use crate::types::random::{Random, SystemRandom};
-use crate::types::{NodeId, TopicName, TopicPartition};
+use crate::reassign_partitions::{file, joined, print_line};
+use ottla_client::Cluster;
+use ottla_client::description::TopicDescription;
+use ottla_client::options::Endpoints;
+use ottla_metadata::placement::{Candidate, place};
+use ottla_types::random::{Random, SystemRandom};
+use ottla_types::{NodeId, TopicName, TopicPartition};
 
 /// The number of partitions in one page of a description.
 const PAGE_SIZE: i32 = 2_000;
@@ -107,8 +107,8 @@ fn propose(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::client::description::PartitionDescription;
-    use crate::types::{LeaderEpoch, PartitionId, TopicId};
+    use ottla_client::description::PartitionDescription;
+    use ottla_types::{LeaderEpoch, PartitionId, TopicId};
 
     fn topic(name: &str, partitions: i32, factor: i32) -> TopicDescription {
         let partition = |index| PartitionDescription {

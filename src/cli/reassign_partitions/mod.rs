@@ -22,11 +22,11 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::{ArgGroup, Args};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::ClusterOptions;
-use crate::client::options::Endpoints;
-use crate::client::reassignments::Reassignment;
-use crate::types::TopicPartition;
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::ClusterOptions;
+use ottla_client::options::Endpoints;
+use ottla_client::reassignments::Reassignment;
+use ottla_types::TopicPartition;
 
 /// Move partitions to other brokers, or change how many replicas they have
 #[derive(Debug, Clone, Args)]
@@ -183,7 +183,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::types::NodeId;
+    use ottla_types::NodeId;
 
     #[test]
     fn reassignment_list_matches_kafka() {

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 
-use crate::cli::reassign_partitions::{joined, plural, print_line};
-use crate::client::Cluster;
-use crate::protocol::messages::describe_log_dirs::DescribeLogDirsResult;
-use crate::types::{ErrorCode, NodeId, TopicPartition};
+use crate::reassign_partitions::{joined, plural, print_line};
+use ottla_client::Cluster;
+use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
+use ottla_types::{ErrorCode, NodeId, TopicPartition};
 
 /// The directories that replicas get.
 pub(super) type Directories = BTreeMap<(NodeId, TopicPartition), String>;

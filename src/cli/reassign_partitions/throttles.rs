@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cli::reassign_partitions::{joined, plural, print_line};
-use crate::client::Cluster;
-use crate::client::throttles::MOVING_RATE;
-use crate::types::{NodeId, TopicPartition};
+use crate::reassign_partitions::{joined, plural, print_line};
+use ottla_client::Cluster;
+use ottla_client::throttles::MOVING_RATE;
+use ottla_types::{NodeId, TopicPartition};
 
 /// Limits the copying between brokers, for these new replicas and for those on the way.
 pub(super) async fn limit(
@@ -55,7 +55,7 @@ pub(super) async fn clear<'a>(
 }
 
 /// Takes the limits for these partitions away, unless other reassignments still need them.
-pub(in crate::cli) async fn clear_if_done(
+pub(crate) async fn clear_if_done(
     cluster: &Cluster,
     partitions: &[TopicPartition],
 ) -> anyhow::Result<()> {

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::cli::reassign_partitions::file::Plan;
-use crate::cli::reassign_partitions::{joined, moves, print_line, throttles};
-use crate::client::Cluster;
-use crate::types::{NodeId, TopicPartition};
+use crate::reassign_partitions::file::Plan;
+use crate::reassign_partitions::{joined, moves, print_line, throttles};
+use ottla_client::Cluster;
+use ottla_types::{NodeId, TopicPartition};
 
 pub(super) async fn run(
     cluster: &Cluster,

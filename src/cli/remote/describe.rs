@@ -4,13 +4,14 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 
-use crate::broker::takeover::{count, size};
-use crate::cli::findings::{PROBLEM, list, print};
-use crate::cli::table::Table;
-use crate::client::Cluster;
-use crate::client::remote_logs::RemoteLogs;
-use crate::protocol::own::describe_remote_logs::DescribedRemoteLog;
-use crate::types::{Offset, TopicId, TopicIdPartition};
+use crate::findings::{PROBLEM, list, print};
+use crate::table::Table;
+use ottla_client::Cluster;
+use ottla_client::remote_logs::RemoteLogs;
+use ottla_protocol::own::describe_remote_logs::DescribedRemoteLog;
+use ottla_types::text::size;
+use ottla_types::text::count;
+use ottla_types::{Offset, TopicId, TopicIdPartition};
 
 /// Prints the tables. `if_none` stands in the place of the first if that has no rows.
 pub(super) fn run(logs: &RemoteLogs, if_none: &str) -> anyhow::Result<ExitCode> {

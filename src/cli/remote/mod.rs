@@ -14,12 +14,12 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::topics::TopicFilter;
-use crate::client::remote_logs::RemoteLogs;
-use crate::client::{ClientFailure, Cluster, ClusterOptions};
-use crate::metadata::topic_name::is_internal;
-use crate::types::{TopicName, TopicPartition};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::topics::TopicFilter;
+use ottla_client::remote_logs::RemoteLogs;
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_metadata::topic_name::is_internal;
+use ottla_types::{TopicName, TopicPartition};
 
 /// The longest wait for leaders that have just changed.
 const SETTLING: Duration = Duration::from_secs(3);
@@ -139,8 +139,8 @@ fn none_tiered(topic: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::own::describe_remote_logs::DescribedRemoteLog;
-    use crate::types::NodeId;
+    use ottla_protocol::own::describe_remote_logs::DescribedRemoteLog;
+    use ottla_types::NodeId;
 
     #[test]
     fn only_topics_that_are_known_to_have_nothing_remote_are_left_out() {

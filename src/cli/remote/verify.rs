@@ -9,13 +9,14 @@ use std::process::ExitCode;
 use anyhow::bail;
 use futures::StreamExt;
 
-use crate::broker::takeover::{count, size};
-use crate::cli::findings::{PROBLEM, Progress, list, print};
-use crate::cli::table::Table;
-use crate::client::remote_logs::{ObjectState, RemoteLogs};
-use crate::client::{ClientFailure, Cluster};
-use crate::protocol::own::describe_remote_logs::DescribedRemoteLog;
-use crate::types::{Offset, TopicName, TopicPartition};
+use crate::findings::{PROBLEM, Progress, list, print};
+use crate::table::Table;
+use ottla_client::remote_logs::{ObjectState, RemoteLogs};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_protocol::own::describe_remote_logs::DescribedRemoteLog;
+use ottla_types::text::size;
+use ottla_types::text::count;
+use ottla_types::{Offset, TopicName, TopicPartition};
 
 /// The number of partitions that are verified at a time.
 const AT_A_TIME: usize = 4;
@@ -180,7 +181,7 @@ fn text(topics: &BTreeMap<TopicName, Outcome>, failures: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::own::describe_remote_logs::DescribedRemoteSegment;
+    use ottla_protocol::own::describe_remote_logs::DescribedRemoteSegment;
 
     #[test]
     fn offsets_between_the_log_start_and_the_local_start_without_an_object_are_gaps() {

@@ -8,21 +8,21 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 
 use super::{decide, file};
-use crate::client::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::options::ConsumerOptions;
-use crate::record::Header;
-use crate::schema::Parsed;
-use crate::schema::framing::{self, KEY_HEADER, VALUE_HEADER};
-use crate::schema::reader::Reader;
-use crate::schema::registry::{Change, ChangeResponse, Registry, Version};
-use crate::types::Monotonic;
+use ottla_client::Cluster;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::options::ConsumerOptions;
+use ottla_record::Header;
+use ottla_schema::Parsed;
+use ottla_schema::framing::{self, KEY_HEADER, VALUE_HEADER};
+use ottla_schema::reader::Reader;
+use ottla_schema::registry::{Change, ChangeResponse, Registry, Version};
+use ottla_types::Monotonic;
 
 /// The shortest time between two looks for new schemas.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 /// Writes JSON lines as a schema wants them.
-pub(in crate::cli) struct Encoder {
+pub(crate) struct Encoder {
     id: i32,
     schema: Parsed,
 }
@@ -67,7 +67,7 @@ impl Encoder {
 }
 
 /// Reads records by the schemas that they name. The registry is read only once one does.
-pub(in crate::cli) struct Decoder {
+pub(crate) struct Decoder {
     cluster: Arc<Cluster>,
     options: ConsumerOptions,
     /// With the time at which the registry was read.

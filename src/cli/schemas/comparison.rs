@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use crate::schema::registry::{Registry, RegistryError, SchemaVersion};
-use crate::schema::{Parsed, Roles};
-use crate::types::text::printable;
+use ottla_schema::registry::{Registry, RegistryError, SchemaVersion};
+use ottla_schema::{Parsed, Roles};
+use ottla_types::text::printable;
 
 /// Describes the differences between two versions, in both directions.
 ///

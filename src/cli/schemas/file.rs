@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::schema::SchemaType;
-use crate::schema::registry::{NewSchema, Reference};
-use crate::storage::read_text;
+use ottla_schema::SchemaType;
+use ottla_schema::registry::{NewSchema, Reference};
+use ottla_storage::read_text;
 
 #[derive(Debug, Clone, Args)]
-pub(in crate::cli) struct FileArgs {
+pub(crate) struct FileArgs {
     /// The file with the schema
     file: PathBuf,
     /// AVRO, JSON or PROTOBUF (default: by the file's name, .avsc, .json or .proto)
@@ -48,10 +48,7 @@ impl FileArgs {
 }
 
 /// Reads a schema without references.
-pub(in crate::cli) fn read(
-    path: &Path,
-    schema_type: Option<SchemaType>,
-) -> anyhow::Result<NewSchema> {
+pub(crate) fn read(path: &Path, schema_type: Option<SchemaType>) -> anyhow::Result<NewSchema> {
     let text = read_text(path).with_context(|| format!("cannot read {}", path.display()))?;
     let Some(schema_type) = schema_type.or_else(|| by_name(path)) else {
         bail!("{}: say its --type, AVRO, JSON or PROTOBUF", path.display());

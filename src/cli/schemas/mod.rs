@@ -3,9 +3,9 @@
 //! - [`file`]: a schema in a file; [`comparison`]: what two versions can read of each other
 //! - [`codec`]: the console tools' records with schemas
 
-pub(in crate::cli) mod codec;
+pub(crate) mod codec;
 mod comparison;
-pub(in crate::cli) mod file;
+pub(crate) mod file;
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -14,16 +14,16 @@ use std::process::ExitCode;
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::transactions::table::table;
-use crate::client::options::ConsumerOptions;
-use crate::client::{Cluster, ClusterOptions};
-use crate::schema::layout::laid_out;
-use crate::schema::registry::{
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::transactions::table::table;
+use file::FileArgs;
+use ottla_client::options::ConsumerOptions;
+use ottla_client::{Cluster, ClusterOptions};
+use ottla_schema::layout::laid_out;
+use ottla_schema::registry::{
     Change, ChangeResponse, Deleted, Page, Registry, SchemaFilter, SchemaVersion, Version,
 };
-use crate::types::text::printable;
-use file::FileArgs;
+use ottla_types::text::printable;
 
 /// List, show, register, compare, check and delete schemas
 #[derive(Debug, Clone, Args)]
@@ -165,10 +165,7 @@ pub(super) async fn run(args: SchemasArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// Has a change decided by the leader of `_schemas`.
-pub(in crate::cli) async fn decide(
-    cluster: &Cluster,
-    change: &Change,
-) -> anyhow::Result<ChangeResponse> {
+pub(crate) async fn decide(cluster: &Cluster, change: &Change) -> anyhow::Result<ChangeResponse> {
     let changed = cluster.alter_schemas(Some(change)).await?;
     Ok(changed.outcome.ok_or_else(|| anyhow!("the registry has not answered"))??)
 }

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
-use crate::cli::consumer_groups::list;
-use crate::cli::consumer_groups::reset::scenario::Scenario;
-use crate::cli::share_groups::sleepers::args::{Shown, SleeperArgs, Wanted};
-use crate::client::shares::sleepers::SleeperAction;
-use crate::types::datetime::parse_datetime;
-use crate::types::{Offset, TimestampMs};
+use crate::connection::{CommandConfigArgs, ConnectionArgs};
+use crate::consumer_groups::list;
+use crate::consumer_groups::reset::scenario::Scenario;
+use crate::share_groups::sleepers::args::{Shown, SleeperArgs, Wanted};
+use ottla_client::shares::sleepers::SleeperAction;
+use ottla_types::datetime::parse_datetime;
+use ottla_types::{Offset, TimestampMs};
 
 /// Kafka's names of the states of share groups.
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];

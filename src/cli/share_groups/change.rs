@@ -6,18 +6,18 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 
-use crate::cli::consumer_groups::delete::print_deleted;
-use crate::cli::consumer_groups::reset::scenario::Scenario;
-use crate::cli::consumer_groups::reset::{self, csv, scope};
-use crate::cli::consumer_groups::{complain, exit_code};
-use crate::cli::kafka_name;
-use crate::cli::share_groups::args::ShareGroupsArgs;
-use crate::cli::table::Table;
-use crate::client::groups::PerGroup;
-use crate::client::shares::admin::{ShareOffset, ShareOffsets};
-use crate::client::{ClientFailure, Cluster};
-use crate::types::text::printable;
-use crate::types::{ErrorCode, Offset, TopicName, TopicPartition};
+use crate::consumer_groups::delete::print_deleted;
+use crate::consumer_groups::reset::scenario::Scenario;
+use crate::consumer_groups::reset::{self, csv, scope};
+use crate::consumer_groups::{complain, exit_code};
+use crate::kafka_name;
+use crate::share_groups::args::ShareGroupsArgs;
+use crate::table::Table;
+use ottla_client::groups::PerGroup;
+use ottla_client::shares::admin::{ShareOffset, ShareOffsets};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::text::printable;
+use ottla_types::{ErrorCode, Offset, TopicName, TopicPartition};
 
 /// Shows a group's new start offsets, and sets them with `--execute`. That creates the group if
 /// it does not exist.

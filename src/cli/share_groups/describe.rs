@@ -1,9 +1,9 @@
 //! The tables of `--describe`, as Kafka's tool prints them.
 
-use crate::cli::consumer_groups::describe::{assignment_text, or_missing};
-use crate::cli::table::table;
-use crate::client::shares::admin::{ShareGroupDescription, ShareOffsets};
-use crate::types::text::printable;
+use crate::consumer_groups::describe::{assignment_text, or_missing};
+use crate::table::table;
+use ottla_client::shares::admin::{ShareGroupDescription, ShareOffsets};
+use ottla_types::text::printable;
 
 pub(super) fn offsets(group: &str, offsets: &ShareOffsets, is_verbose: bool) -> String {
     if offsets.is_empty() {
@@ -81,8 +81,8 @@ pub(super) fn state(group: &ShareGroupDescription, is_verbose: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::shares::admin::ShareOffset;
-    use crate::types::{LeaderEpoch, Offset, TopicPartition};
+    use ottla_client::shares::admin::ShareOffset;
+    use ottla_types::{LeaderEpoch, Offset, TopicPartition};
 
     #[test]
     fn offsets_have_kafkas_columns_and_a_dash_for_what_is_not_known() {

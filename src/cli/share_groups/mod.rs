@@ -16,15 +16,15 @@ mod times;
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::cli::connection::connect;
-use crate::cli::consumer_groups::{complain, exit_code, list, options};
-use crate::cli::kafka_name;
-use crate::client::shares::admin::ShareGroupDescription;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::ErrorCode;
-use crate::types::text::printable;
+use crate::connection::connect;
+use crate::consumer_groups::{complain, exit_code, list, options};
+use crate::kafka_name;
 pub use args::ShareGroupsArgs;
 use args::{Action, View};
+use ottla_client::shares::admin::ShareGroupDescription;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::ErrorCode;
+use ottla_types::text::printable;
 
 /// The first words of Kafka's tool when it gives up.
 const FAILED: &str = "Executing share group command failed due to";

@@ -1,12 +1,12 @@
 //! `--describe --queue`: what waits or sleeps, who holds what, what is dead, and why a partition stands
 //! still.
 
-use crate::cli::consumer_groups::describe::or_missing;
-use crate::cli::share_groups::times::{between, span};
-use crate::cli::table::table;
-use crate::client::shares::overview::QueueOverview;
-use crate::types::TimestampMs;
-use crate::types::text::printable;
+use crate::consumer_groups::describe::or_missing;
+use crate::share_groups::times::{between, span};
+use crate::table::table;
+use ottla_client::shares::overview::QueueOverview;
+use ottla_types::TimestampMs;
+use ottla_types::text::printable;
 
 pub(super) fn text(queue: &QueueOverview, now: TimestampMs, is_verbose: bool) -> String {
     let group = printable(&queue.group.group_id);
@@ -150,11 +150,11 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::client::groups::Coordinator;
-    use crate::client::shares::admin::ShareGroupDescription;
-    use crate::client::shares::overview::{DeadLetterTopic, Holder, HotKey, QueuePartition};
-    use crate::net::transport::HostPort;
-    use crate::types::{NodeId, Offset, TopicPartition};
+    use ottla_client::groups::Coordinator;
+    use ottla_client::shares::admin::ShareGroupDescription;
+    use ottla_client::shares::overview::{DeadLetterTopic, Holder, HotKey, QueuePartition};
+    use ottla_net::transport::HostPort;
+    use ottla_types::{NodeId, Offset, TopicPartition};
 
     #[test]
     fn queue_shows_its_holders_hot_keys_notices_and_dead_letters() {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::types::TimestampMs;
+use ottla_types::TimestampMs;
 
 pub(super) fn span(time: Duration) -> String {
     match time.as_secs() {

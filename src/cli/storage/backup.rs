@@ -15,11 +15,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
 
-use crate::cli::storage::file_copy::{self, FileCopy};
-use crate::cli::storage::listing::{self, Entry, Listing, unless_gone};
-use crate::cli::storage::lock_holder::running_process;
-use crate::log::META_PROPERTIES;
-use crate::storage::{Disk, FileDisk};
+use crate::storage::file_copy::{self, FileCopy};
+use crate::storage::listing::{self, Entry, Listing, unless_gone};
+use crate::storage::lock_holder::running_process;
+use ottla_log::META_PROPERTIES;
+use ottla_storage::{Disk, FileDisk};
 
 /// The file in an unfinished backup that says what is copied.
 const PROGRESS: &str = "unfinished.json";

@@ -13,8 +13,8 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cli::storage::listing::{Stamp, unless_gone};
-use crate::record::{BatchSpan, CRC_FROM, HEADER_BYTES};
+use crate::storage::listing::{Stamp, unless_gone};
+use ottla_record::{BatchSpan, CRC_FROM, HEADER_BYTES};
 
 /// What is known about the copy of a file.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -9,20 +9,20 @@ use std::path::Path;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 
-use crate::broker::BrokerConfig;
-use crate::broker::config::bootstrap::check_cluster_id;
-use crate::broker::start::bootstrap_file::{BootstrapFile, SaltedUser};
-use crate::broker::takeover::{Identity, TakeoverError, own_root};
-use crate::cli::features;
-use crate::cli::storage::node::{NodeArgs, directories};
-use crate::log::MetaProperties;
-use crate::metadata::features::{
+use crate::features;
+use crate::storage::node::{NodeArgs, directories};
+use ottla_config::BrokerConfig;
+use ottla_config::bootstrap::check_cluster_id;
+use ottla_log::MetaProperties;
+use ottla_metadata::features::{
     METADATA_VERSION, NEWEST_METADATA_LEVEL, SHARE_VERSION, STREAMS_VERSION, level_name,
     level_until_stored, metadata_level,
 };
-use crate::security::sasl::scram_user::{Backslash, ScramUser};
-use crate::storage::Disk;
-use crate::types::random::SystemRandom;
+use ottla_node::bootstrap_file::{BootstrapFile, SaltedUser};
+use ottla_security::sasl::scram_user::{Backslash, ScramUser};
+use ottla_storage::Disk;
+use ottla_takeover::{Identity, TakeoverError, own_root};
+use ottla_types::random::SystemRandom;
 
 #[derive(Debug, Clone, Args)]
 pub(super) struct FormatArgs {

@@ -7,10 +7,10 @@ use clap::Parser;
 use super::format::Formatted;
 use super::info::Info;
 use super::{Action, format_or_go_on};
-use crate::broker::BrokerConfig;
-use crate::broker::start::bootstrap_file::{BOOTSTRAP_FILE, BootstrapFile};
-use crate::cli::{Cli, Command};
-use crate::storage::FileDisk;
+use crate::{Cli, Command};
+use ottla_config::BrokerConfig;
+use ottla_node::bootstrap_file::{BOOTSTRAP_FILE, BootstrapFile};
+use ottla_storage::FileDisk;
 
 const ADA: &str = "SCRAM-SHA-256=[name=ada,password=hush]";
 

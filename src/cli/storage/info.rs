@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use crate::broker::BrokerConfig;
-use crate::broker::start::bootstrap_file::BootstrapFile;
-use crate::broker::takeover::{Identity, TakeoverError, own_root};
-use crate::cli::storage::node::directories;
-use crate::log::MetaProperties;
-use crate::storage::FileDisk;
-use crate::types::DirectoryId;
+use crate::storage::node::directories;
+use ottla_config::BrokerConfig;
+use ottla_log::MetaProperties;
+use ottla_node::bootstrap_file::BootstrapFile;
+use ottla_storage::FileDisk;
+use ottla_takeover::{Identity, TakeoverError, own_root};
+use ottla_types::DirectoryId;
 
 /// What was found in the directories.
 #[derive(Debug, Default)]

@@ -10,7 +10,7 @@ use std::time::SystemTime;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
-use crate::log::{LOCK, META_PROPERTIES};
+use ottla_log::{LOCK, META_PROPERTIES};
 
 /// Names in a data directory that are not copied with the rest. Without the marker of a running
 /// node, a restored directory never counts as one whose page cache has survived (rule `unclean`).

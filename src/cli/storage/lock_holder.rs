@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use crate::log::LOCK;
+use ottla_log::LOCK;
 
 /// Returns the id of the process that has locked `directory`, if it certainly is not paused. A
 /// signal may have missed it: the first process of a container ignores SIGSTOP from within.

@@ -27,19 +27,19 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
-use crate::broker::BrokerConfig;
-use crate::broker::takeover::own_root;
-use crate::cli::storage::backup::{Backup, Source};
-use crate::cli::storage::format::{FormatArgs, Formatted};
-use crate::cli::storage::info::Info;
-use crate::cli::storage::node::{NodeArgs, directories};
-use crate::cli::storage::to_kafka::ToKafkaArgs;
-use crate::cli::{features, kafka_name, one_line};
-use crate::log::{NewCluster, found_new_cluster};
-use crate::storage::FileDisk;
-use crate::types::Random;
-use crate::types::ids::{uuid_from_base64, uuid_to_base64};
-use crate::types::random::SystemRandom;
+use crate::storage::backup::{Backup, Source};
+use crate::storage::format::{FormatArgs, Formatted};
+use crate::storage::info::Info;
+use crate::storage::node::{NodeArgs, directories};
+use crate::storage::to_kafka::ToKafkaArgs;
+use crate::{features, kafka_name, one_line};
+use ottla_config::BrokerConfig;
+use ottla_log::{NewCluster, found_new_cluster};
+use ottla_storage::FileDisk;
+use ottla_takeover::own_root;
+use ottla_types::Random;
+use ottla_types::ids::{uuid_from_base64, uuid_to_base64};
+use ottla_types::random::SystemRandom;
 
 /// Format a node's directories, back them up, give them to Kafka, or make a copied cluster one of its own
 #[derive(Debug, Clone, Args)]

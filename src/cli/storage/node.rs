@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::Args;
 
-use crate::broker::BrokerConfig;
-use crate::cli::broker::{load, load_in_container};
+use crate::broker::{load, load_in_container};
+use ottla_config::BrokerConfig;
 
 #[derive(Debug, Clone, Args)]
-pub(in crate::cli) struct NodeArgs {
+pub(crate) struct NodeArgs {
     /// The node's server.properties
     #[arg(long, short = 'c', value_name = "FILE")]
     config: Option<PathBuf>,

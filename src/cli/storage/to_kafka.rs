@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 
-use crate::broker::to_kafka::{self, Options, Outcome, Report};
-use crate::broker::{BrokerConfig, Seams};
-use crate::cli::one_line;
-use crate::cli::storage::node::load_node;
-use crate::kraft;
-use crate::types::NodeId;
+use crate::one_line;
+use crate::storage::node::load_node;
+use ottla_broker::to_kafka::{self, Options, Outcome, Report};
+use ottla_config::BrokerConfig;
+use ottla_kraft as kraft;
+use ottla_node::seams::Seams;
+use ottla_types::NodeId;
 
 /// A longer file is no report: a cluster of a million partitions has less.
 const MOST_REPORT_BYTES: u64 = 1 << 30;

@@ -3,10 +3,10 @@
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
-use crate::cli::consumer_groups::list::states_among;
-use crate::cli::consumer_groups::reset::flags::ScenarioArgs;
-use crate::cli::consumer_groups::reset::scenario::Scenario;
+use crate::connection::{CommandConfigArgs, ConnectionArgs};
+use crate::consumer_groups::list::states_among;
+use crate::consumer_groups::reset::flags::ScenarioArgs;
+use crate::consumer_groups::reset::scenario::Scenario;
 
 /// Kafka's names of the states of streams groups.
 const STATES: [&str; 6] = ["Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"];

@@ -6,14 +6,14 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 
-use crate::cli::consumer_groups::delete::{self, print_deleted, reason};
-use crate::cli::consumer_groups::exit_code;
-use crate::cli::kafka_name;
-use crate::cli::streams_groups::internal_topics;
-use crate::client::groups::PerGroup;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::ErrorCode;
-use crate::types::text::printable;
+use crate::consumer_groups::delete::{self, print_deleted, reason};
+use crate::consumer_groups::exit_code;
+use crate::kafka_name;
+use crate::streams_groups::internal_topics;
+use ottla_client::groups::PerGroup;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::ErrorCode;
+use ottla_types::text::printable;
 
 /// Deletes streams groups, and perhaps their internal topics. The request would delete a group of any
 /// kind, so the kind is checked first.

@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::cli::consumer_groups::complain;
-use crate::cli::consumer_groups::describe::{hint_at_tool, warn_of_open_transactions};
-use crate::cli::kafka_name;
-use crate::cli::streams_groups::args::View;
-use crate::cli::streams_groups::tables::{self, Progress};
-use crate::client::log_offsets::LogPoint;
-use crate::client::streams::group::StreamsGroupDescription;
-use crate::client::streams::processors;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::text::printable;
-use crate::types::{ErrorCode, TopicPartition};
+use crate::consumer_groups::complain;
+use crate::consumer_groups::describe::{hint_at_tool, warn_of_open_transactions};
+use crate::kafka_name;
+use crate::streams_groups::args::View;
+use crate::streams_groups::tables::{self, Progress};
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::streams::group::StreamsGroupDescription;
+use ottla_client::streams::processors;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::text::printable;
+use ottla_types::{ErrorCode, TopicPartition};
 
 /// Describes each group in turn. One that fails does not stop the others.
 pub(super) async fn run(

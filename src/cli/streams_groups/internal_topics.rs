@@ -1,12 +1,12 @@
 //! Which topics are deleted with a group or a reset. Any client can claim a topic as its changelog, so
 //! the topology alone does not make a topic the group's: its name has to fit too.
 
-use crate::cli::consumer_groups::complain;
-use crate::cli::kafka_name;
-use crate::client::streams::topology::GroupTopology;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::ErrorCode;
-use crate::types::text::printable;
+use crate::consumer_groups::complain;
+use crate::kafka_name;
+use ottla_client::streams::topology::GroupTopology;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::ErrorCode;
+use ottla_types::text::printable;
 
 /// How the names end that Kafka Streams gives to internal topics.
 const ENDINGS: [&str; 4] = [
@@ -74,7 +74,7 @@ pub(super) async fn delete(cluster: &Cluster, topics: &[String]) -> Vec<(String,
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::streams::topology::SubtopologyTopics;
+    use ottla_client::streams::topology::SubtopologyTopics;
 
     #[test]
     fn only_topics_of_the_application_may_be_deleted() {

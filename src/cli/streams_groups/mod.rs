@@ -15,14 +15,14 @@ mod tables;
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::cli::connection::connect;
-use crate::cli::consumer_groups::describe::history;
-use crate::cli::consumer_groups::{complain, list, options};
-use crate::cli::kafka_name;
-use crate::client::Cluster;
-use crate::types::text::printable;
+use crate::connection::connect;
+use crate::consumer_groups::describe::history;
+use crate::consumer_groups::{complain, list, options};
+use crate::kafka_name;
 use args::Action;
 pub use args::StreamsGroupsArgs;
+use ottla_client::Cluster;
+use ottla_types::text::printable;
 
 /// The first words of Kafka's tool when it gives up.
 const FAILED: &str = "Executing streams group command failed due to";

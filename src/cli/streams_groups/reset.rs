@@ -7,18 +7,18 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 
-use crate::cli::consumer_groups::delete::reason;
-use crate::cli::consumer_groups::reset::csv::{self, Plan};
-use crate::cli::consumer_groups::reset::scenario::Scenario;
-use crate::cli::consumer_groups::reset::{self, scope};
-use crate::cli::consumer_groups::{complain, exit_code};
-use crate::cli::streams_groups::args::StreamsGroupsArgs;
-use crate::cli::streams_groups::internal_topics;
-use crate::client::Cluster;
-use crate::client::streams::group::StreamsGroupDescription;
-use crate::client::streams::topology::GroupTopology;
-use crate::types::text::printable;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::consumer_groups::delete::reason;
+use crate::consumer_groups::reset::csv::{self, Plan};
+use crate::consumer_groups::reset::scenario::Scenario;
+use crate::consumer_groups::reset::{self, scope};
+use crate::consumer_groups::{complain, exit_code};
+use crate::streams_groups::args::StreamsGroupsArgs;
+use crate::streams_groups::internal_topics;
+use ottla_client::Cluster;
+use ottla_client::streams::group::StreamsGroupDescription;
+use ottla_client::streams::topology::GroupTopology;
+use ottla_types::text::printable;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 type NewOffsets = BTreeMap<TopicPartition, Offset>;
 

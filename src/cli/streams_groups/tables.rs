@@ -1,11 +1,11 @@
 //! The tables of `--describe`, as Kafka's tool prints them.
 
-use crate::cli::consumer_groups::describe::or_missing;
-use crate::cli::table::table;
-use crate::client::groups::offsets::Committed;
-use crate::client::streams::group::{StreamsGroupDescription, TaskRoles};
-use crate::types::text::printable;
-use crate::types::{LeaderEpoch, Offset, TopicPartition};
+use crate::consumer_groups::describe::or_missing;
+use crate::table::table;
+use ottla_client::groups::offsets::Committed;
+use ottla_client::streams::group::{StreamsGroupDescription, TaskRoles};
+use ottla_types::text::printable;
+use ottla_types::{LeaderEpoch, Offset, TopicPartition};
 
 /// How far a group has come in a partition.
 #[derive(Debug)]
@@ -122,7 +122,7 @@ fn without_empty_line(table: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::streams::group::Task;
+    use ottla_client::streams::group::Task;
 
     #[test]
     fn lag_counts_from_the_start_of_the_log_until_something_is_committed() {

@@ -3,9 +3,9 @@
 use anyhow::{Context, bail};
 use clap::Args;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs};
-use crate::client::properties::Properties;
-use crate::types::{NodeId, TopicId};
+use crate::connection::{CommandConfigArgs, ConnectionArgs};
+use ottla_client::properties::Properties;
+use ottla_types::{NodeId, TopicId};
 
 /// Create, list, describe, alter and delete topics
 #[derive(Debug, Clone, Args)]

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io::{self, Write};
 
-use crate::client::description::{ConfigEntry, PartitionDescription, TopicDescription};
-use crate::client::reassignments::Reassignment;
-use crate::types::{NodeId, TopicId, TopicPartition};
+use ottla_client::description::{ConfigEntry, PartitionDescription, TopicDescription};
+use ottla_client::reassignments::Reassignment;
+use ottla_types::{NodeId, TopicId, TopicPartition};
 
 /// What else is known of the cluster.
 #[derive(Debug, Clone, Default)]
@@ -149,7 +149,7 @@ fn join_or_unknown(items: Option<&[NodeId]>) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::types::{LeaderEpoch, PartitionId};
+    use ottla_types::{LeaderEpoch, PartitionId};
 
     fn nodes(ids: &[i32]) -> Vec<NodeId> {
         ids.iter().copied().map(NodeId).collect()

@@ -16,16 +16,16 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 
-use crate::cli::connection::{connect, warn_of_unknown};
-use crate::cli::kafka_name;
-use crate::client::admin::NewTopic;
-use crate::client::{Cluster, ClusterOptions};
-use crate::metadata::topic_name::is_internal;
-use crate::types::{ErrorCode, TopicName};
+use crate::connection::{connect, warn_of_unknown};
+use crate::kafka_name;
 use args::Action;
 pub use args::TopicsArgs;
 use describe::{Selection, Surroundings};
 pub use filter::TopicFilter;
+use ottla_client::admin::NewTopic;
+use ottla_client::{Cluster, ClusterOptions};
+use ottla_metadata::topic_name::is_internal;
+use ottla_types::{ErrorCode, TopicName};
 
 /// Runs the one action that the flags ask for.
 pub(super) async fn run(args: TopicsArgs) -> anyhow::Result<ExitCode> {

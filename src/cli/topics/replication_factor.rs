@@ -1,11 +1,11 @@
 //! `--alter --replication-factor`: gives the partitions of topics more replicas, or fewer. Kafka's tool can only
 //! say it when it creates a topic.
 
-use crate::cli::known_cluster::KnownCluster;
-use crate::cli::reassign_partitions::execute;
-use crate::client::Cluster;
-use crate::metadata::plan::resized;
-use crate::types::TopicName;
+use crate::known_cluster::KnownCluster;
+use crate::reassign_partitions::execute;
+use ottla_client::Cluster;
+use ottla_metadata::plan::resized;
+use ottla_types::TopicName;
 
 /// Begins the change, and returns the number of partitions that it concerns.
 pub(super) async fn change(

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::transactions::table::table;
-use crate::client::Cluster;
-use crate::types::{NodeId, PartitionId, ProducerId, TimestampMs, TopicName, TopicPartition};
+use crate::transactions::table::table;
+use ottla_client::Cluster;
+use ottla_types::{NodeId, PartitionId, ProducerId, TimestampMs, TopicName, TopicPartition};
 
 const MS_PER_MINUTE: i64 = 60_000;
 

@@ -6,7 +6,7 @@
 //! - [`table`](table::table): padded columns, as Kafka's tool prints them
 
 mod hanging;
-pub(in crate::cli) mod table;
+pub(crate) mod table;
 mod waiting;
 
 use std::io::Write;
@@ -15,11 +15,11 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::cli::timeline::line;
-use crate::client::{Cluster, ClusterOptions};
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, NodeId, ProducerIdAndEpoch, TimestampMs, TopicPartition};
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use crate::timeline::line;
+use ottla_client::{Cluster, ClusterOptions};
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, NodeId, ProducerIdAndEpoch, TimestampMs, TopicPartition};
 
 use hanging::FindHangingArgs;
 use table::table;

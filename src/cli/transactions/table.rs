@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-pub(in crate::cli) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
+pub(crate) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     let header: Vec<String> = header.iter().map(|&name| name.to_owned()).collect();
     let lines = || std::iter::once(&header).chain(rows);
     let width = |column: usize| {

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 
-use crate::client::Cluster;
-use crate::client::waiting;
-use crate::types::{TimestampMs, TopicName, TopicPartition};
+use ottla_client::Cluster;
+use ottla_client::waiting;
+use ottla_types::{TimestampMs, TopicName, TopicPartition};
 
 #[derive(Debug, Clone, Args)]
 pub struct WaitingArgs {

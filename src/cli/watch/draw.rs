@@ -6,10 +6,10 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Borders, Paragraph, Row, Table};
 
-use crate::cli::watch::table::Cell;
-use crate::cli::watch::view::{Pane, View};
-use crate::protocol::own::describe_timeline::DescribedEvent;
-use crate::types::{Monotonic, TimestampMs};
+use crate::watch::table::Cell;
+use crate::watch::view::{Pane, View};
+use ottla_protocol::own::describe_timeline::DescribedEvent;
+use ottla_types::{Monotonic, TimestampMs};
 
 /// From this number of columns on, groups are drawn beside the partitions.
 const WIDE: u16 = 110;
@@ -218,8 +218,8 @@ mod tests {
     use ratatui::crossterm::event::{KeyCode, KeyEvent};
 
     use super::*;
-    use crate::cli::watch::poll::Polled;
-    use crate::cli::watch::view::tests::{at, counted, polled, view};
+    use crate::watch::poll::Polled;
+    use crate::watch::view::tests::{at, counted, polled, view};
 
     /// Returns the text on the screen, and the parts that flash.
     fn picture(view: &mut View, now: Monotonic, size: (u16, u16)) -> (Vec<String>, String) {
@@ -315,7 +315,7 @@ mod tests {
 
     #[test]
     fn footer_shows_an_error_until_a_poll_succeeds() {
-        use crate::client::ClientFailure;
+        use ottla_client::ClientFailure;
         let mut view = view();
         view.update(at(1), Err(ClientFailure::Unsupported("it")));
         let bottom = |view: &mut View| picture(view, at(2), (80, 24)).0.pop().unwrap();

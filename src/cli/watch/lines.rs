@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::cli::watch::table::Cell;
-use crate::cli::watch::view::View;
-use crate::types::text::printable;
-use crate::types::{NodeId, TimestampMs};
+use crate::watch::table::Cell;
+use crate::watch::view::View;
+use ottla_types::text::printable;
+use ottla_types::{NodeId, TimestampMs};
 
 /// The state as of the last printed lines.
 #[derive(Debug, Default)]
@@ -81,7 +81,7 @@ fn text(cells: &[Cell], column: usize) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::watch::view::tests::{at, counted, polled, view};
+    use crate::watch::view::tests::{at, counted, polled, view};
 
     #[test]
     fn each_change_is_printed_once() {

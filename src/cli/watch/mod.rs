@@ -28,9 +28,9 @@ use ratatui::crossterm::event::{self, Event, KeyEventKind};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::MissedTickBehavior;
 
-use crate::cli::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
-use crate::client::{Cluster, ClusterOptions};
-use crate::types::Monotonic;
+use crate::connection::{CommandConfigArgs, ConnectionArgs, connect, warn_of_unknown};
+use ottla_client::{Cluster, ClusterOptions};
+use ottla_types::Monotonic;
 use poll::{Poller, groups};
 use view::{Pressed, View};
 

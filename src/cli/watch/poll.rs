@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::client::groups::offsets::Offsets;
-use crate::client::log_offsets::LogPoint;
-use crate::client::timeline::{Follower, TimelinePart};
-use crate::client::{ClientFailure, Cluster, Metadata};
-use crate::protocol::own::describe_timeline::DescribedEvent;
-use crate::types::{Offset, TopicPartition};
+use ottla_client::groups::offsets::Offsets;
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::timeline::{Follower, TimelinePart};
+use ottla_client::{ClientFailure, Cluster, Metadata};
+use ottla_protocol::own::describe_timeline::DescribedEvent;
+use ottla_types::{Offset, TopicPartition};
 
 /// The most events in one request.
 const EVENTS: i32 = 200;
@@ -113,8 +113,8 @@ fn lag(offsets: &Offsets, ends: &BTreeMap<TopicPartition, Offset>) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::groups::offsets::Committed;
-    use crate::types::LeaderEpoch;
+    use ottla_client::groups::offsets::Committed;
+    use ottla_types::LeaderEpoch;
 
     #[test]
     fn lag_is_summed_where_ends_are_known_and_is_never_negative() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::types::Monotonic;
+use ottla_types::Monotonic;
 
 /// The time for which a changed cell flashes.
 pub const FLASH: Duration = Duration::from_millis(1500);

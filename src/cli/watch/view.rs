@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
-use crate::cli::watch::poll::{CountedGroup, Polled};
-use crate::cli::watch::table::{Cell, Table};
-use crate::client::{ClientFailure, Metadata, PartitionMetadata};
-use crate::protocol::own::describe_timeline::DescribedEvent;
-use crate::types::{Monotonic, NodeId, TopicName, TopicPartition};
+use crate::watch::poll::{CountedGroup, Polled};
+use crate::watch::table::{Cell, Table};
+use ottla_client::{ClientFailure, Metadata, PartitionMetadata};
+use ottla_protocol::own::describe_timeline::DescribedEvent;
+use ottla_types::{Monotonic, NodeId, TopicName, TopicPartition};
 
 /// The most events that are kept for scrolling back.
 const KEPT_EVENTS: usize = 2_000;
@@ -308,10 +308,10 @@ pub mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::client::TopicMetadata;
-    use crate::net::transport::HostPort;
-    use crate::protocol::own::describe_timeline::TimelineEvent;
-    use crate::types::{LeaderEpoch, PartitionId, TopicId};
+    use ottla_client::TopicMetadata;
+    use ottla_net::transport::HostPort;
+    use ottla_protocol::own::describe_timeline::TimelineEvent;
+    use ottla_types::{LeaderEpoch, PartitionId, TopicId};
 
     pub fn at(ms: u64) -> Monotonic {
         Monotonic(Duration::from_millis(ms))

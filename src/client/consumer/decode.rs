@@ -4,24 +4,24 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::client::consumed::{ConsumedRecord, TimestampKind};
-use crate::client::consumer::fetcher::Fetched;
-use crate::client::error::ClientFailure;
-use crate::client::memory::Pool;
-use crate::client::options::ConsumerOptions;
-use crate::record::{
-    self, Batch, BatchHeader, Batches, Compression, MAX_DECOMPRESSED_BYTES, RecordError, Records,
-    TimestampType,
+use crate::consumed::{ConsumedRecord, TimestampKind};
+use crate::consumer::fetcher::Fetched;
+use crate::error::ClientFailure;
+use crate::memory::Pool;
+use crate::options::ConsumerOptions;
+use ottla_record::{
+    self as record, Batch, BatchHeader, Batches, Compression, MAX_DECOMPRESSED_BYTES, RecordError,
+    Records, TimestampType,
 };
-use crate::types::{Offset, ProducerId, TopicPartition, guarded};
+use ottla_types::{Offset, ProducerId, TopicPartition, guarded};
 
 /// Decodes one partition's part of a fetch response. Only one batch is unpacked at a time: half a
 /// MiB of them may unpack to a GiB.
 #[derive(Debug)]
-pub(in crate::client) struct Decoder {
-    pub(in crate::client) topic_partition: TopicPartition,
+pub(crate) struct Decoder {
+    pub(crate) topic_partition: TopicPartition,
     /// Everything before this offset was returned or skipped.
-    pub(in crate::client) next_offset: Offset,
+    pub(crate) next_offset: Offset,
     batches: Batches,
     open: Option<(BatchHeader, Records)>,
     /// None without read_committed.
@@ -31,7 +31,7 @@ pub(in crate::client) struct Decoder {
 }
 
 impl Decoder {
-    pub(in crate::client) fn new(fetched: Fetched, options: &ConsumerOptions) -> Decoder {
+    pub(crate) fn new(fetched: Fetched, options: &ConsumerOptions) -> Decoder {
         Decoder {
             next_offset: fetched.from,
             batches: record::batches(&fetched.records),
@@ -43,20 +43,18 @@ impl Decoder {
         }
     }
 
-    pub(in crate::client) fn has_open_batch(&self) -> bool {
+    pub(crate) fn has_open_batch(&self) -> bool {
         self.open.is_some()
     }
 
     /// Unpacks the next batch that has records to return. False if there is none.
-    pub(in crate::client) fn open_batch(&mut self) -> Result<bool, ClientFailure> {
+    pub(crate) fn open_batch(&mut self) -> Result<bool, ClientFailure> {
         self.open = self.unpack().map_err(|error| self.bad(&error))?;
         Ok(self.open.is_some())
     }
 
     /// Returns the next record of the open batch. After the last one it closes the batch.
-    pub(in crate::client) fn next_record(
-        &mut self,
-    ) -> Result<Option<ConsumedRecord>, ClientFailure> {
+    pub(crate) fn next_record(&mut self) -> Result<Option<ConsumedRecord>, ClientFailure> {
         while let Some((header, records)) = &mut self.open {
             let record = match records.next() {
                 Some(Ok(record)) if record.offset < self.next_offset => continue,

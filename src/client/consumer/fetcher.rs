@@ -8,36 +8,36 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::task::JoinSet;
 
-use crate::client::batch;
-use crate::client::cluster::Cluster;
-use crate::client::consumer::{EARLIEST, LATEST, list_offset};
-use crate::client::error::ClientFailure;
-use crate::client::memory::ConsumerMemory;
-use crate::client::options::{ConsumerOptions, Reset};
-use crate::protocol::messages::fetch::{
+use crate::batch;
+use crate::cluster::Cluster;
+use crate::consumer::{EARLIEST, LATEST, list_offset};
+use crate::error::ClientFailure;
+use crate::memory::ConsumerMemory;
+use crate::options::{ConsumerOptions, Reset};
+use ottla_protocol::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
 };
-use crate::types::{
+use ottla_types::{
     ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId, ProducerId, TopicName, TopicPartition,
     guarded,
 };
 
 /// The memory that is reserved for a response: a batch of the largest size that brokers take by
 /// default. It comes whole, however little the request asks for.
-pub(in crate::client) const RESPONSE_BYTES: usize = 1 << 20;
+pub(crate) const RESPONSE_BYTES: usize = 1 << 20;
 /// The pause after a fetch that found nothing and could not be a long poll.
-pub(in crate::client) const POLL_PAUSE: Duration = Duration::from_millis(200);
+pub(crate) const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// One partition's part of a fetch response.
 #[derive(Debug)]
-pub(in crate::client) struct Fetched {
-    pub(in crate::client) topic_partition: TopicPartition,
+pub(crate) struct Fetched {
+    pub(crate) topic_partition: TopicPartition,
     /// The first batch may begin before this offset.
-    pub(in crate::client) from: Offset,
-    pub(in crate::client) records: Bytes,
+    pub(crate) from: Offset,
+    pub(crate) records: Bytes,
     /// The producers of aborted transactions in these records, with the transactions' first
     /// offsets.
-    pub(in crate::client) aborted: Vec<(ProducerId, Offset)>,
+    pub(crate) aborted: Vec<(ProducerId, Offset)>,
 }
 
 type FetchOutcome = (NodeId, BTreeSet<TopicPartition>, Result<FetchResponse, ClientFailure>);

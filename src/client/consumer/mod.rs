@@ -7,24 +7,24 @@
 //! - [`group`]: the consumer that is a member of a group
 //! - [`decode`]: decodes batches into records, without aborted transactions
 
-pub(in crate::client) mod decode;
-pub(in crate::client) mod fetcher;
+pub(crate) mod decode;
+pub(crate) mod fetcher;
 pub mod group;
 pub mod seeking;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::error::ClientFailure;
-use crate::client::options::ConsumerOptions;
-use crate::protocol::messages::list_offsets::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::error::ClientFailure;
+use crate::options::ConsumerOptions;
 use decode::Decoder;
 use fetcher::Fetcher;
+use ottla_protocol::messages::list_offsets::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition};
 
 /// The most that is decoded ahead of the caller. At least one record is, however large it is.
 const READY_RECORDS: usize = 1_000;

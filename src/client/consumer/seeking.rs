@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::{Consumer, Start};
-use crate::client::error::ClientFailure;
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::client::options::ConsumerOptions;
-use crate::types::TopicPartition;
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::consumer::{Consumer, Start};
+use crate::error::ClientFailure;
+use crate::groups::offsets::{Committed, Offsets};
+use crate::options::ConsumerOptions;
+use ottla_types::TopicPartition;
 
 #[derive(Debug)]
 pub struct SeekingConsumer {

@@ -11,18 +11,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::client::admin::NewTopic;
-use crate::client::cluster::Cluster;
-use crate::client::copying::page;
-use crate::client::dead_letters::letter::{LEDGER_SUFFIX, LetterId};
-use crate::client::dead_letters::sources::describe;
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::metadata::TopicMetadata;
-use crate::client::options::ConsumerOptions;
-use crate::client::producer::ProducerRecord;
-use crate::client::reading::PageSize;
-use crate::types::{ErrorCode, Monotonic, Offset, PartitionId, TopicId, TopicName, TopicPartition};
+use crate::admin::NewTopic;
+use crate::cluster::Cluster;
+use crate::copying::page;
+use crate::dead_letters::letter::{LEDGER_SUFFIX, LetterId};
+use crate::dead_letters::sources::describe;
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::metadata::TopicMetadata;
+use crate::options::ConsumerOptions;
+use crate::producer::ProducerRecord;
+use crate::reading::PageSize;
+use ottla_types::{ErrorCode, Monotonic, Offset, PartitionId, TopicId, TopicName, TopicPartition};
 
 const BLOCK_BYTES: usize = 512;
 const BLOCK_OFFSETS: i64 = 8 * BLOCK_BYTES as i64;

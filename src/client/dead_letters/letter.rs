@@ -5,11 +5,11 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 
-use crate::client::consumed::ConsumedRecord;
-use crate::record::delay::is_delay_header;
-use crate::record::{Header, Record, Search};
-use crate::types::share::dead_letter::{DELIVERY_COUNT, GROUP, MESSAGE, OFFSET, PARTITION, TOPIC};
-use crate::types::{Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
+use crate::consumed::ConsumedRecord;
+use ottla_record::delay::is_delay_header;
+use ottla_record::{Header, Record, Search};
+use ottla_types::share::dead_letter::{DELIVERY_COUNT, GROUP, MESSAGE, OFFSET, PARTITION, TOPIC};
+use ottla_types::{Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 /// The header in which a record says how often it was sent back.
 pub const REDRIVE_COUNT: &str = "ottla.redrive.count";
@@ -264,9 +264,9 @@ impl Edit {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::consumed::TimestampKind;
-    use crate::record::SearchQuery;
-    use crate::types::LeaderEpoch;
+    use crate::consumed::TimestampKind;
+    use ottla_record::SearchQuery;
+    use ottla_types::LeaderEpoch;
 
     const OWN: &str = "@topic=orders @partition=2 @offset=7 @group=a:b @delivery.count=5";
 

@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::client::dead_letters::ledger::Ledger;
-use crate::client::dead_letters::letter::{Content, Edit, Letter, LetterId, Obstacle};
-use crate::client::dead_letters::scan::{Extent, Scan};
-use crate::client::dead_letters::sources::Checked;
-use crate::client::error::ClientFailure;
-use crate::client::options::{Acks, ProducerOptions};
-use crate::client::producer::{Delivery, Producer, ProducerRecord};
-use crate::security::acl::Operation;
-use crate::types::{Monotonic, TopicPartition};
+use crate::dead_letters::ledger::Ledger;
+use crate::dead_letters::letter::{Content, Edit, Letter, LetterId, Obstacle};
+use crate::dead_letters::scan::{Extent, Scan};
+use crate::dead_letters::sources::Checked;
+use crate::error::ClientFailure;
+use crate::options::{Acks, ProducerOptions};
+use crate::producer::{Delivery, Producer, ProducerRecord};
+use ottla_security::acl::Operation;
+use ottla_types::{Monotonic, RateLimiter, TopicPartition};
 
 /// The letters per second, unless the user says otherwise.
 pub const DEFAULT_RATE: NonZeroU32 = NonZeroU32::new(100).unwrap();
@@ -263,16 +263,18 @@ impl Round {
 
 /// Spaces letters evenly. Time in which none was sent is not made up for by a burst.
 #[derive(Debug, Default)]
-struct Pace {
-    due: Option<Monotonic>,
-}
+struct Pace(Option<RateLimiter>);
 
 impl Pace {
     /// Returns the time to wait before the next letter.
     fn wait(&mut self, now: Monotonic, rate: NonZeroU32) -> Duration {
-        let due = self.due.map_or(now, |due| due.max(Monotonic(now.0.saturating_sub(SLACK))));
-        self.due = Some(due.plus(Duration::from_secs(1) / rate.get()));
-        due.0.saturating_sub(now.0)
+        let rate = f64::from(rate.get());
+        let burst = SLACK.as_secs_f64() * rate;
+        // The first letter has no time to catch up on.
+        let limiter = self.0.get_or_insert(RateLimiter::owing(burst, now));
+        let wait = limiter.throttle_time(rate, burst, now);
+        limiter.record(1.0, rate, now);
+        wait
     }
 }
 

@@ -5,17 +5,17 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::copying::page;
-use crate::client::dead_letters::ledger::{Block, Ledger};
-use crate::client::dead_letters::letter::{Letter, LetterId};
-use crate::client::dead_letters::sources::{Permit, Sources};
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::options::ConsumerOptions;
-use crate::client::reading::PageSize;
-use crate::record::Search;
-use crate::types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
+use crate::cluster::Cluster;
+use crate::copying::page;
+use crate::dead_letters::ledger::{Block, Ledger};
+use crate::dead_letters::letter::{Letter, LetterId};
+use crate::dead_letters::sources::{Permit, Sources};
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::options::ConsumerOptions;
+use crate::reading::PageSize;
+use ottla_record::Search;
+use ottla_types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const PAGE: PageSize = PageSize { records: 1_000, bytes: 512 << 10 };
 

@@ -7,18 +7,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::dead_letters::letter::{Content, LEDGER_SUFFIX, Letter, Obstacle, Origin};
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::options::ConsumerOptions;
-use crate::protocol::messages::metadata::{
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::dead_letters::letter::{Content, LEDGER_SUFFIX, Letter, Obstacle, Origin};
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::options::ConsumerOptions;
+use ottla_protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
 };
-use crate::protocol::own::{GROUP_HISTORY, SCHEMAS};
-use crate::security::acl::Operation;
-use crate::types::{ErrorCode, Offset, TimestampMs, TopicId, TopicName, TopicPartition};
+use ottla_protocol::own::{GROUP_HISTORY, SCHEMAS};
+use ottla_security::acl::Operation;
+use ottla_types::{ErrorCode, Offset, TimestampMs, TopicId, TopicName, TopicPartition};
 
 /// The most sources that are remembered.
 const MAX_SOURCES: usize = 4_096;
@@ -234,7 +234,7 @@ pub(super) async fn describe(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::messages::metadata::MetadataResponsePartition;
+    use ottla_protocol::messages::metadata::MetadataResponsePartition;
 
     #[test]
     fn record_is_no_original_if_it_or_its_topic_is_newer_than_the_letter() {

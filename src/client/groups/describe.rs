@@ -7,19 +7,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::{Coordinator, PerGroup};
-use crate::net::client::BrokerClient;
-use crate::protocol::consumer_protocol::{CONSUMER, ConsumerProtocolAssignment, decode_versioned};
-use crate::protocol::messages::consumer_group_describe::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::{Coordinator, PerGroup};
+use ottla_net::client::BrokerClient;
+use ottla_protocol::consumer_protocol::{CONSUMER, ConsumerProtocolAssignment, decode_versioned};
+use ottla_protocol::messages::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribedAssignment, ConsumerGroupDescribedGroup,
     ConsumerGroupDescribedMember,
 };
-use crate::protocol::messages::describe_groups::{
+use ottla_protocol::messages::describe_groups::{
     DescribeGroupsRequest, DescribedGroup, DescribedGroupMember,
 };
-use crate::types::{ErrorCode, TopicPartition};
+use ottla_types::{ErrorCode, TopicPartition};
 
 /// A group as described by its coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -190,7 +190,7 @@ fn classic_member(member: &DescribedGroupMember) -> Result<MemberDescription, Cl
 }
 
 /// Decodes the assignment of a classic member. It is empty if the member has none yet.
-pub fn assigned(bytes: &Bytes) -> Result<BTreeSet<TopicPartition>, crate::protocol::DecodeError> {
+pub fn assigned(bytes: &Bytes) -> Result<BTreeSet<TopicPartition>, ottla_protocol::DecodeError> {
     if bytes.is_empty() {
         return Ok(BTreeSet::new());
     }
@@ -208,9 +208,9 @@ pub fn assigned(bytes: &Bytes) -> Result<BTreeSet<TopicPartition>, crate::protoc
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::net::transport::HostPort;
-    use crate::protocol::consumer_protocol::{ConsumerProtocolTopicPartitions, encode_versioned};
-    use crate::types::NodeId;
+    use ottla_net::transport::HostPort;
+    use ottla_protocol::consumer_protocol::{ConsumerProtocolTopicPartitions, encode_versioned};
+    use ottla_types::NodeId;
 
     fn coordinator() -> Coordinator {
         Coordinator { node: NodeId(2), address: HostPort::new("b", 9092) }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::PerGroup;
-use crate::protocol::consumer_protocol::CONSUMER;
-use crate::protocol::messages::delete_groups::DeleteGroupsRequest;
-use crate::protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse};
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::PerGroup;
+use ottla_protocol::consumer_protocol::CONSUMER;
+use ottla_protocol::messages::delete_groups::DeleteGroupsRequest;
+use ottla_protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse};
 
 /// From this version on, ListGroups filters by type (KIP-848); the version before filters by state.
 const FILTERS_BY_TYPE: i16 = 5;
@@ -86,7 +86,7 @@ impl Cluster {
     }
 
     /// Lists the groups whose [`AnyGroup::kind`] is among `kinds`, sorted by id.
-    pub(in crate::client) async fn list_groups_of_kinds(
+    pub(crate) async fn list_groups_of_kinds(
         &self,
         kinds: &[&str],
     ) -> Result<Vec<ListedGroup>, ClientFailure> {

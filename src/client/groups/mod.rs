@@ -14,14 +14,14 @@ pub mod positions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::net::client::BrokerClient;
-use crate::net::transport::HostPort;
-use crate::protocol::messages::find_coordinator::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use ottla_net::client::BrokerClient;
+use ottla_net::transport::HostPort;
+use ottla_protocol::messages::find_coordinator::{
     Coordinator as FoundCoordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
-use crate::types::{ErrorCode, NodeId};
+use ottla_types::{ErrorCode, NodeId};
 
 /// From this version on, FindCoordinator takes several keys (KIP-699).
 const MANY_KEYS: i16 = 4;

@@ -3,22 +3,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::PerGroup;
-use crate::net::client::BrokerClient;
-use crate::protocol::messages::offset_commit::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::PerGroup;
+use ottla_net::client::BrokerClient;
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
     OffsetCommitResponse,
 };
-use crate::protocol::messages::offset_delete::{
+use ottla_protocol::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
-use crate::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
     OffsetFetchResponse, OffsetFetchResponseGroup,
 };
-use crate::types::{LeaderEpoch, Offset, TopicName, TopicPartition};
+use ottla_types::{LeaderEpoch, Offset, TopicName, TopicPartition};
 
 /// The last version with topic names.
 pub(super) const NAMES: i16 = 9;
@@ -150,7 +150,7 @@ pub async fn commit(
     check_commit(&connection.call_at(version, &request).await?)
 }
 
-pub(in crate::client) fn by_topic<T>(
+pub(crate) fn by_topic<T>(
     partitions: impl IntoIterator<Item = (TopicPartition, T)>,
 ) -> BTreeMap<TopicName, Vec<(i32, T)>> {
     let mut topics: BTreeMap<TopicName, Vec<(i32, T)>> = BTreeMap::new();
@@ -294,11 +294,11 @@ fn delete_request(group: &str, partitions: &[TopicPartition]) -> OffsetDeleteReq
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::protocol::messages::offset_fetch::{
+    use ottla_protocol::messages::offset_fetch::{
         OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
         OffsetFetchResponseTopics,
     };
-    use crate::protocol::{Message, Writer};
+    use ottla_protocol::{Message, Writer};
 
     #[test]
     fn offset_fetch_commit_and_delete_requests_encode_in_their_versions() {
@@ -362,5 +362,5 @@ mod tests {
         }
     }
 
-    use crate::types::ErrorCode;
+    use ottla_types::ErrorCode;
 }

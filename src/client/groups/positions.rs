@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::offsets::{MANY_GROUPS, NAMES, by_topic, fetch_request};
-use crate::client::groups::{Coordinator, PerGroup};
-use crate::net::client::BrokerClient;
-use crate::protocol::Str;
-use crate::protocol::messages::offset_commit::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::offsets::{MANY_GROUPS, NAMES, by_topic, fetch_request};
+use crate::groups::{Coordinator, PerGroup};
+use ottla_net::client::BrokerClient;
+use ottla_protocol::Str;
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use crate::protocol::messages::offset_fetch::OffsetFetchRequest;
-use crate::types::{Offset, TopicPartition};
+use ottla_protocol::messages::offset_fetch::OffsetFetchRequest;
+use ottla_types::{Offset, TopicPartition};
 
 /// The most requests that are under way to one coordinator.
 const IN_FLIGHT: usize = 32;

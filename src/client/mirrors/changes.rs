@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::mirrors::{VERSION, strings};
-use crate::net::client::ClientError;
-use crate::protocol::codec::Str;
-use crate::protocol::own::alter_mirrors::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::mirrors::{VERSION, strings};
+use ottla_net::client::ClientError;
+use ottla_protocol::codec::Str;
+use ottla_protocol::own::alter_mirrors::{
     AlterMirrorsRequest, AlterMirrorsResponse, COMPARE, MirrorEntry, PROMOTE, START, STOP,
 };
-use crate::types::{ErrorCode, TopicName};
+use ottla_types::{ErrorCode, TopicName};
 
 /// The broker asks the source several things in turn, perhaps over a slow link.
 const PATIENCE: Duration = Duration::from_secs(120);

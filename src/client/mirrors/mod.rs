@@ -14,7 +14,7 @@ pub use status::{
     GroupState, GroupStatus, MirrorStatus, PartitionStatus, Phase, SourceStatus, TopicStatus,
 };
 
-use crate::protocol::codec::Str;
+use ottla_protocol::codec::Str;
 
 /// The only version of the requests, which are not advertised.
 const VERSION: i16 = 0;

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::mirrors::changes::NEEDED;
-use crate::client::mirrors::{VERSION, strings};
-use crate::net::client::ClientError;
-use crate::protocol::own::describe_mirrors::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::mirrors::changes::NEEDED;
+use crate::mirrors::{VERSION, strings};
+use ottla_net::client::ClientError;
+use ottla_protocol::own::describe_mirrors::{
     DescribeMirrorsRequest, DescribeMirrorsResponse, DescribedMirroredGroup,
     DescribedMirroredPartition, DescribedSource,
 };
-use crate::types::{LeaderEpoch, NodeId, Offset, PartitionId, TopicName};
+use ottla_types::{LeaderEpoch, NodeId, Offset, PartitionId, TopicName};
 
 /// The longest wait for one broker. It answers from memory.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -134,7 +134,7 @@ impl PartitionStatus {
     }
 
     /// Says which offsets are deleted here although the source has them, if any are.
-    pub(crate) fn deleted_only_here(&self) -> Option<String> {
+    pub fn deleted_only_here(&self) -> Option<String> {
         let first = self.source_start.filter(|it| self.is_compared && *it < self.log_start)?;
         Some(format!("offsets {first} to {}", self.log_start.plus(-1)))
     }
@@ -326,7 +326,7 @@ fn duration(ms: i64) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::own::describe_mirrors::DescribedMirroredTopic;
+    use ottla_protocol::own::describe_mirrors::DescribedMirroredTopic;
 
     /// A broker's response with topic `t` of two partitions: (index, leader epoch, high watermark).
     fn response(version: i64, phase: i8, led: &[(i32, i32, i64)]) -> DescribeMirrorsResponse {

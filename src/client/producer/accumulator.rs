@@ -6,8 +6,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::client::producer::ProducerRecord;
-use crate::types::{Clock, Monotonic, TimestampMs};
+use crate::producer::ProducerRecord;
+use ottla_types::{Clock, Monotonic, TimestampMs};
 
 /// The queue between the producer and a partition's lane.
 #[derive(Debug)]
@@ -118,7 +118,7 @@ impl Accumulator {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::types::clock::ManualClock;
+    use ottla_types::clock::ManualClock;
 
     fn filled(count: u64) -> (Accumulator, ManualClock) {
         let clock = ManualClock::at(TimestampMs(1000));

@@ -9,17 +9,17 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::client::error::ClientFailure;
-use crate::client::options::Acks;
-use crate::client::producer::accumulator::{Accumulator, Next, OpenBatch};
-use crate::client::producer::sealed::{Identity, SealedBatch, Sequence, Verdict, judge};
-use crate::client::producer::{Delivery, Shared};
-use crate::net::client::BrokerClient;
-use crate::protocol::messages::init_producer_id::InitProducerIdRequest;
-use crate::protocol::messages::produce::{
+use crate::error::ClientFailure;
+use crate::options::Acks;
+use crate::producer::accumulator::{Accumulator, Next, OpenBatch};
+use crate::producer::sealed::{Identity, SealedBatch, Sequence, Verdict, judge};
+use crate::producer::{Delivery, Shared};
+use ottla_net::client::BrokerClient;
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_protocol::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
-use crate::types::{
+use ottla_types::{
     ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, ProducerEpoch, ProducerId, TopicPartition,
 };
 

@@ -20,16 +20,16 @@ use bytes::Bytes;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::options::ProducerOptions;
-use crate::client::partitioner::partition_of_key;
-use crate::record::Header;
-use crate::types::random::SystemRandom;
-use crate::types::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::options::ProducerOptions;
+use crate::partitioner::partition_of_key;
+use accumulator::Accumulator;
+use ottla_record::Header;
+use ottla_types::random::SystemRandom;
+use ottla_types::{
     ErrorCode, Monotonic, Offset, PartitionId, Random, TimestampMs, TopicName, TopicPartition,
 };
-use accumulator::Accumulator;
 
 /// The size of a record without its key, value and headers.
 const RECORD_OVERHEAD_BYTES: usize = 24;
@@ -349,7 +349,7 @@ fn next_sticky(previous: Option<PartitionId>, count: usize, random: &dyn Random)
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::types::random::SeededRandom;
+    use ottla_types::random::SeededRandom;
 
     #[test]
     fn sticky_partitioner_switches_to_a_different_partition() {

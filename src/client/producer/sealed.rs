@@ -3,12 +3,12 @@
 
 use bytes::Bytes;
 
-use crate::client::batch;
-use crate::client::error::ClientFailure;
-use crate::client::producer::ProducerRecord;
-use crate::client::producer::accumulator::OpenBatch;
-use crate::record::{Compression, RecordError};
-use crate::types::{ErrorCode, Monotonic, Offset, ProducerEpoch, ProducerId};
+use crate::batch;
+use crate::error::ClientFailure;
+use crate::producer::ProducerRecord;
+use crate::producer::accumulator::OpenBatch;
+use ottla_record::{Compression, RecordError};
+use ottla_types::{ErrorCode, Monotonic, Offset, ProducerEpoch, ProducerId};
 
 /// The producer to which a batch's sequence numbers belong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,26 +3,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::listing::{ListedGroup, SHARE};
-use crate::client::groups::offsets::by_topic;
-use crate::client::groups::{Coordinator, PerGroup};
-use crate::protocol::messages::alter_share_group_offsets::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::listing::{ListedGroup, SHARE};
+use crate::groups::offsets::by_topic;
+use crate::groups::{Coordinator, PerGroup};
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
     AlterShareGroupOffsetsRequestTopic,
 };
-use crate::protocol::messages::delete_share_group_offsets::{
+use ottla_protocol::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
 };
-use crate::protocol::messages::describe_share_group_offsets::{
+use ottla_protocol::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
     DescribeShareGroupOffsetsResponseGroup,
 };
-use crate::protocol::messages::share_group_describe::{
+use ottla_protocol::messages::share_group_describe::{
     ShareGroupDescribeRequest, ShareGroupDescribedGroup, ShareGroupDescribedMember,
 };
-use crate::types::{LeaderEpoch, Offset, TopicName, TopicPartition};
+use ottla_types::{LeaderEpoch, Offset, TopicName, TopicPartition};
 
 /// A share group as described by its coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]

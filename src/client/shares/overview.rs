@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::client::cluster::Cluster;
-use crate::client::configs::{Resource, ResourceType};
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::shares::admin::{ShareGroupDescription, ShareMember, ShareOffset, only};
-use crate::net::client::ClientError;
-use crate::protocol::own::describe_share_partitions::{
+use crate::cluster::Cluster;
+use crate::configs::{Resource, ResourceType};
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::shares::admin::{ShareGroupDescription, ShareMember, ShareOffset, only};
+use ottla_net::client::ClientError;
+use ottla_protocol::own::describe_share_partitions::{
     DescribeSharePartitionsRequest, DescribedSharePartition, RequestedSharePartition,
     SharePartitionHolder,
 };
-use crate::types::{NodeId, Offset, TimestampMs, TopicName, TopicPartition};
+use ottla_types::{NodeId, Offset, TimestampMs, TopicName, TopicPartition};
 
 /// The time that a leader has to answer. One that is away must not hide the others.
 const PATIENCE: Duration = Duration::from_secs(3);

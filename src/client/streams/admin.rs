@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::describe::GroupDescription;
-use crate::client::groups::listing::{ListedGroup, STREAMS};
-use crate::client::groups::{Coordinator, PerGroup};
-use crate::client::streams::group::StreamsGroupDescription;
-use crate::net::client::BrokerClient;
-use crate::protocol::messages::streams_group_describe::StreamsGroupDescribeRequest;
-use crate::types::{ErrorCode, TopicName, TopicPartition};
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::describe::GroupDescription;
+use crate::groups::listing::{ListedGroup, STREAMS};
+use crate::groups::{Coordinator, PerGroup};
+use crate::streams::group::StreamsGroupDescription;
+use ottla_net::client::BrokerClient;
+use ottla_protocol::messages::streams_group_describe::StreamsGroupDescribeRequest;
+use ottla_types::{ErrorCode, TopicName, TopicPartition};
 
 /// From this version on, StreamsGroupDescribe can include the topology's description (KIP-1331).
 const WITH_DESCRIPTION: i16 = 1;

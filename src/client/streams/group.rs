@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::client::groups::Coordinator;
-use crate::client::groups::describe::{GroupDescription, MemberDescription};
-use crate::client::streams::topology::GroupTopology;
-use crate::protocol::messages::streams_group_describe::{
+use crate::groups::Coordinator;
+use crate::groups::describe::{GroupDescription, MemberDescription};
+use crate::streams::topology::GroupTopology;
+use ottla_protocol::messages::streams_group_describe::{
     DescribedStreamsAssignment, DescribedStreamsGroup, DescribedStreamsMember,
 };
-use crate::protocol::messages::streams_group_heartbeat::{StreamsTaskIds, StreamsTaskOffset};
-use crate::protocol::messages::streams_group_topology_description_update::TopologyDescription;
-use crate::types::TopicPartition;
+use ottla_protocol::messages::streams_group_heartbeat::{StreamsTaskIds, StreamsTaskOffset};
+use ottla_protocol::messages::streams_group_topology_description_update::TopologyDescription;
+use ottla_types::TopicPartition;
 
 /// A streams group as described by its coordinator.
 #[derive(Debug, Clone)]

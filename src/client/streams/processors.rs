@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::protocol::codec::Str;
-use crate::protocol::messages::streams_group_topology_description_update::{
+use ottla_protocol::codec::Str;
+use ottla_protocol::messages::streams_group_topology_description_update::{
     TopologyDescription, TopologyDescriptionNode as Node,
 };
-use crate::types::text::printable;
+use ottla_types::text::printable;
 
 /// The application chooses all names, so control characters in them are replaced.
 pub fn text(description: &TopologyDescription) -> String {
@@ -65,7 +65,7 @@ fn sorted<'a>(names: impl IntoIterator<Item = &'a Str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::messages::streams_group_topology_description_update::{
+    use ottla_protocol::messages::streams_group_topology_description_update::{
         TopologyDescriptionGlobalStore, TopologyDescriptionSubtopology,
     };
 

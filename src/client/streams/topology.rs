@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::protocol::codec::Str;
-use crate::protocol::messages::streams_group_describe::DescribedStreamsTopology;
-use crate::protocol::messages::streams_group_heartbeat::StreamsTopicInfo;
+use ottla_protocol::codec::Str;
+use ottla_protocol::messages::streams_group_describe::DescribedStreamsTopology;
+use ottla_protocol::messages::streams_group_heartbeat::StreamsTopicInfo;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupTopology {

@@ -3,14 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::controller::machine::draft::Draft;
-use crate::controller::machine::{
-    AlterAccess, ControllerRefusal, Decision, Reply, Situation, tokens,
-};
-use crate::metadata::AccessRecord;
-use crate::metadata::features::{ACCESS_IS_STORED, METADATA_VERSION, level_name};
-use crate::security::acl::{Acl, AclFilter};
-use crate::types::ErrorCode;
+use crate::machine::draft::Draft;
+use crate::machine::{AlterAccess, ControllerRefusal, Decision, Reply, Situation, tokens};
+use ottla_metadata::AccessRecord;
+use ottla_metadata::features::{ACCESS_IS_STORED, METADATA_VERSION, level_name};
+use ottla_security::acl::{Acl, AclFilter};
+use ottla_types::ErrorCode;
 
 pub(super) fn alter(situation: &Situation<'_>, change: AlterAccess) -> Decision {
     let mut draft = Draft::default();

@@ -6,20 +6,20 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::machine::draft::{Draft, min_isr};
-use crate::controller::machine::settings::Settings;
-use crate::controller::machine::{
+use crate::machine::draft::{Draft, min_isr};
+use crate::machine::settings::Settings;
+use crate::machine::{
     AlterConfigs, AlteredConfig, ConfigChange, ConfigOperation, ControllerRefusal, Decision, Reply,
     Situation, remote_topic, tiering,
 };
-use crate::metadata::election::{self, Change, Search};
-use crate::metadata::features::{self, CORDONS_ARE_STORED, METADATA_VERSION};
-use crate::metadata::{
+use ottla_metadata::election::{self, Change, Search};
+use ottla_metadata::features::{self, CORDONS_ARE_STORED, METADATA_VERSION};
+use ottla_metadata::{
     BALANCE, CORDONED_LOG_DIRS, Cause, ConfigResource, MetadataRecord, Partition, Topic,
     client_metrics_config, group_config, topic_name, why_not_self_balancing,
 };
-use crate::topic_config;
-use crate::types::{ErrorCode, PartitionId};
+use ottla_topic_config as topic_config;
+use ottla_types::{ErrorCode, PartitionId};
 
 /// Maximum size of all changes to one resource: a single entry of the metadata log holds them.
 const MAX_CHANGE_BYTES: usize = 512 * 1024;

@@ -1,13 +1,13 @@
 //! ISR changes that leaders report. Rule `reports` sets the order of the checks.
 
-use crate::controller::machine::draft::{Draft, min_isr};
-use crate::controller::machine::fencing::current;
-use crate::controller::machine::{
+use crate::machine::draft::{Draft, min_isr};
+use crate::machine::fencing::current;
+use crate::machine::{
     AlterPartition, AlterPartitionItem, AlteredPartition, Decision, IsrMember, Reply, Situation,
 };
-use crate::metadata::election::{self, Change, Search};
-use crate::metadata::{Cause, LeaderRecoveryState, Partition, Topic};
-use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch};
+use ottla_metadata::election::{self, Change, Search};
+use ottla_metadata::{Cause, LeaderRecoveryState, Partition, Topic};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch};
 
 /// Decides each partition separately; the errors are per partition.
 pub(super) fn alter(situation: &Situation<'_>, request: AlterPartition) -> Decision {

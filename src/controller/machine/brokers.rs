@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::controller::machine::directories::{DirectoryLoads, usable};
-use crate::controller::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
-use crate::controller::machine::features::share_level_in_use;
-use crate::controller::machine::{
+use crate::machine::directories::{DirectoryLoads, usable};
+use crate::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
+use crate::machine::features::share_level_in_use;
+use crate::machine::{
     ControllerRefusal, Decision, Note, PreviousRun, RegisterBroker, Reply, Situation, replicas,
 };
-use crate::metadata::features::{SHARE_VERSION, Unknown, first_unknown};
-use crate::metadata::{
+use ottla_metadata::features::{SHARE_VERSION, Unknown, first_unknown};
+use ottla_metadata::{
     BrokerRegistration, CORDONED_LOG_DIRS, Cause, ConfigResource, Image, MetadataRecord, Partition,
 };
-use crate::types::{BrokerEpoch, DirectoryId, ErrorCode, NodeId, PartitionId};
+use ottla_types::{BrokerEpoch, DirectoryId, ErrorCode, NodeId, PartitionId};
 
 /// Registers a broker as fenced. The same incarnation keeps its epoch (rule `incarnations`). A new
 /// one leaves the ISRs and, unless it lost nothing, also the sets of eligible leaders (rule
@@ -228,7 +228,7 @@ pub(super) fn unregister(situation: &Situation<'_>, node: NodeId) -> Decision {
 pub fn awaits_log_end(
     image: &Image,
     node: NodeId,
-) -> impl Iterator<Item = (&crate::metadata::Topic, PartitionId, &Arc<Partition>)> {
+) -> impl Iterator<Item = (&ottla_metadata::Topic, PartitionId, &Arc<Partition>)> {
     image
         .partitions()
         .filter(move |(_, _, partition)| partition.is_lost() && partition.replicas.contains(&node))

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::controller::machine::mirror_command::AlterMirrors;
-use crate::metadata::{
+use crate::machine::mirror_command::AlterMirrors;
+use ottla_metadata::{
     AccessRecord, Cause, ConfigResource, Endpoint, FeatureRange, LeaderRecoveryState,
 };
-use crate::security::acl::{Acl, AclFilter};
-use crate::types::{
+use ottla_security::acl::{Acl, AclFilter};
+use ottla_types::{
     BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, NodeId, Offset, PartitionEpoch,
     PartitionId, TopicId, TopicPartition,
 };

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::machine::directories::DirectoryLoads;
-use crate::controller::machine::draft::Draft;
-use crate::controller::machine::replicas::{self, uuid};
-use crate::controller::machine::{
+use crate::machine::directories::DirectoryLoads;
+use crate::machine::draft::Draft;
+use crate::machine::replicas::{self, uuid};
+use crate::machine::{
     ControllerRefusal, CreatedTopic, Decision, MAX_PARTITION_CHANGES, NewTopic, Reply, Situation,
     TopicSummary, features, remote_topic, tiering,
 };
-use crate::metadata::{Cause, ConfigResource, Image, MetadataRecord, Partition, topic_name};
-use crate::topic_config;
-use crate::types::{ErrorCode, NodeId, PartitionId, TimestampMs, TopicId, TopicName};
+use ottla_metadata::{Cause, ConfigResource, Image, MetadataRecord, Partition, topic_name};
+use ottla_topic_config as topic_config;
+use ottla_types::{ErrorCode, NodeId, PartitionId, TimestampMs, TopicId, TopicName};
 
 /// Maximum number of partitions that one request may create (Kafka's limit).
 pub const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;

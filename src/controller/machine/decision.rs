@@ -1,8 +1,8 @@
 //! The consequences of one command.
 
-use crate::controller::machine::reply::Reply;
-use crate::controller::machine::situation::Note;
-use crate::metadata::MetadataRecord;
+use crate::machine::reply::Reply;
+use crate::machine::situation::Note;
+use ottla_metadata::MetadataRecord;
 
 /// See [`Decision::groups`].
 pub(super) type Groups = Vec<Vec<MetadataRecord>>;

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::controller::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
-use crate::controller::machine::fencing::current;
-use crate::controller::machine::{AssignedDirectory, Decision, Reply, Situation};
-use crate::metadata::features::CORDONS_ARE_STORED;
-use crate::metadata::{BrokerRegistration, Cause, Image, MetadataRecord, Partition, Topic};
-use crate::types::{BrokerEpoch, DirectoryId, ErrorCode, NodeId};
+use crate::machine::draft::{Draft, cause_of, leave_isr, leave_isrs};
+use crate::machine::fencing::current;
+use crate::machine::{AssignedDirectory, Decision, Reply, Situation};
+use ottla_metadata::features::CORDONS_ARE_STORED;
+use ottla_metadata::{BrokerRegistration, Cause, Image, MetadataRecord, Partition, Topic};
+use ottla_types::{BrokerEpoch, DirectoryId, ErrorCode, NodeId};
 
 /// Number of replicas in each data directory, counted at the first use.
 #[derive(Debug)]

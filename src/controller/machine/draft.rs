@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use crate::controller::machine::decision::{Decision, MAX_PARTITION_CHANGES};
-use crate::controller::machine::reply::Reply;
-use crate::controller::machine::settings::Settings;
-use crate::controller::machine::situation::{Note, Situation};
-use crate::metadata::election::{self, Change, Outcome, Search};
-use crate::metadata::features::ELIGIBLE_LEADER_REPLICAS;
-use crate::metadata::{AccessRecord, Cause, MetadataRecord, Partition, Topic};
-use crate::types::{NodeId, PartitionId, TopicIdPartition};
+use crate::machine::decision::{Decision, MAX_PARTITION_CHANGES};
+use crate::machine::reply::Reply;
+use crate::machine::settings::Settings;
+use crate::machine::situation::{Note, Situation};
+use ottla_metadata::election::{self, Change, Outcome, Search};
+use ottla_metadata::features::ELIGIBLE_LEADER_REPLICAS;
+use ottla_metadata::{AccessRecord, Cause, MetadataRecord, Partition, Topic};
+use ottla_types::{NodeId, PartitionId, TopicIdPartition};
 
 /// The most changes of access in one entry, so that it stays far below its largest size.
 const ACCESS_CHANGES_IN_ENTRY: usize = 1_000;

@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::controller::machine::draft::{Draft, cause_of, min_isr};
-use crate::controller::machine::{
-    ControllerRefusal, Decision, ElectedLeader, ElectionType, Reply, Situation,
-};
-use crate::metadata::election::{self, Change, Outcome, Search};
-use crate::metadata::{Cause, Partition, Topic};
-use crate::types::{ErrorCode, PartitionId, TopicPartition};
+use crate::machine::draft::{Draft, cause_of, min_isr};
+use crate::machine::{ControllerRefusal, Decision, ElectedLeader, ElectionType, Reply, Situation};
+use ottla_metadata::election::{self, Change, Outcome, Search};
+use ottla_metadata::{Cause, Partition, Topic};
+use ottla_types::{ErrorCode, PartitionId, TopicPartition};
 
 /// Elects leaders. If the request names no partitions, only those that need an election are
 /// answered.

@@ -1,17 +1,17 @@
 //! The feature levels of the cluster (KIP-584). A level is raised only if every node supports it: a
 //! node that does not would stop at the new records and messages.
 
-use crate::controller::machine::draft::Draft;
-use crate::controller::machine::{
+use crate::machine::draft::Draft;
+use crate::machine::{
     ControllerRefusal, Decision, FeatureUpdate, FeatureUpdateKind, Reply, Situation,
 };
-use crate::metadata::features::{
+use ottla_metadata::features::{
     self, KRAFT_LEVEL, KRAFT_VERSION, METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED,
     REMOTE_VERSION, SHARE_VERSION, level_name, range,
 };
-use crate::metadata::topic_name::SHARE_GROUP_STATE;
-use crate::metadata::{FeatureRange, Image, MetadataRecord};
-use crate::types::{BrokerEpoch, ErrorCode, NodeId};
+use ottla_metadata::topic_name::SHARE_GROUP_STATE;
+use ottla_metadata::{FeatureRange, Image, MetadataRecord};
+use ottla_types::{BrokerEpoch, ErrorCode, NodeId};
 
 /// Sets levels, all or none, as Kafka does.
 pub(super) fn update(

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::controller::machine::draft::{Draft, elect_leaderless, leave_isrs};
-use crate::controller::machine::{Decision, FenceCause, Note, Reply, Situation};
-use crate::metadata::{BrokerRegistration, Cause, MetadataRecord, election};
-use crate::types::{BrokerEpoch, ErrorCode, NodeId};
+use crate::machine::draft::{Draft, elect_leaderless, leave_isrs};
+use crate::machine::{Decision, FenceCause, Note, Reply, Situation};
+use ottla_metadata::{BrokerRegistration, Cause, MetadataRecord, election};
+use ottla_types::{BrokerEpoch, ErrorCode, NodeId};
 
 /// Returns the registration of `node`, if `broker_epoch` is its current one.
 pub(super) fn current<'a>(

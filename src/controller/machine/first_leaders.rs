@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::machine::settings::Settings;
-use crate::controller::machine::situation::{LogEnds, Situation};
-use crate::metadata::{Cause, Image, LeaderRecoveryState, Partition, Topic, election};
-use crate::types::{LeaderEpoch, NodeId, Offset};
+use crate::machine::settings::Settings;
+use crate::machine::situation::{LogEnds, Situation};
+use ottla_metadata::{Cause, Image, LeaderRecoveryState, Partition, Topic, election};
+use ottla_types::{LeaderEpoch, NodeId, Offset};
 
 /// The end of a log that has never had a leader or a record.
 const BLANK: (LeaderEpoch, Offset) = (LeaderEpoch::NONE, Offset::ZERO);

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::Mirror;
-use crate::types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicName};
+use ottla_metadata::Mirror;
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId, TopicName};
 
 /// A change of mirrors. It is accepted or refused as a whole.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -53,10 +53,10 @@ mod topics;
 
 use std::sync::Arc;
 
-use crate::controller::machine::draft::Draft;
-use crate::metadata::features::{BALANCE_IS_STORED, METADATA_VERSION};
-use crate::metadata::{Balancing, MetadataRecord};
-use crate::types::{BrokerEpoch, ErrorCode, NodeId, ProducerId};
+use crate::machine::draft::Draft;
+use ottla_metadata::features::{BALANCE_IS_STORED, METADATA_VERSION};
+use ottla_metadata::{Balancing, MetadataRecord};
+use ottla_types::{BrokerEpoch, ErrorCode, NodeId, ProducerId};
 
 pub use alter_configs::altered_configs;
 pub use brokers::awaits_log_end;

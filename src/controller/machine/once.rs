@@ -5,12 +5,12 @@
 
 use uuid::Uuid;
 
-use crate::controller::machine::{
+use crate::machine::{
     AlterAccess, AlterMirrors, AlteredConfig, Command, ControllerRefusal, CreatedPartitions,
     CreatedTopic, Decision, DeletedTopic, Reply, Situation, TopicRef, TopicSummary, decide,
 };
-use crate::metadata::{DoneCommand, MetadataRecord};
-use crate::types::{ErrorCode, TopicId};
+use ottla_metadata::{DoneCommand, MetadataRecord};
+use ottla_types::{ErrorCode, TopicId};
 
 /// Decides a command that may arrive more than once under the same id.
 pub fn decide_once(situation: &Situation<'_>, id: Uuid, command: Command) -> Decision {

@@ -4,17 +4,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::controller::machine::balancing::memory;
-use crate::controller::machine::directories::DirectoryLoads;
-use crate::controller::machine::draft::{Draft, min_isr};
-use crate::controller::machine::settings::Settings;
-use crate::controller::machine::{
+use crate::machine::balancing::memory;
+use crate::machine::directories::DirectoryLoads;
+use crate::machine::draft::{Draft, min_isr};
+use crate::machine::settings::Settings;
+use crate::machine::{
     ControllerRefusal, Decision, MAX_PARTITION_CHANGES, NewReplicas, ReassignedPartition, Reply,
     Situation, replicas,
 };
-use crate::metadata::election::{self, Change, Search};
-use crate::metadata::{Cause, Partition, Topic};
-use crate::types::{DirectoryId, ErrorCode, NodeId, PartitionId, TopicIdPartition};
+use ottla_metadata::election::{self, Change, Search};
+use ottla_metadata::{Cause, Partition, Topic};
+use ottla_types::{DirectoryId, ErrorCode, NodeId, PartitionId, TopicIdPartition};
 
 /// Decides each partition separately; the errors are per partition.
 pub(super) fn reassign(

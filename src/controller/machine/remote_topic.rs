@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::machine::ControllerRefusal;
-use crate::metadata::features::REMOTE_VERSION;
-use crate::metadata::remote_topic::{SETTINGS, has_settings};
-use crate::metadata::topic_name::REMOTE_LOG_METADATA;
-use crate::metadata::{Image, Topic};
-use crate::topic_config::is_tiered;
-use crate::types::ErrorCode;
+use crate::machine::ControllerRefusal;
+use ottla_metadata::features::REMOTE_VERSION;
+use ottla_metadata::remote_topic::{SETTINGS, has_settings};
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla_metadata::{Image, Topic};
+use ottla_topic_config::is_tiered;
+use ottla_types::ErrorCode;
 
 type Configs = BTreeMap<String, String>;
 

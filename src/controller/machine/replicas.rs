@@ -1,11 +1,11 @@
 //! The replicas of new partitions: placed by the controller, or chosen by the client.
 
-use crate::controller::machine::directories::DirectoryLoads;
-use crate::controller::machine::{ControllerRefusal, Situation};
-use crate::metadata::placement::{self, Candidate, PlacementError};
-use crate::metadata::{BrokerRegistration, Image, Partition, election};
-use crate::types::random::mix;
-use crate::types::{DirectoryId, ErrorCode, NodeId};
+use crate::machine::directories::DirectoryLoads;
+use crate::machine::{ControllerRefusal, Situation};
+use ottla_metadata::placement::{self, Candidate, PlacementError};
+use ottla_metadata::{BrokerRegistration, Image, Partition, election};
+use ottla_types::random::mix;
+use ottla_types::{DirectoryId, ErrorCode, NodeId};
 
 /// Places the replicas of `count` partitions.
 pub(super) fn place(

@@ -4,9 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::{ConfigResource, LeaderRecoveryState, Token};
-use crate::security::acl::Acl;
-use crate::types::{
+use ottla_metadata::{ConfigResource, LeaderRecoveryState, Token};
+use ottla_security::acl::Acl;
+use ottla_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, PartitionId, ProducerId, TopicId,
     TopicPartition,
 };

@@ -2,8 +2,8 @@
 //! set: for the topic, for this node at run time, for all brokers at run time, in this node's file,
 //! then Kafka's default.
 
-use crate::controller::machine::situation::Situation;
-use crate::metadata::{ConfigResource, Topic};
+use crate::machine::situation::Situation;
+use ottla_metadata::{ConfigResource, Topic};
 
 pub(super) struct Settings<'a> {
     situation: &'a Situation<'a>,

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::machine::command::LogEnd;
-use crate::metadata::{FeatureRange, Image};
-use crate::types::machine::Now;
-use crate::types::{
+use crate::machine::command::LogEnd;
+use ottla_metadata::{FeatureRange, Image};
+use ottla_types::machine::Now;
+use ottla_types::{
     BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Offset, PartitionId, TopicId, TopicIdPartition,
 };
 

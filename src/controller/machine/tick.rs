@@ -1,15 +1,15 @@
 //! Decisions that are due as time passes, without a request.
 
-use crate::controller::machine::balancing::memory;
-use crate::controller::machine::directories::{DirectoryLoads, usable};
-use crate::controller::machine::draft::{Draft, elect_leaderless};
-use crate::controller::machine::fencing::current;
-use crate::controller::machine::{
+use crate::machine::balancing::memory;
+use crate::machine::directories::{DirectoryLoads, usable};
+use crate::machine::draft::{Draft, elect_leaderless};
+use crate::machine::fencing::current;
+use crate::machine::{
     Decision, LogEnd, LogEnds, MAX_PARTITION_CHANGES, Note, Reply, ReportedLogEnd, Situation,
     alter_configs, elect_leaders, features, first_leaders, reassign, replicas, tokens,
 };
-use crate::metadata::{Cause, MetadataRecord, Partition, Topic, election};
-use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
+use ottla_metadata::{Cause, MetadataRecord, Partition, Topic, election};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
 
 /// Notes which brokers are unfenced, makes up for elections that were left undone, removes eligible
 /// leaders that the minimum no longer asks for, gives leadership back to preferred leaders, recovers

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::machine::draft::Draft;
-use crate::controller::machine::features::lacking_node;
-use crate::controller::machine::{ControllerRefusal, Situation};
-use crate::metadata::features::{REMOTE_VERSION, has_remote_store};
-use crate::metadata::topic_name::{self, REMOTE_LOG_METADATA, SCHEMAS};
-use crate::metadata::{ConfigResource, MetadataRecord};
-use crate::topic_config::{is_tiered, validate_tiering};
-use crate::types::ErrorCode;
+use crate::machine::draft::Draft;
+use crate::machine::features::lacking_node;
+use crate::machine::{ControllerRefusal, Situation};
+use ottla_metadata::features::{REMOTE_VERSION, has_remote_store};
+use ottla_metadata::topic_name::{self, REMOTE_LOG_METADATA, SCHEMAS};
+use ottla_metadata::{ConfigResource, MetadataRecord};
+use ottla_topic_config::{is_tiered, validate_tiering};
+use ottla_types::ErrorCode;
 
 type Configs = BTreeMap<String, String>;
 

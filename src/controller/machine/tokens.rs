@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::controller::machine::draft::Draft;
-use crate::controller::machine::{NewToken, Reply, Situation};
-use crate::metadata::{AccessRecord, MetadataRecord, Token};
-use crate::types::ids::uuid_to_base64;
-use crate::types::{ErrorCode, TimestampMs};
+use crate::machine::draft::Draft;
+use crate::machine::{NewToken, Reply, Situation};
+use ottla_metadata::{AccessRecord, MetadataRecord, Token};
+use ottla_types::ids::uuid_to_base64;
+use ottla_types::{ErrorCode, TimestampMs};
 
 pub(super) fn create(situation: &Situation<'_>, draft: &mut Draft, new: NewToken) -> Reply {
     let now = situation.now.wall;

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::controller::machine::create_topics::MAX_PARTITIONS_PER_REQUEST;
-use crate::controller::machine::directories::DirectoryLoads;
-use crate::controller::machine::draft::Draft;
-use crate::controller::machine::{
+use crate::machine::create_topics::MAX_PARTITIONS_PER_REQUEST;
+use crate::machine::directories::DirectoryLoads;
+use crate::machine::draft::Draft;
+use crate::machine::{
     ControllerRefusal, CreatedPartitions, Decision, DeletedTopic, NewPartitions, Reply, Situation,
     TopicRef, remote_topic, replicas,
 };
-use crate::metadata::{Cause, MetadataRecord, Partition, Topic};
-use crate::types::{ErrorCode, PartitionId, TopicId};
+use ottla_metadata::{Cause, MetadataRecord, Partition, Topic};
+use ottla_types::{ErrorCode, PartitionId, TopicId};
 
 pub(super) fn delete(situation: &Situation<'_>, topics: Vec<TopicRef>) -> Decision {
     let mut draft = Draft::default();

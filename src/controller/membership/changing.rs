@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use openraft::ChangeMembers;
 
-use crate::controller::machine::ControllerRefusal;
-use crate::controller::membership::view::{Member, MembershipOptions, View};
-use crate::controller::peer::message::QuorumChange;
-use crate::controller::raft::types::MemberNode;
-use crate::types::{DirectoryId, ErrorCode, Monotonic, NodeId};
+use crate::machine::ControllerRefusal;
+use crate::membership::view::{Member, MembershipOptions, View};
+use crate::peer::message::QuorumChange;
+use crate::raft::types::MemberNode;
+use ottla_types::{DirectoryId, ErrorCode, Monotonic, NodeId};
 
 /// The answer to an administrator's request.
 #[derive(Debug, Clone, PartialEq, Eq)]

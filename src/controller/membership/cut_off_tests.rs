@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use futures::FutureExt;
 use openraft::ChangeMembers;
 
-use crate::controller::membership::Membership;
-use crate::controller::raft::types::Metrics;
-use crate::controller::test_support::{Cluster, eventually};
+use crate::membership::Membership;
+use crate::raft::types::Metrics;
+use crate::test_support::Cluster;
+use ottla_types::testing::eventually;
 
 fn metrics(cluster: &Cluster, id: i32) -> Metrics {
     cluster.controller(id).raft.metrics().borrow().clone()

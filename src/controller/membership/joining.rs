@@ -1,9 +1,9 @@
 //! The rules by which the leader accepts a node that wants to be a member. A voter that comes back
 //! with an empty disk replaces its old self, or takes the seat that a lost majority left empty.
 
-use crate::controller::membership::view::{Member, MembershipOptions, View};
-use crate::controller::peer::message::JoinRequest;
-use crate::types::{DirectoryId, Monotonic};
+use crate::membership::view::{Member, MembershipOptions, View};
+use crate::peer::message::JoinRequest;
+use ottla_types::{DirectoryId, Monotonic};
 
 /// The next step for a node that wants to be a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -129,8 +129,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::controller::raft::types::MemberNode;
-    use crate::types::NodeId;
+    use crate::raft::types::MemberNode;
+    use ottla_types::NodeId;
 
     fn at(seconds: u64) -> Monotonic {
         Monotonic(Duration::from_secs(seconds))

@@ -14,8 +14,8 @@ use openraft::EffectiveMembership;
 use openraft::error::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 
-use crate::controller::raft::types::{LogId, MemberNode, Raft};
-use crate::types::DirectoryId;
+use crate::raft::types::{LogId, MemberNode, Raft};
+use ottla_types::DirectoryId;
 
 type Configuration = EffectiveMembership<DirectoryId, MemberNode>;
 
@@ -65,8 +65,8 @@ fn may_overlook_log(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::raft::types::{Membership, log_id};
-    use crate::controller::test_support::member;
+    use crate::raft::types::{Membership, log_id};
+    use crate::test_support::member;
 
     fn configuration(term: u64, index: u64, configs: &[&[u64]]) -> Configuration {
         let ids = |ids: &&[u64]| ids.iter().copied().map(DirectoryId::from).collect();

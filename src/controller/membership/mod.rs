@@ -16,14 +16,14 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use parking_lot::Mutex;
 
-use crate::controller::machine::ControllerRefusal;
-use crate::controller::membership::changing::Verdict;
-use crate::controller::membership::joining::Step;
-use crate::controller::membership::view::{Member, View};
-use crate::controller::peer::message::{JoinRequest, JoinResponse, QuorumChange};
-use crate::controller::raft::contacts::Contacts;
-use crate::controller::raft::types::{MemberNode, Metrics, Raft, leads};
-use crate::types::{Clock, DirectoryId, ErrorCode, Monotonic};
+use crate::machine::ControllerRefusal;
+use crate::membership::changing::Verdict;
+use crate::membership::joining::Step;
+use crate::membership::view::{Member, View};
+use crate::peer::message::{JoinRequest, JoinResponse, QuorumChange};
+use crate::raft::contacts::Contacts;
+use crate::raft::types::{MemberNode, Metrics, Raft, leads};
+use ottla_types::{Clock, DirectoryId, ErrorCode, Monotonic};
 
 pub use leaving::vote;
 pub use view::MembershipOptions;

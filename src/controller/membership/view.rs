@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::controller::raft::types::MemberNode;
-use crate::types::{DirectoryId, Monotonic, NodeId};
+use crate::raft::types::MemberNode;
+use ottla_types::{DirectoryId, Monotonic, NodeId};
 
 /// The limits for changes of the members.
 #[derive(Debug, Clone, Copy)]

@@ -11,9 +11,9 @@ use imbl::OrdMap;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::metadata::FeatureRange;
-use crate::metadata::features::{self, first_unknown};
-use crate::types::{DirectoryId, NodeId};
+use ottla_metadata::FeatureRange;
+use ottla_metadata::features::{self, first_unknown};
+use ottla_types::{DirectoryId, NodeId};
 
 /// A version of the RPC between nodes.
 #[derive(Debug)]
@@ -202,7 +202,7 @@ impl Builds {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::metadata::features::METADATA_VERSION;
+    use ottla_metadata::features::METADATA_VERSION;
 
     fn speaks(oldest: u16, newest: u16) -> Build {
         Build { release: format!("{newest}.0"), oldest, newest, ..Build::this() }

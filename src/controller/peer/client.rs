@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::controller::peer::connection::{Identity, PeerConnection};
-use crate::controller::peer::frame::{Hello, Introduction, Kind};
-use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::peer::{Builds, PeerError, Presence, RoundTrips};
-use crate::metadata::MetadataSource;
-use crate::net::transport::{HostPort, Network};
-use crate::types::{DirectoryId, IncarnationId, NodeId};
+use crate::peer::connection::{Identity, PeerConnection};
+use crate::peer::frame::{Hello, Introduction, Kind};
+use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::peer::{Builds, PeerError, Presence, RoundTrips};
+use ottla_metadata::MetadataSource;
+use ottla_net::transport::{HostPort, Network};
+use ottla_types::{DirectoryId, IncarnationId, NodeId};
 
 /// Options that all connections of this node share.
 pub struct PeerClientOptions {

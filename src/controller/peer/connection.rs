@@ -14,12 +14,12 @@ use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use crate::controller::peer::frame::{self, Greeting, Hello, Introduction};
-use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::peer::presence::PeerSession;
-use crate::controller::peer::{Build, PeerClientOptions, PeerError, edge};
-use crate::net::transport::{BoxStream, HostPort};
-use crate::types::{DirectoryId, IncarnationId, NodeId, watch};
+use crate::peer::frame::{self, Greeting, Hello, Introduction};
+use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::peer::presence::PeerSession;
+use crate::peer::{Build, PeerClientOptions, PeerError, edge};
+use ottla_net::transport::{BoxStream, HostPort};
+use ottla_types::{DirectoryId, IncarnationId, NodeId, watch};
 
 /// Number of requests that may wait for the socket before callers have to wait too.
 const QUEUE_FRAMES: usize = 64;

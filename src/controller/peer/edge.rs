@@ -3,11 +3,11 @@
 
 use std::io;
 
-use crate::controller::machine::Command;
-use crate::controller::peer::build::{AGREED_TIME, FIRST, MIRRORS, TAKEOVER};
-use crate::controller::peer::frame::{self, frame};
-use crate::controller::peer::message::{PeerRequest, PeerResponse, Submission};
-use crate::controller::peer::version5;
+use crate::machine::Command;
+use crate::peer::build::{AGREED_TIME, FIRST, MIRRORS, TAKEOVER};
+use crate::peer::frame::{self, frame};
+use crate::peer::message::{PeerRequest, PeerResponse, Submission};
+use crate::peer::version5;
 
 /// Returns the first version that knows the request.
 pub fn since(request: &PeerRequest) -> u16 {

@@ -6,8 +6,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use crate::controller::peer::build::{Build, FIRST};
-use crate::types::{DirectoryId, IncarnationId, NodeId};
+use crate::peer::build::{Build, FIRST};
+use ottla_types::{DirectoryId, IncarnationId, NodeId};
 
 /// The first bytes of a peer connection. Read as a length they are negative, so that no Kafka
 /// client begins with them; nor does a TLS hello or an HTTP request.

@@ -15,12 +15,12 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::controller::kafka_metadata::{KafkaPosition, KafkaVoter};
-use crate::controller::machine::{Command, ControllerRefusal, Reply};
-use crate::controller::quorum_info::QuorumInfo;
-use crate::controller::raft::types::{MemberNode, TypeConfig};
-use crate::types::text::client_name;
-use crate::types::{
+use crate::kafka_metadata::{KafkaPosition, KafkaVoter};
+use crate::machine::{Command, ControllerRefusal, Reply};
+use crate::quorum_info::QuorumInfo;
+use crate::raft::types::{MemberNode, TypeConfig};
+use ottla_types::text::client_name;
+use ottla_types::{
     BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, NodeId, Offset, TimestampMs,
 };
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::types::{Clock, DirectoryId, IncarnationId, Monotonic, NodeId};
+use ottla_types::{Clock, DirectoryId, IncarnationId, Monotonic, NodeId};
 
 /// A process that was silent for this long no longer holds its directory: its machine may be gone
 /// without a word, and its disk may be in another one. Nodes speak to the voters many times a
@@ -123,8 +123,8 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::types::TimestampMs;
-    use crate::types::clock::ManualClock;
+    use ottla_types::TimestampMs;
+    use ottla_types::clock::ManualClock;
 
     #[test]
     fn first_process_holds_a_metadata_directory_while_it_is_heard() {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::types::{Monotonic, NodeId};
+use ottla_types::{Monotonic, NodeId};
 
 /// A node that was not heard for this long does not count.
 const FORGOTTEN: Duration = Duration::from_secs(30);

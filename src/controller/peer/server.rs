@@ -10,12 +10,12 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 
-use crate::controller::peer::build::{Build, FIRST};
-use crate::controller::peer::edge;
-use crate::controller::peer::frame::{self, Greeting, Hello, Introduction, Terms};
-use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::peer::presence::PeerSession;
-use crate::types::{DirectoryId, NodeId};
+use crate::peer::build::{Build, FIRST};
+use crate::peer::edge;
+use crate::peer::frame::{self, Greeting, Hello, Introduction, Terms};
+use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::peer::presence::PeerSession;
+use ottla_types::{DirectoryId, NodeId};
 
 /// Maximum number of requests of one connection that are handled at a time; further frames wait.
 const IN_FLIGHT: usize = 256;
@@ -175,12 +175,12 @@ mod tests {
     use tokio::sync::Notify;
 
     use super::*;
-    use crate::controller::machine::Command;
-    use crate::controller::peer::message::Submission;
-    use crate::controller::peer::{Identity, Kind, PeerClient, PeerError};
-    use crate::controller::test_support::peer_options;
-    use crate::net::transport::{HostPort, Network, TcpNetwork};
-    use crate::types::{ErrorCode, IncarnationId};
+    use crate::machine::Command;
+    use crate::peer::message::Submission;
+    use crate::peer::{Identity, Kind, PeerClient, PeerError};
+    use crate::test_support::peer_options;
+    use ottla_net::transport::{HostPort, Network, TcpNetwork};
+    use ottla_types::{ErrorCode, IncarnationId};
 
     const PATIENCE: Duration = Duration::from_secs(20);
 

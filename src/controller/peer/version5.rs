@@ -5,12 +5,10 @@ use openraft::error::{InstallSnapshotError, RaftError};
 use openraft::raft::{AppendEntriesResponse, InstallSnapshotResponse, VoteResponse};
 use serde::{Deserialize, Serialize};
 
-use crate::controller::machine::Reply;
-use crate::controller::peer::message::{
-    BrokerHeartbeatResponse, FormResponse, JoinResponse, PeerResponse,
-};
-use crate::controller::quorum_info;
-use crate::types::{DirectoryId, ErrorCode, NodeId, Offset, TimestampMs};
+use crate::machine::Reply;
+use crate::peer::message::{BrokerHeartbeatResponse, FormResponse, JoinResponse, PeerResponse};
+use crate::quorum_info;
+use ottla_types::{DirectoryId, ErrorCode, NodeId, Offset, TimestampMs};
 
 /// An answer. The order of the variants is their number on the wire.
 #[derive(Debug, Serialize, Deserialize)]

@@ -10,26 +10,26 @@ use openraft::raft::{
 use openraft::{EntryPayload, SnapshotMeta};
 use uuid::Uuid;
 
-use crate::controller::machine::{
+use crate::machine::{
     AlterConfigs, AlterPartition, AlterPartitionItem, AlteredConfig, AlteredPartition,
     AssignedDirectory, Command, ConfigChange, ConfigOperation, ControllerRefusal,
     CreatedPartitions, CreatedTopic, DeletedTopic, ElectedLeader, ElectionType, FenceCause,
     IsrMember, LogEnd, NewPartitions, NewTopic, PreviousRun, RegisterBroker, RegisteredDirectory,
     Reply, TopicAssignment, TopicRef, TopicSummary,
 };
-use crate::controller::peer::edge;
-use crate::controller::peer::frame::{decode, frame};
-use crate::controller::peer::message::{
+use crate::peer::edge;
+use crate::peer::frame::{decode, frame};
+use crate::peer::message::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, FormQuery, FormResponse, JoinRequest,
     JoinResponse, Origin, PeerRequest, PeerResponse, Submission,
 };
-use crate::controller::quorum_info::{QuorumInfo, QuorumMember};
-use crate::controller::raft::types::{EntryData, MemberNode, Vote, log_id};
-use crate::metadata::timeline::{LastSign, Occasion};
-use crate::metadata::{
+use crate::quorum_info::{QuorumInfo, QuorumMember};
+use crate::raft::types::{EntryData, MemberNode, Vote, log_id};
+use ottla_metadata::timeline::{LastSign, Occasion};
+use ottla_metadata::{
     ConfigResource, Endpoint, FeatureRange, LeaderRecoveryState, SecurityProtocol,
 };
-use crate::types::{
+use ottla_types::{
     BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, NodeId, Offset,
     PartitionEpoch, PartitionId, ProducerId, TimestampMs, TopicId, TopicPartition,
 };

@@ -18,29 +18,29 @@ use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
 use super::version5_tests::{self as version5, EPOCH, NODE, body, bytes, directory, hex, member};
-use crate::controller::machine::{
+use crate::machine::{
     AlterAccess, BalanceStep, Command, ControllerRefusal, ElectionType, FeatureUpdate,
     FeatureUpdateKind, FenceCause, NewReplicas, NewToken, OwnMove, ReassignedPartition, Reply,
 };
-use crate::controller::peer::edge;
-use crate::controller::peer::frame::{
+use crate::peer::edge;
+use crate::peer::frame::{
     Greeting, Hello, Introduction, Kind, Terms, read_greeting, read_hello, write_greeting,
     write_hello,
 };
-use crate::controller::peer::message::{
+use crate::peer::message::{
     Disown, Origin, PeerRequest, PeerResponse, QuorumChange, Submission, Vouch,
 };
-use crate::controller::peer::{Build, frame};
-use crate::controller::quorum_info::{QuorumInfo, QuorumMember};
-use crate::controller::raft::types::{Vote, log_id};
-use crate::metadata::{AccessRecord, Cause, FeatureRange, LeaderRecoveryState, Limit, Token};
-use crate::security::SecurityProtocol;
-use crate::security::acl::{
+use crate::peer::{Build, frame};
+use crate::quorum_info::{QuorumInfo, QuorumMember};
+use crate::raft::types::{Vote, log_id};
+use ottla_metadata::{AccessRecord, Cause, FeatureRange, LeaderRecoveryState, Limit, Token};
+use ottla_security::SecurityProtocol;
+use ottla_security::acl::{
     Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType,
 };
-use crate::security::quota::{Entity, Named, Quantity};
-use crate::security::sasl::{Mechanism, ScramCredential};
-use crate::types::{ErrorCode, IncarnationId, Offset, TimestampMs, TopicPartition};
+use ottla_security::quota::{Entity, Named, Quantity};
+use ottla_security::sasl::{Mechanism, ScramCredential};
+use ottla_types::{ErrorCode, IncarnationId, Offset, TimestampMs, TopicPartition};
 
 const VERSION: u16 = 6;
 const FRAMES: &str = include_str!("version6.hex");

@@ -12,17 +12,15 @@ use uuid::Uuid;
 
 use super::version5_tests::{self as version5, NODE, PARTITION, body, directory, hex, topic};
 use super::version6_tests as version6;
-use crate::controller::kafka_metadata::{KafkaPosition, KafkaVoter};
-use crate::controller::machine::{
-    AlterMirrors, Command, FollowedTopic, NewMirroredTopic, SealedEnd,
-};
-use crate::controller::peer::message::{
+use crate::kafka_metadata::{KafkaPosition, KafkaVoter};
+use crate::machine::{AlterMirrors, Command, FollowedTopic, NewMirroredTopic, SealedEnd};
+use crate::peer::message::{
     KafkaLog, KafkaPiece, Origin, PeerRequest, PeerResponse, Submission, TakeoverState,
 };
-use crate::controller::peer::{edge, frame};
-use crate::metadata::{Mirror, NamePatterns, SourceConnection};
-use crate::net::HostPort;
-use crate::types::{LeaderEpoch, Offset};
+use crate::peer::{edge, frame};
+use ottla_metadata::{Mirror, NamePatterns, SourceConnection};
+use ottla_net::HostPort;
+use ottla_types::{LeaderEpoch, Offset};
 
 const VERSION: u16 = 7;
 const FRAMES: &str = include_str!("version7.hex");

@@ -4,8 +4,8 @@ use openraft::error::{Fatal, RaftError};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft::{AnyError, LogIdOptionExt};
 
-use crate::controller::raft::types::{Raft, StorageIoError, TypeConfig};
-use crate::types::DirectoryId;
+use crate::raft::types::{Raft, StorageIoError, TypeConfig};
+use ottla_types::DirectoryId;
 
 /// Has openraft append the entries, unless they would leave a gap. Leaders up to release 0.3.0 send such entries to a node whose
 /// disk was restored. They take the error for an unreachable node, and the next leader sends a snapshot.

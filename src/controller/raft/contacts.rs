@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::types::{Clock, DirectoryId, Monotonic};
+use ottla_types::{Clock, DirectoryId, Monotonic};
 
 /// Each member's last answer to an RPC of this node.
 #[derive(Debug)]
@@ -110,8 +110,8 @@ impl Contacts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::TimestampMs;
-    use crate::types::clock::ManualClock;
+    use ottla_types::TimestampMs;
+    use ottla_types::clock::ManualClock;
 
     #[test]
     fn member_failure_and_recovery_are_each_reported_once() {

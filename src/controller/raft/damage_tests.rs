@@ -16,14 +16,14 @@ use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use crate::controller::raft::entry::{self, encode};
-use crate::controller::raft::log_store::LogStore;
-use crate::controller::raft::state_machine::StateMachine;
-use crate::controller::raft::store_tests::{Account, check, entry as blank, live, open, try_open};
-use crate::controller::test_support::Node;
-use crate::log::Log;
-use crate::storage::{Disk, OpenMode};
-use crate::types::TimestampMs;
+use crate::raft::entry::{self, encode};
+use crate::raft::log_store::LogStore;
+use crate::raft::state_machine::StateMachine;
+use crate::raft::store_tests::{Account, check, entry as blank, live, open, try_open};
+use crate::test_support::Node;
+use ottla_log::Log;
+use ottla_storage::{Disk, OpenMode};
+use ottla_types::TimestampMs;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Damage {
@@ -281,7 +281,7 @@ fn write(node: &Node, path: &Path, content: &[u8]) {
 fn batch_ends(node: &Node, log: &Log) -> Vec<u64> {
     let path = log.path().join("00000000000000000000.log");
     let bytes = bytes::Bytes::from(node.disk.read(&path).unwrap());
-    let sizes = crate::record::batches(&bytes).map(|batch| batch.unwrap().bytes.len() as u64);
+    let sizes = ottla_record::batches(&bytes).map(|batch| batch.unwrap().bytes.len() as u64);
     sizes
         .scan(0, |end, size| {
             *end += size;

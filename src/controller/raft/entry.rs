@@ -5,13 +5,11 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::{EntryPayload, RaftLogId};
 
-use crate::controller::raft::stored::{
-    EntryBody, MembershipBody, Stored, StoredError, StoredOccasion,
-};
-use crate::controller::raft::types::{Entry, EntryData, Membership, log_id};
-use crate::metadata::timeline::Occasion;
-use crate::record::{Batch, BatchBuilder, Record, RecordError};
-use crate::types::{LeaderEpoch, Offset, TimestampMs};
+use crate::raft::stored::{EntryBody, MembershipBody, Stored, StoredError, StoredOccasion};
+use crate::raft::types::{Entry, EntryData, Membership, log_id};
+use ottla_metadata::timeline::Occasion;
+use ottla_record::{Batch, BatchBuilder, Record, RecordError};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 const BLANK: &[u8] = b"blank";
 const MEMBERSHIP: &[u8] = b"membership";

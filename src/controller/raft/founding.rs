@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::io::Cursor;
 
-use crate::controller::raft::snapshot;
-use crate::controller::raft::types::{
+use crate::raft::snapshot;
+use crate::raft::types::{
     MemberNode, Membership, Metrics, Raft, Snapshot, SnapshotMeta, StoredMembership, founding_vote,
     log_id,
 };
-use crate::metadata::Image;
-use crate::storage::{Offload, offload};
-use crate::types::DirectoryId;
+use ottla_metadata::Image;
+use ottla_storage::{Offload, offload};
+use ottla_types::DirectoryId;
 
 /// The term of the first snapshot. No leader ever has it.
 const FOUNDING_TERM: u64 = 0;

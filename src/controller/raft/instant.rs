@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::Instant;
 use tokio::time::Instant as RealInstant;
 
-use crate::controller::raft::seams;
+use crate::raft::seams;
 
 /// A moment by openraft's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

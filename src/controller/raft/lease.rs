@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::controller::raft::contacts::Contacts;
-use crate::controller::raft::pace::Pace;
-use crate::controller::raft::types::{Metrics, StoredMembership, leads};
-use crate::types::{Clock, DirectoryId, Monotonic};
+use crate::raft::contacts::Contacts;
+use crate::raft::pace::Pace;
+use crate::raft::types::{Metrics, StoredMembership, leads};
+use ottla_types::{Clock, DirectoryId, Monotonic};
 
 /// The leader's lease. It runs from the send time of the messages that a majority has accepted, by
 /// this node's own clock: voters that accepted them elect no other leader for as long.
@@ -112,10 +112,10 @@ mod tests {
     use openraft::ServerState;
 
     use super::*;
-    use crate::controller::peer::RoundTrips;
-    use crate::controller::raft::types::Membership;
-    use crate::types::clock::ManualClock;
-    use crate::types::{NodeId, TimestampMs};
+    use crate::peer::RoundTrips;
+    use crate::raft::types::Membership;
+    use ottla_types::clock::ManualClock;
+    use ottla_types::{NodeId, TimestampMs};
 
     fn member(number: u64) -> DirectoryId {
         DirectoryId::from(number)

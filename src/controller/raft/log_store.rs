@@ -11,16 +11,16 @@ use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{AnyError, LogState, OptionalSend, RaftLogId, RaftLogReader};
 use parking_lot::Mutex;
 
-use crate::controller::raft::entry::{self, EntryError};
-use crate::controller::raft::quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};
-use crate::controller::raft::state_machine::Covered;
-use crate::controller::raft::types::{
+use crate::raft::entry::{self, EntryError};
+use crate::raft::quorum_state::{QuorumState, QuorumStateError, QuorumStateFile};
+use crate::raft::state_machine::Covered;
+use crate::raft::types::{
     Entry, LogId, StorageError, StorageIoError, TypeConfig, Vote, founding_vote,
 };
-use crate::log::{AppendError, IncidentKind, Log, ReadError, TruncateError};
-use crate::record::batches;
-use crate::storage::{Disk, Offload, OffloadError, offload};
-use crate::types::{Clock, Offset, watch};
+use ottla_log::{AppendError, IncidentKind, Log, ReadError, TruncateError};
+use ottla_record::batches;
+use ottla_storage::{Disk, Offload, OffloadError, offload};
+use ottla_types::{Clock, Offset, watch};
 
 /// Bytes that one read of the log asks for.
 const READ_BYTES: usize = 1 << 20;
@@ -90,7 +90,7 @@ pub enum LogStoreError {
     #[error(transparent)]
     Truncate(#[from] TruncateError),
     #[error(transparent)]
-    Flush(#[from] crate::log::StorageError),
+    Flush(#[from] ottla_log::StorageError),
     #[error(transparent)]
     Entry(#[from] EntryError),
     #[error(transparent)]

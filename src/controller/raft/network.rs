@@ -20,13 +20,13 @@ use openraft::raft::{
 use openraft::{EntryPayload, RaftNetwork, RaftNetworkFactory};
 use parking_lot::Mutex;
 
-use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
-use crate::controller::raft::contacts::Contacts;
-use crate::controller::raft::lease::Lease;
-use crate::controller::raft::types::{MemberNode, TypeConfig, address};
-use crate::net::transport::HostPort;
-use crate::types::{Clock, DirectoryId, Monotonic};
+use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
+use crate::raft::contacts::Contacts;
+use crate::raft::lease::Lease;
+use crate::raft::types::{MemberNode, TypeConfig, address};
+use ottla_net::transport::HostPort;
+use ottla_types::{Clock, DirectoryId, Monotonic};
 
 /// Pause after a member could not be reached. Short, so that a member that comes back is found
 /// again within an election timeout.
@@ -349,15 +349,15 @@ mod tests {
     use tokio::task::JoinSet;
 
     use super::*;
-    use crate::controller::peer::frame::{Hello, Introduction};
-    use crate::controller::peer::{Build, PeerService, Welcome, serve_peer};
-    use crate::controller::raft::pace::Pace;
-    use crate::controller::raft::types::{Membership, Metrics, StoredMembership, Vote};
-    use crate::controller::test_network::{NodeNetwork, Switch};
-    use crate::controller::test_support::peer_options;
-    use crate::net::transport::Network;
-    use crate::types::clock::{ManualClock, SystemClock};
-    use crate::types::{IncarnationId, NodeId, TimestampMs};
+    use crate::peer::frame::{Hello, Introduction};
+    use crate::peer::{Build, PeerService, Welcome, serve_peer};
+    use crate::raft::pace::Pace;
+    use crate::raft::types::{Membership, Metrics, StoredMembership, Vote};
+    use crate::test_network::{NodeNetwork, Switch};
+    use crate::test_support::peer_options;
+    use ottla_net::transport::Network;
+    use ottla_types::clock::{ManualClock, SystemClock};
+    use ottla_types::{IncarnationId, NodeId, TimestampMs};
 
     /// Time that a slow member takes over entries.
     const SLOW: Duration = Duration::from_millis(450);

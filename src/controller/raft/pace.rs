@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant as RealInstant;
 
-use crate::controller::peer::RoundTrips;
+use crate::peer::RoundTrips;
 
 /// Longest round trip at which openraft's clock keeps real time: an election timeout of 150 ms has
 /// room for it.
@@ -79,7 +79,7 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Monotonic, NodeId};
+    use ottla_types::{Monotonic, NodeId};
 
     #[tokio::test(start_paused = true)]
     async fn raft_clock_slows_with_long_round_trips_and_never_goes_back() {

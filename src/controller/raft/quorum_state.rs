@@ -16,10 +16,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::controller::raft::stored::{QuorumStateBody, Stored, StoredLogId};
-use crate::controller::raft::types::{LogId, Vote};
-use crate::storage::{Disk, DiskFile, OpenMode};
-use crate::types::DirectoryId;
+use crate::raft::stored::{QuorumStateBody, Stored, StoredLogId};
+use crate::raft::types::{LogId, Vote};
+use ottla_storage::{Disk, DiskFile, OpenMode};
+use ottla_types::DirectoryId;
 
 /// The file's name in the metadata directory.
 pub const FILE_NAME: &str = "quorum-state";
@@ -238,7 +238,7 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
     use super::*;
-    use crate::storage::MemoryDisk;
+    use ottla_storage::MemoryDisk;
 
     /// Returns a disk whose slots have these sequence numbers and synced ends.
     fn with_slots(slots: [(u64, u64); 2]) -> MemoryDisk {

@@ -8,10 +8,10 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 use rand_core_06::{Error, RngCore, impls};
 
-use crate::controller::raft::instant::RaftInstant;
-use crate::controller::raft::seams::{SURROUNDINGS, real};
-use crate::types::Random;
-use crate::types::random::SystemRandom;
+use crate::raft::instant::RaftInstant;
+use crate::raft::seams::{SURROUNDINGS, real};
+use ottla_types::Random;
+use ottla_types::random::SystemRandom;
 
 /// A wait is lengthened at random by up to 1/`JITTER` of it.
 const JITTER: u64 = 8;
@@ -125,11 +125,11 @@ mod tests {
     use openraft::Instant;
 
     use super::*;
-    use crate::controller::peer::RoundTrips;
-    use crate::controller::raft::pace::Pace;
-    use crate::controller::raft::seams::{RaftSeams, within};
-    use crate::types::random::SeededRandom;
-    use crate::types::{Monotonic, NodeId};
+    use crate::peer::RoundTrips;
+    use crate::raft::pace::Pace;
+    use crate::raft::seams::{RaftSeams, within};
+    use ottla_types::random::SeededRandom;
+    use ottla_types::{Monotonic, NodeId};
 
     /// Returns seams with this seed, for nodes in the same room.
     fn seeded(seed: u64) -> RaftSeams {

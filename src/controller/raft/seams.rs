@@ -4,8 +4,8 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::controller::raft::pace::Pace;
-use crate::types::Random;
+use crate::raft::pace::Pace;
+use ottla_types::Random;
 
 /// The randomness and the clock of one node's raft tasks, which every task that they spawn
 /// inherits.

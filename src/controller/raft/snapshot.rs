@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::controller::raft::stored::{SnapshotHeader, Stored};
-use crate::controller::raft::types::SnapshotMeta;
-use crate::metadata::{Image, MetadataRecord};
-use crate::storage::{Disk, Offload, OffloadError, offload};
+use crate::raft::stored::{SnapshotHeader, Stored};
+use crate::raft::types::SnapshotMeta;
+use ottla_metadata::{Image, MetadataRecord};
+use ottla_storage::{Disk, Offload, OffloadError, offload};
 
 const MAGIC: [u8; 4] = *b"OMS1";
 const EXTENSION: &str = ".checkpoint";

@@ -11,13 +11,13 @@ use openraft::{
 };
 use parking_lot::Mutex;
 
-use crate::controller::raft::snapshot::{SnapshotDirectory, SnapshotError};
-use crate::controller::raft::types::{
+use crate::raft::snapshot::{SnapshotDirectory, SnapshotError};
+use crate::raft::types::{
     Entry, EntryData, EntryOutcome, LogId, Snapshot, SnapshotMeta, StorageError, StorageIoError,
     StoredMembership, TypeConfig,
 };
-use crate::metadata::{Image, MetadataRecord, MetadataSource};
-use crate::types::{DirectoryId, Offset, Random, watch};
+use ottla_metadata::{Image, MetadataRecord, MetadataSource};
+use ottla_types::{DirectoryId, Offset, Random, watch};
 
 /// The committed image as the rest of the broker reads it.
 #[derive(Debug)]

@@ -9,15 +9,15 @@ use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::{StoreBuilder, Suite};
 use openraft::{RaftLogReader, RaftSnapshotBuilder};
 
-use crate::controller::raft::log_store::LogStore;
-use crate::controller::raft::quorum_state;
-use crate::controller::raft::state_machine::StateMachine;
-use crate::controller::raft::types::{Entry, LogId, Vote, log_id};
-use crate::controller::raft::types::{SnapshotMeta, StorageError, TypeConfig};
-use crate::controller::start::{StartError, metadata_log, open_store};
-use crate::controller::test_support::Node;
-use crate::net::transport::TcpNetwork;
-use crate::storage::{Disk, MemoryDisk, OpenMode, Operation};
+use crate::raft::log_store::LogStore;
+use crate::raft::quorum_state;
+use crate::raft::state_machine::StateMachine;
+use crate::raft::types::{Entry, LogId, Vote, log_id};
+use crate::raft::types::{SnapshotMeta, StorageError, TypeConfig};
+use crate::start::{StartError, metadata_log, open_store};
+use crate::test_support::Node;
+use ottla_net::transport::TcpNetwork;
+use ottla_storage::{Disk, MemoryDisk, OpenMode, Operation};
 
 struct Builder;
 

@@ -6,14 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::controller::raft::types::{
-    LogId, MemberNode, Membership, SnapshotMeta, StoredMembership, log_id,
-};
-use crate::metadata::timeline::{LastSign, Occasion};
-use crate::protocol::codec::{Message, Reader, Str, Writer};
-use crate::types::{DirectoryId, NodeId, TimestampMs};
+use crate::raft::types::{LogId, MemberNode, Membership, SnapshotMeta, StoredMembership, log_id};
+use ottla_metadata::timeline::{LastSign, Occasion};
+use ottla_protocol::codec::{Message, Reader, Str, Writer};
+use ottla_types::{DirectoryId, NodeId, TimestampMs};
 
-crate::message! {
+ottla_protocol::message! {
     /// A position in the metadata log.
     pub struct StoredLogId {
         term: i64 [0..];

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::controller::raft::runtime::SeededRuntime;
-use crate::metadata::timeline::Occasion;
-use crate::net::transport::HostPort;
-use crate::types::{DirectoryId, NodeId};
+use crate::raft::runtime::SeededRuntime;
+use ottla_metadata::timeline::Occasion;
+use ottla_net::transport::HostPort;
+use ottla_types::{DirectoryId, NodeId};
 
 openraft::declare_raft_types!(
     /// openraft's type parameters, set to Ottla's types.
@@ -123,12 +123,4 @@ pub fn log_id(term: u64, index: u64) -> LogId {
 /// It names no node, and is less than every vote that is ever given.
 pub fn founding_vote() -> Vote {
     Vote::new_committed(0, DirectoryId::ZERO)
-}
-
-/// openraft's own tests name their nodes by number.
-#[cfg(test)]
-impl From<u64> for DirectoryId {
-    fn from(number: u64) -> DirectoryId {
-        DirectoryId(uuid::Uuid::from_u128(u128::from(number)))
-    }
 }

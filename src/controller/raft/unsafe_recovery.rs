@@ -14,10 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::EntryPayload;
 
-use crate::controller::raft::types::{
-    Entry, LogId, MemberNode, Membership, StoredMembership, Vote, log_id,
-};
-use crate::types::{DirectoryId, NodeId};
+use crate::raft::types::{Entry, LogId, MemberNode, Membership, StoredMembership, Vote, log_id};
+use ottla_types::{DirectoryId, NodeId};
 
 /// Distance of the new term from the greatest known one: the lost voters may have elected leaders
 /// that the survivor has not heard of.

@@ -3,9 +3,9 @@
 
 use std::cmp::Reverse;
 
-use crate::controller::kafka_metadata::KafkaVoter;
-use crate::controller::peer::message::KafkaLog;
-use crate::types::{DirectoryId, NodeId};
+use crate::kafka_metadata::KafkaVoter;
+use crate::peer::message::KafkaLog;
+use ottla_types::{DirectoryId, NodeId};
 
 /// A controller's log of Kafka's.
 #[derive(Debug, Clone)]
@@ -58,8 +58,8 @@ pub(super) fn check_majority(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::controller::kafka_metadata::KafkaPosition;
-    use crate::types::{LeaderEpoch, Offset};
+    use crate::kafka_metadata::KafkaPosition;
+    use ottla_types::{LeaderEpoch, Offset};
 
     /// Node, last epoch, end, and the voters with their directories. Node n lies in directory n.
     type Log = (i32, i32, i64, &'static [(i32, Option<u64>)]);

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::metadata::features::{self, STREAMS_VERSION, TRANSACTION_VERSION};
-use crate::metadata::timeline::Timeline;
-use crate::metadata::{
+use ottla_metadata::features::{self, STREAMS_VERSION, TRANSACTION_VERSION};
+use ottla_metadata::timeline::Timeline;
+use ottla_metadata::{
     ApplyError, BrokerRegistration, Cause, Image, LeaderRecoveryState, MetadataRecord, Partition,
 };
-use crate::types::{DirectoryId, NodeId, Offset};
+use ottla_types::{DirectoryId, NodeId, Offset};
 
 /// Kafka's directory of a replica that has not been given one.
 const UNASSIGNED: DirectoryId = DirectoryId(Uuid::from_u128(1));

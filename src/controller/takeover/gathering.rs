@@ -6,19 +6,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::controller::kafka_metadata::KafkaPosition;
-use crate::controller::peer::message::{
-    FormQuery, FormResponse, KafkaLog, PeerRequest, PeerResponse,
-};
-use crate::controller::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
-use crate::controller::raft::snapshot;
-use crate::controller::raft::types::{MemberNode, address};
-use crate::controller::takeover::choice::{Offer, check_majority, greatest};
-use crate::controller::takeover::source::KafkaSource;
-use crate::metadata::Image;
-use crate::net::transport::HostPort;
-use crate::storage::{Offload, offload};
-use crate::types::{DirectoryId, NodeId};
+use crate::kafka_metadata::KafkaPosition;
+use crate::peer::message::{FormQuery, FormResponse, KafkaLog, PeerRequest, PeerResponse};
+use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
+use crate::raft::snapshot;
+use crate::raft::types::{MemberNode, address};
+use crate::takeover::choice::{Offer, check_majority, greatest};
+use crate::takeover::source::KafkaSource;
+use ottla_metadata::Image;
+use ottla_net::transport::HostPort;
+use ottla_storage::{Offload, offload};
+use ottla_types::{DirectoryId, NodeId};
 
 /// Time limit for one answer.
 const PATIENCE: Duration = Duration::from_secs(2);

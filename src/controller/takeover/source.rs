@@ -6,11 +6,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use crate::controller::kafka_metadata::KafkaMetadata;
-use crate::controller::peer::message::{KafkaLog, KafkaPiece};
-use crate::controller::raft::snapshot;
-use crate::controller::raft::types::SnapshotMeta;
-use crate::storage::{Offload, offload};
+use crate::kafka_metadata::KafkaMetadata;
+use crate::peer::message::{KafkaLog, KafkaPiece};
+use crate::raft::snapshot;
+use crate::raft::types::SnapshotMeta;
+use ottla_storage::{Offload, offload};
 
 /// Bytes in one answer. The whole may be far more than a frame takes.
 const PIECE_BYTES: usize = 256 << 10;

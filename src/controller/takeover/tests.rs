@@ -8,17 +8,18 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::controller::machine::{Command, Reply};
-use crate::controller::peer::message::{PeerRequest, PeerResponse};
-use crate::controller::raft::founding::found;
-use crate::controller::raft::types::address;
-use crate::controller::takeover::first_image;
-use crate::controller::test_support::{Cluster, Node, eventually, member};
-use crate::controller::{Build, KafkaMetadata, KafkaPosition, KafkaVoter, has_metadata};
-use crate::metadata::features::{GROUP_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
-use crate::metadata::{ConfigResource, Image, MetadataRecord};
-use crate::storage::InlineOffload;
-use crate::types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, ProducerId, TopicId, TopicName};
+use crate::machine::{Command, Reply};
+use crate::peer::message::{PeerRequest, PeerResponse};
+use crate::raft::founding::found;
+use crate::raft::types::address;
+use crate::takeover::first_image;
+use crate::test_support::{Cluster, Node, member};
+use crate::{Build, KafkaMetadata, KafkaPosition, KafkaVoter, has_metadata};
+use ottla_metadata::features::{GROUP_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
+use ottla_metadata::{ConfigResource, Image, MetadataRecord};
+use ottla_storage::InlineOffload;
+use ottla_types::testing::eventually;
+use ottla_types::{BrokerEpoch, LeaderEpoch, NodeId, Offset, ProducerId, TopicId, TopicName};
 
 const CLUSTER: &str = "of-kafka";
 

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use openraft::StorageHelper;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
 
-use crate::controller::raft::log_store::{LogStore, LogStoreError};
-use crate::controller::raft::types::{LogId, MemberNode, StorageError};
-use crate::controller::raft::unsafe_recovery::{Known, LostVoter, Plan, PlanError, plan};
-use crate::controller::start::{Environment, METADATA_TOPIC, StartError, open_store};
-use crate::log::LogDirectory;
-use crate::types::{Offset, TopicPartition};
+use crate::raft::log_store::{LogStore, LogStoreError};
+use crate::raft::types::{LogId, MemberNode, StorageError};
+use crate::raft::unsafe_recovery::{Known, LostVoter, Plan, PlanError, plan};
+use crate::start::{Environment, METADATA_TOPIC, StartError, open_store};
+use ottla_log::LogDirectory;
+use ottla_types::{Offset, TopicPartition};
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecoveryError {

@@ -8,17 +8,18 @@ use openraft::entry::RaftEntry;
 use openraft::storage::RaftLogStorageExt;
 
 use super::*;
-use crate::controller::machine::Reply;
-use crate::controller::peer::frame::{Hello, Introduction};
-use crate::controller::peer::{Build, Kind, PeerService, Welcome};
-use crate::controller::raft::quorum_state;
-use crate::controller::raft::types::{Entry, Membership, Vote, log_id};
-use crate::controller::service::ControllerService;
-use crate::controller::start::metadata_log;
-use crate::controller::test_support::{Cluster, Node, create_topic, eventually, member};
-use crate::net::transport::TcpNetwork;
-use crate::storage::{Disk, OpenMode, Operation};
-use crate::types::{DirectoryId, IncarnationId, NodeId};
+use crate::machine::Reply;
+use crate::peer::frame::{Hello, Introduction};
+use crate::peer::{Build, Kind, PeerService, Welcome};
+use crate::raft::quorum_state;
+use crate::raft::types::{Entry, Membership, Vote, log_id};
+use crate::service::ControllerService;
+use crate::start::metadata_log;
+use crate::test_support::{Cluster, Node, create_topic, member};
+use ottla_net::transport::TcpNetwork;
+use ottla_storage::{Disk, OpenMode, Operation};
+use ottla_types::testing::eventually;
+use ottla_types::{DirectoryId, IncarnationId, NodeId};
 
 fn environment(node: &Node) -> Environment {
     node.environment(Arc::new(TcpNetwork))

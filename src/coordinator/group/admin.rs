@@ -1,17 +1,17 @@
 //! Listing, describing and deleting groups.
 
-use crate::coordinator::group::command::{GroupRequest, GroupResponse, ListFilter};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::snapshot::GroupsSnapshot;
-use crate::coordinator::group::state::{Group, GroupMachine};
-use crate::coordinator::group::{classic, consumer, offsets, streams};
-use crate::protocol::Str;
-use crate::protocol::consumer_protocol::CONSUMER;
-use crate::protocol::messages::delete_groups::DeletableGroupResult;
-use crate::protocol::messages::describe_groups::DescribedGroup;
-use crate::protocol::messages::list_groups::ListedGroup;
-use crate::types::ErrorCode;
+use crate::group::command::{GroupRequest, GroupResponse, ListFilter};
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::snapshot::GroupsSnapshot;
+use crate::group::state::{Group, GroupMachine};
+use crate::group::{classic, consumer, offsets, streams};
+use ottla_protocol::Str;
+use ottla_protocol::consumer_protocol::CONSUMER;
+use ottla_protocol::messages::delete_groups::DeletableGroupResult;
+use ottla_protocol::messages::describe_groups::DescribedGroup;
+use ottla_protocol::messages::list_groups::ListedGroup;
+use ottla_types::ErrorCode;
 
 /// From this version on, an unknown group is an error (KIP-1043). Before, it was only reported as
 /// Dead.

@@ -4,44 +4,44 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::rebalance::Rebalance;
-use crate::coordinator::group::share::job::{JobOutcome, StateJob};
-use crate::coordinator::group::snapshot::GroupsSnapshot;
-use crate::coordinator::shard::RequestId;
-use crate::metadata::Image;
-use crate::protocol::Str;
-use crate::protocol::messages::alter_share_group_offsets::{
+use crate::group::rebalance::Rebalance;
+use crate::group::share::job::{JobOutcome, StateJob};
+use crate::group::snapshot::GroupsSnapshot;
+use crate::shard::RequestId;
+use ottla_metadata::Image;
+use ottla_protocol::Str;
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
 };
-use crate::protocol::messages::consumer_group_heartbeat::{
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use crate::protocol::messages::create_topics::CreatableTopic;
-use crate::protocol::messages::delete_groups::DeletableGroupResult;
-use crate::protocol::messages::delete_share_group_offsets::{
+use ottla_protocol::messages::create_topics::CreatableTopic;
+use ottla_protocol::messages::delete_groups::DeletableGroupResult;
+use ottla_protocol::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
 };
-use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
-use crate::protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
-use crate::protocol::messages::list_groups::ListedGroup;
-use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
-use crate::protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
-use crate::protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
-use crate::protocol::messages::share_group_heartbeat::{
+use ottla_protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
+use ottla_protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
+use ottla_protocol::messages::list_groups::ListedGroup;
+use ottla_protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
+use ottla_protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
+use ottla_protocol::messages::offset_fetch::{OffsetFetchRequestGroup, OffsetFetchResponseGroup};
+use ottla_protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
-use crate::protocol::messages::streams_group_heartbeat::{
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
 };
-use crate::protocol::messages::streams_group_topology_description_update::{
+use ottla_protocol::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
-use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
-use crate::record::TransactionEnd;
-use crate::types::{ErrorCode, Offset, ProducerIdAndEpoch, TopicPartition};
+use ottla_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use ottla_record::TransactionEnd;
+use ottla_types::{ErrorCode, Offset, ProducerIdAndEpoch, TopicPartition};
 
-pub use crate::coordinator::group::request::{Client, GroupRequest};
+pub use crate::group::request::{Client, GroupRequest};
 
 /// A command to the group machine.
 #[derive(Debug, Clone)]

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::coordinator::group::consumer::epochs::AssignmentEpochs;
-use crate::types::{ErrorCode, TopicId, TopicName, TopicPartition};
+use crate::group::consumer::epochs::AssignmentEpochs;
+use ottla_types::{ErrorCode, TopicId, TopicName, TopicPartition};
 
 /// From this version on, OffsetCommit knows member epochs.
 pub(super) const COMMIT_WITH_EPOCH_VERSION: i16 = 9;

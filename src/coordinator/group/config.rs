@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::metadata::share_settings::ShareDefaults;
-use crate::metadata::streams_settings::StreamsDefaults;
-use crate::metadata::{ConfigResource, Image};
-use crate::types::{Monotonic, NodeId};
+use ottla_metadata::Image;
+use ottla_metadata::group_config::live;
+use ottla_metadata::share_settings::ShareDefaults;
+use ottla_metadata::streams_settings::StreamsDefaults;
+use ottla_types::{Monotonic, NodeId};
 
 /// The direction in which groups may change their protocol while they have members
 /// (`group.consumer.migration.policy`).
@@ -116,12 +117,8 @@ pub struct MemberTimes {
 impl GroupConfig {
     /// `group.consumer.assignment.interval.ms`, if it was set while the broker runs.
     pub fn live_assignment_interval(&self, image: &Image) -> Option<Duration> {
-        let resources = [ConfigResource::Broker(self.node_id), ConfigResource::DefaultBroker];
-        let set = |resource| {
-            let value = image.config(resource)?.get("group.consumer.assignment.interval.ms")?;
-            value.trim().parse().ok().map(Duration::from_millis)
-        };
-        resources.iter().find_map(set)
+        let value = live(image, self.node_id, "group.consumer.assignment.interval.ms")?;
+        value.parse().ok().map(Duration::from_millis)
     }
 
     /// The times for a group with its own settings `own`. These are limited to the broker's current

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::coordinator::group::command::{Effect, GroupResponse};
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::offsets::sweep::Sweep;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::{Group, GroupMachine, Note};
-use crate::coordinator::group::{GroupConfig, MemberTimes};
-use crate::coordinator::shard::RequestId;
-use crate::metadata::{ConfigResource, Image};
-use crate::types::machine::{Decision, Now};
+use crate::group::command::{Effect, GroupResponse};
+use crate::group::ids::GroupId;
+use crate::group::offsets::sweep::Sweep;
+use crate::group::record::GroupRecord;
+use crate::group::state::{Group, GroupMachine, Note};
+use crate::group::{GroupConfig, MemberTimes};
+use crate::shard::RequestId;
+use ottla_metadata::{ConfigResource, Image};
+use ottla_types::machine::{Decision, Now};
 
 /// The most bytes of records in a decision about many groups. They are one batch, and if a
 /// partition of `__consumer_offsets` refused it, it would refuse it forever.

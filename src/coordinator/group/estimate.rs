@@ -1,8 +1,8 @@
 //! The approximate sizes of responses about groups.
 
-use crate::coordinator::group::state::{Group, GroupMachine};
-use crate::protocol::Estimate;
-use crate::types::TopicPartition;
+use crate::group::state::{Group, GroupMachine};
+use ottla_protocol::Estimate;
+use ottla_types::TopicPartition;
 
 /// The fields of a group or member that have a small size, with its ids and its host.
 const GROUP_BYTES: usize = 32;

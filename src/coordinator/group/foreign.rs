@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::coordinator::group::ids::GroupId;
+use crate::group::ids::GroupId;
 
 /// The groups of one partition that have such a record.
 #[derive(Debug, Default)]

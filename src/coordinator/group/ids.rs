@@ -1,6 +1,6 @@
 //! Ids of groups and members.
 
-use crate::coordinator::names::names;
+use crate::names::names;
 
 names! {
     GroupId;

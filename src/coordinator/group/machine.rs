@@ -1,13 +1,13 @@
 //! The decisions of one partition of `__consumer_offsets`: each command goes to its module.
 
-use crate::coordinator::group::command::{Command, Effect, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::{Group, GroupMachine, Note};
-use crate::coordinator::group::{admin, classic, consumer, offsets, share, streams};
-use crate::coordinator::shard::RequestId;
-use crate::types::machine::{Decision, Machine, Now};
+use crate::group::command::{Command, Effect, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::record::GroupRecord;
+use crate::group::state::{Group, GroupMachine, Note};
+use crate::group::{admin, classic, consumer, offsets, share, streams};
+use crate::shard::RequestId;
+use ottla_types::machine::{Decision, Machine, Now};
 
 /// The most groups that one tick handles. The next tick, with the others, follows at once.
 const GROUPS_PER_TICK: usize = 64;

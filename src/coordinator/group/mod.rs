@@ -48,8 +48,6 @@ mod tests;
 
 pub use config::{GroupConfig, MemberTimes, MigrationPolicy};
 pub use encoding::decode as decode_record;
-#[cfg(test)]
-pub(crate) use encoding::tests::kafkas_streams_records;
 pub use offsets::lag;
 pub use snapshot::GroupsSnapshot;
 pub use state::{GroupMachine, Note};

@@ -1,7 +1,7 @@
 //! A rebalance and its cause.
 
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::types::{TimestampMs, TopicPartition};
+use crate::group::ids::{GroupId, MemberId};
+use ottla_types::{TimestampMs, TopicPartition};
 
 /// The cause of a rebalance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The records of `__consumer_offsets`: groups and committed offsets.
 
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::stored::{
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::stored::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
     ConsumerGroupMetadataValue, ConsumerGroupRegularExpressionValue,
     ConsumerGroupTargetAssignmentMemberValue, ConsumerGroupTargetAssignmentMetadataValue,
@@ -9,13 +9,13 @@ use crate::coordinator::group::stored::{
     ShareGroupMemberMetadataValue, ShareGroupMetadataValue, ShareGroupStatePartitionMetadataValue,
     ShareGroupTargetAssignmentMemberValue, ShareGroupTargetAssignmentMetadataValue,
 };
-use crate::coordinator::group::stored_streams::{
+use crate::group::stored_streams::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue,
     StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMemberValue,
     StreamsGroupTargetAssignmentMetadataValue, StreamsGroupTopologyValue,
 };
-use crate::record::TransactionEnd;
-use crate::types::{ProducerIdAndEpoch, TopicPartition};
+use ottla_record::TransactionEnd;
+use ottla_types::{ProducerIdAndEpoch, TopicPartition};
 
 /// A record of `__consumer_offsets`. Without a value it is a tombstone. The values hold slices of
 /// the frame or log that they were read from, so copy what is to be kept.

@@ -1,6 +1,6 @@
 //! The error code and message with which a consumer group or a streams group refuses a request.
 
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// A refused request: it has changed nothing that is durable.
 #[derive(Debug, Clone, PartialEq, Eq)]

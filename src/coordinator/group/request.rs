@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::coordinator::shard::RequestId;
+use crate::shard::RequestId;
 
 /// The client that sent a request.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::config::GroupConfig;
-use crate::coordinator::group::state::{Group, GroupMachine};
-use crate::metadata::Image;
-use crate::protocol::Str;
+use crate::group::config::GroupConfig;
+use crate::group::state::{Group, GroupMachine};
+use ottla_metadata::Image;
+use ottla_protocol::Str;
 
 /// Some groups of one machine, with everything that their descriptions need.
 #[derive(Debug, Clone, PartialEq)]

@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::coordinator::group::classic::group::ClassicGroup;
-use crate::coordinator::group::config::GroupConfig;
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::foreign::ForeignGroups;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::offsets::pending::PendingOffsets;
-use crate::coordinator::group::offsets::store::Offsets;
-use crate::coordinator::group::offsets::sweep::Sweep;
-use crate::coordinator::group::share::state::ShareGroup;
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::metadata::Image;
-use crate::types::clock::Monotonic;
+use crate::group::classic::group::ClassicGroup;
+use crate::group::config::GroupConfig;
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::foreign::ForeignGroups;
+use crate::group::ids::GroupId;
+use crate::group::offsets::pending::PendingOffsets;
+use crate::group::offsets::store::Offsets;
+use crate::group::offsets::sweep::Sweep;
+use crate::group::share::state::ShareGroup;
+use crate::group::streams::state::StreamsGroup;
+use ottla_metadata::Image;
+use ottla_types::clock::Monotonic;
 
 /// A group of any protocol.
 #[derive(Debug, Clone, PartialEq)]

@@ -1,11 +1,11 @@
 //! The values of `__consumer_offsets`, field by field as Kafka 4.3 writes them. Their keys and
-//! encoding are in `crate::coordinator::group::encoding`.
+//! encoding are in `crate::group::encoding`.
 
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::message;
-use crate::protocol::codec::Str;
+use ottla_protocol::codec::Str;
+use ottla_protocol::message;
 
 message! {
     /// Keys 0 and 1: an offset committed for a partition. Versions 0-4. We write 4, or 1 if the

@@ -1,13 +1,13 @@
 //! The values of streams groups in `__consumer_offsets`, field by field as Kafka 4.4 writes them. They
 //! use the protocol's structs where the bytes are equal. Their keys and encoding are in
-//! `crate::coordinator::group::encoding`.
+//! `crate::group::encoding`.
 
 use bytes::Bytes;
 
-use crate::coordinator::group::stored::ConsumerGroupTargetAssignmentMetadataValue;
-use crate::message;
-use crate::protocol::codec::Str;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::stored::ConsumerGroupTargetAssignmentMetadataValue;
+use ottla_protocol::codec::Str;
+use ottla_protocol::message;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsEndpoint, StreamsKeyValue, StreamsSubtopology, StreamsTaskIds,
 };
 

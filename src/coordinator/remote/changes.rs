@@ -11,11 +11,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::coordinator::remote::record::{Claim, RemoteRecord};
-use crate::coordinator::remote::state::{Note, PartitionState, RemoteMachine};
-use crate::types::remote::RemoteSegmentState::{CopyFinished, CopyStarted, DeleteStarted};
-use crate::types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId};
-use crate::types::{ErrorCode, Offset, TimestampMs, TopicIdPartition};
+use crate::remote::record::{Claim, RemoteRecord};
+use crate::remote::state::{Note, PartitionState, RemoteMachine};
+use ottla_types::remote::RemoteSegmentState::{CopyFinished, CopyStarted, DeleteStarted};
+use ottla_types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId};
+use ottla_types::{ErrorCode, Offset, TimestampMs, TopicIdPartition};
 
 /// The records and the notes of one operation.
 pub(super) type Facts = (Vec<RemoteRecord>, Vec<Note>);

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::shard::RequestId;
-use crate::metadata::Image;
-use crate::types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId};
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
+use crate::shard::RequestId;
+use ottla_metadata::Image;
+use ottla_types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 
 /// The most changes in one operation, and the most segments on one page: each is one batch or one response.
 pub const MAX_SEGMENTS: usize = 500;

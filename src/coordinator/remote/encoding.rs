@@ -4,13 +4,13 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::coordinator::remote::record::{Claim, RemoteRecord};
-use crate::message;
-use crate::protocol::own::describe_remote_logs::EpochStart;
-use crate::protocol::own::remote_log_metadata::{state_from_number, state_number};
-use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
-use crate::types::remote::{RemoteSegment, RemoteSegmentId};
-use crate::types::{
+use crate::remote::record::{Claim, RemoteRecord};
+use ottla_protocol::message;
+use ottla_protocol::own::describe_remote_logs::EpochStart;
+use ottla_protocol::own::remote_log_metadata::{state_from_number, state_number};
+use ottla_protocol::{DecodeError, Message, Reader, Str, Writer};
+use ottla_types::remote::{RemoteSegment, RemoteSegmentId};
+use ottla_types::{
     LeaderEpoch, NodeId, Offset, PartitionId, TimestampMs, TopicId, TopicIdPartition, TopicName,
 };
 

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::remote::command::{Command, RemoteResult};
-use crate::coordinator::remote::record::RemoteRecord;
-use crate::coordinator::remote::state::{Note, RemoteMachine};
-use crate::coordinator::remote::{encoding, operations};
-use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::metadata::{Image, Topic};
-use crate::protocol::DecodeError;
-use crate::types::Monotonic;
-use crate::types::machine::{Decision, Machine, Now};
+use crate::remote::command::{Command, RemoteResult};
+use crate::remote::record::RemoteRecord;
+use crate::remote::state::{Note, RemoteMachine};
+use crate::remote::{encoding, operations};
+use crate::shard::{RequestId, ShardMachine};
+use ottla_metadata::{Image, Topic};
+use ottla_protocol::DecodeError;
+use ottla_types::Monotonic;
+use ottla_types::machine::{Decision, Machine, Now};
 
 impl Machine for RemoteMachine {
     type Command = Command;

@@ -1,11 +1,11 @@
 //! Claims, the fencing of changes, and the cleanup after a topic's deletion.
 
-use crate::coordinator::remote::changes::{Draft, Facts};
-use crate::coordinator::remote::command::{MAX_SEGMENTS, Operation, Page, Response};
-use crate::coordinator::remote::record::{Claim, RemoteRecord};
-use crate::coordinator::remote::state::RemoteMachine;
-use crate::types::remote::{RemoteChange, RemoteSegmentId, RemoteSegmentState};
-use crate::types::{ErrorCode, LeaderEpoch, TimestampMs, TopicIdPartition};
+use crate::remote::changes::{Draft, Facts};
+use crate::remote::command::{MAX_SEGMENTS, Operation, Page, Response};
+use crate::remote::record::{Claim, RemoteRecord};
+use crate::remote::state::RemoteMachine;
+use ottla_types::remote::{RemoteChange, RemoteSegmentId, RemoteSegmentState};
+use ottla_types::{ErrorCode, LeaderEpoch, TimestampMs, TopicIdPartition};
 
 type Decided = Result<(Response, Facts), ErrorCode>;
 

@@ -1,8 +1,8 @@
 //! The records of `__remote_log_metadata`. Each has all that is known of its key, so compaction may drop
 //! the ones before it.
 
-use crate::types::remote::{RemoteSegment, RemoteSegmentId};
-use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicIdPartition, TopicName};
+use ottla_types::remote::{RemoteSegment, RemoteSegmentId};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicIdPartition, TopicName};
 
 /// A fact about one partition of a tiered topic.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::coordinator::remote::command::{MAX_SEGMENTS, Page};
-use crate::coordinator::remote::record::{Claim, RemoteRecord};
-use crate::metadata::Image;
-use crate::types::remote::{RemoteSegment, RemoteSegmentId};
-use crate::types::{TopicId, TopicIdPartition, TopicName};
+use crate::remote::command::{MAX_SEGMENTS, Page};
+use crate::remote::record::{Claim, RemoteRecord};
+use ottla_metadata::Image;
+use ottla_types::remote::{RemoteSegment, RemoteSegmentId};
+use ottla_types::{TopicId, TopicIdPartition, TopicName};
 
 /// The number of deleted segments that a machine remembers, for requests that come late.
 const REMEMBERED: usize = 1024;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 use super::{Perform, Receiver, RequestId, ShardMachine, ShardOptions, batch, refusal};
-use crate::metadata::Image;
-use crate::replication::Partition;
-use crate::types::machine::Now;
-use crate::types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
+use ottla_metadata::Image;
+use ottla_replication::Partition;
+use ottla_types::machine::Now;
+use ottla_types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
 
 type ResponseResult<M> = Result<<M as ShardMachine>::Response, ErrorCode>;
 

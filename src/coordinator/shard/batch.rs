@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 use super::{Framing, ShardMachine};
-use crate::log::AppendOrigin;
-use crate::record::{BatchBuilder, Compression, MAX_DECOMPRESSED_BYTES, RecordError};
-use crate::types::{Offset, TimestampMs};
+use ottla_log::AppendOrigin;
+use ottla_record::{BatchBuilder, Compression, MAX_DECOMPRESSED_BYTES, RecordError};
+use ottla_types::{Offset, TimestampMs};
 
 /// The sequence number of a coordinator's batches: nobody sends them again.
 const NO_SEQUENCE: i32 = -1;

@@ -39,13 +39,13 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use crate::metadata::{Image, Topic};
-use crate::protocol::DecodeError;
-use crate::record::{Compression, TransactionEnd};
-use crate::replication::Partition;
-use crate::storage::Offload;
-use crate::types::machine::Machine;
-use crate::types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, ProducerIdAndEpoch};
+use ottla_metadata::{Image, Topic};
+use ottla_protocol::DecodeError;
+use ottla_record::{Compression, TransactionEnd};
+use ottla_replication::Partition;
+use ottla_storage::Offload;
+use ottla_types::machine::Machine;
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, ProducerIdAndEpoch};
 
 use active::Active;
 pub use replay::replay_stopped;
@@ -323,8 +323,8 @@ impl<M: ShardMachine> Shard<M> {
 }
 
 impl ShardSeams {
-    fn now(&self) -> crate::types::machine::Now {
-        crate::types::machine::Now { monotonic: self.clock.monotonic(), wall: self.clock.wall() }
+    fn now(&self) -> ottla_types::machine::Now {
+        ottla_types::machine::Now { monotonic: self.clock.monotonic(), wall: self.clock.wall() }
     }
 }
 

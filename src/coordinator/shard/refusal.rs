@@ -1,6 +1,6 @@
 //! Maps the error of an append to the one for a coordinator's client.
 
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// Follows the mapping in Kafka's GroupCoordinatorService.
 pub(super) fn of(error: ErrorCode) -> ErrorCode {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::{ShardMachine, ShardOptions};
-use crate::log::{Log, ReadError};
-use crate::protocol::DecodeError;
-use crate::record::{EndTransactionMarker, Record, RecordError, TransactionEnd, batches};
-use crate::storage::{Offload, OffloadError, offload};
-use crate::types::{Offset, ProducerIdAndEpoch};
+use ottla_log::{Log, ReadError};
+use ottla_protocol::DecodeError;
+use ottla_record::{EndTransactionMarker, Record, RecordError, TransactionEnd, batches};
+use ottla_storage::{Offload, OffloadError, offload};
+use ottla_types::{Offset, ProducerIdAndEpoch};
 
 /// The reason why a partition cannot be loaded.
 #[derive(Debug, thiserror::Error)]

@@ -8,15 +8,16 @@ use futures::future::{BoxFuture, FutureExt, OptionFuture};
 use super::active::{Active, LeadershipLost, earliest};
 use super::replay::{Replay, ReplayError};
 use super::{Shard, ShardMachine, State};
-use crate::coordinator::takeovers::Load;
-use crate::metadata::Image;
-use crate::replication::Movements;
-use crate::types::{ErrorCode, Monotonic, Offset, watch};
+use crate::takeovers::Load;
+use ottla_metadata::Image;
+use ottla_replication::Movements;
+use ottla_types::{ErrorCode, ExponentialBackoff, Monotonic, Offset, watch};
 
 /// The pause before the shard repeats a command of its own that the log refused.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// The longest pause before a load that met damage is repeated. Each attempt reads the log up to there.
-const RELOAD_PAUSE_MAX: Duration = Duration::from_secs(10);
+/// The pauses before a load that met damage is repeated. Each attempt reads the log up to there.
+const RELOAD_BACKOFF: ExponentialBackoff =
+    ExponentialBackoff::new(RETRY_PAUSE, Duration::from_secs(10));
 /// The shortest time between two ticks.
 const TICK_PAUSE: Duration = Duration::from_millis(1);
 
@@ -37,7 +38,7 @@ struct Plan {
 impl<M: ShardMachine> Shard<M> {
     /// Loads a machine from `new_machine`, and serves until the leadership is lost. `load` is
     /// dropped once the shard is not loading any more.
-    pub(in crate::coordinator) async fn run(
+    pub(crate) async fn run(
         self: Arc<Self>,
         new_machine: impl Fn() -> M + Send + Sync,
         mut images: watch::Receiver<Arc<Image>>,
@@ -45,7 +46,7 @@ impl<M: ShardMachine> Shard<M> {
     ) {
         let movements = self.partition.movements();
         let started = self.seams.clock.monotonic();
-        let (mut load, mut pause) = (Some(load), RETRY_PAUSE);
+        let (mut load, mut backoff) = (Some(load), RELOAD_BACKOFF);
         let loaded = loop {
             match self.load(new_machine(), &mut images, &movements).await {
                 Err(error) if error.may_be_repaired() => {
@@ -57,8 +58,7 @@ impl<M: ShardMachine> Shard<M> {
                 }
                 loaded => break loaded,
             }
-            tokio::time::sleep(pause).await;
-            pause = pause.saturating_mul(2).min(RELOAD_PAUSE_MAX);
+            tokio::time::sleep(backoff.next_pause()).await;
             if self.partition.committed_in_epoch(self.leader_epoch).is_err() {
                 return self.close();
             }

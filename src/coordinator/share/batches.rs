@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BinaryHeap};
 
-use crate::types::Offset;
-use crate::types::share::StateBatch;
+use ottla_types::Offset;
+use ottla_types::share::StateBatch;
 
 /// The most batches of one share partition. So its snapshot fits into a record batch of 1 MiB. A
 /// leader has a few thousand records in flight.

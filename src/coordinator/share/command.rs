@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::shard::RequestId;
-use crate::coordinator::share::record::StoredPage;
-use crate::metadata::Image;
-use crate::types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
-use crate::types::sleepers::{PageId, SleeperPage, SleeperSummary};
-use crate::types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
+use crate::shard::RequestId;
+use crate::share::record::StoredPage;
+use ottla_metadata::Image;
+use ottla_types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
+use ottla_types::sleepers::{PageId, SleeperPage, SleeperSummary};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
 
 #[derive(Debug)]
 pub enum Command {

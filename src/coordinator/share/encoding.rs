@@ -4,15 +4,13 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::coordinator::share::record::{
-    LooseChange, ShareSnapshot, ShareStateRecord, ShareUpdate, StoredPage,
-};
-use crate::coordinator::share::sleeper_codec;
-use crate::message;
-use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
-use crate::types::share::{DeliveryState, SharePartitionKey, StateBatch, StateEpoch};
-use crate::types::sleepers::PageId;
-use crate::types::{LeaderEpoch, Offset, PartitionId, TimestampMs, TopicId};
+use crate::share::record::{LooseChange, ShareSnapshot, ShareStateRecord, ShareUpdate, StoredPage};
+use crate::share::sleeper_codec;
+use ottla_protocol::message;
+use ottla_protocol::{DecodeError, Message, Reader, Str, Writer};
+use ottla_types::share::{DeliveryState, SharePartitionKey, StateBatch, StateEpoch};
+use ottla_types::sleepers::PageId;
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TimestampMs, TopicId};
 
 const SNAPSHOT: i16 = 0;
 const UPDATE: i16 = 1;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::coordinator::share::record::{LooseChange, MAX_LOOSE_SLEEPERS};
-use crate::types::sleepers::{
+use crate::share::record::{LooseChange, MAX_LOOSE_SLEEPERS};
+use ottla_types::sleepers::{
     PageHeader, Sleeper, SleeperLosses, SleeperSummary, SleeperWrite, StoredSleepers, WriteSequence,
 };
-use crate::types::{Offset, TimestampMs};
+use ottla_types::{Offset, TimestampMs};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Loose {

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::coordinator::share::command::{Command, Effect, StateResponse, StateResult};
-use crate::coordinator::share::record::ShareStateRecord;
-use crate::coordinator::share::state::{Note, ShareDecision, ShareStateMachine};
-use crate::coordinator::share::{encoding, operations, upkeep};
-use crate::metadata::Image;
-use crate::protocol::DecodeError;
-use crate::types::machine::{Machine, Now};
-use crate::types::{Monotonic, Offset};
+use crate::shard::{RequestId, ShardMachine};
+use crate::share::command::{Command, Effect, StateResponse, StateResult};
+use crate::share::record::ShareStateRecord;
+use crate::share::state::{Note, ShareDecision, ShareStateMachine};
+use crate::share::{encoding, operations, upkeep};
+use ottla_metadata::Image;
+use ottla_protocol::DecodeError;
+use ottla_types::machine::{Machine, Now};
+use ottla_types::{Monotonic, Offset};
 
 impl Machine for ShareStateMachine {
     type Command = Command;

@@ -31,7 +31,7 @@ pub mod sleeper_codec;
 mod sleeper_write;
 mod state;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 mod upkeep;
 
 pub use batches::MAX_STATE_BATCHES;

@@ -2,14 +2,14 @@
 
 use std::cmp::Ordering;
 
-use crate::coordinator::share::batches::{self, MAX_STATE_BATCHES};
-use crate::coordinator::share::command::{StateError, StateOperation, StateResponse, require};
-use crate::coordinator::share::record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
-use crate::coordinator::share::sleeper_write::Before;
-use crate::coordinator::share::state::{ShareState, ShareStateMachine};
-use crate::types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
-use crate::types::sleepers::{MAX_PAGES_READ, PageId};
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use crate::share::batches::{self, MAX_STATE_BATCHES};
+use crate::share::command::{StateError, StateOperation, StateResponse, require};
+use crate::share::record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
+use crate::share::sleeper_write::Before;
+use crate::share::state::{ShareState, ShareStateMachine};
+use ottla_types::share::{SharePartitionKey, ShareStateWrite, StateEpoch, StoredShareState};
+use ottla_types::sleepers::{MAX_PAGES_READ, PageId};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 const BAD_GROUP: &str = "The group id must have 1 to 32767 bytes.";
 const NEGATIVE_PARTITION: &str = "The partition id cannot be a negative number.";

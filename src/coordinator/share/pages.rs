@@ -6,10 +6,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::coordinator::share::record::StoredPage;
-use crate::types::Offset;
-use crate::types::share::{SharePartitionKey, StateEpoch};
-use crate::types::sleepers::{PageHeader, PageId};
+use crate::share::record::StoredPage;
+use ottla_types::Offset;
+use ottla_types::share::{SharePartitionKey, StateEpoch};
+use ottla_types::sleepers::{PageHeader, PageId};
 
 /// The most that one step of a relocation moves, unless its first page is larger. A step is one batch,
 /// and a page is read with its whole batch.

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-use crate::types::share::{SharePartitionKey, StateBatch, StateEpoch};
-use crate::types::sleepers::{PageHeader, PageId, Sleeper, SleeperLosses, WriteSequence};
-use crate::types::{LeaderEpoch, Offset, TimestampMs};
+use ottla_types::share::{SharePartitionKey, StateBatch, StateEpoch};
+use ottla_types::sleepers::{PageHeader, PageId, Sleeper, SleeperLosses, WriteSequence};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 /// The most loose sleepers of one share partition. Its snapshot has them all.
 pub const MAX_LOOSE_SLEEPERS: usize = 200_000;

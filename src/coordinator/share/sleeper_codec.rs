@@ -6,16 +6,14 @@
 
 use bytes::Bytes;
 
-use crate::coordinator::share::record::{
-    LooseChange, MAX_ADDED_PAGES, MAX_LOOSE_SLEEPERS, MAX_PAGES,
-};
-use crate::protocol::DecodeError;
-use crate::record::varint;
-use crate::types::sleepers::{
+use crate::share::record::{LooseChange, MAX_ADDED_PAGES, MAX_LOOSE_SLEEPERS, MAX_PAGES};
+use ottla_protocol::DecodeError;
+use ottla_record::varint;
+use ottla_types::sleepers::{
     DuePosition, KeyHash, MAX_PAGE_SLEEPERS, MAX_PAGES_READ, PageHeader, PageId, Sleeper,
     SleeperLosses, SleeperPage, SleeperWrite, StoredSleepers, Turn, WriteSequence,
 };
-use crate::types::{Offset, TimestampMs};
+use ottla_types::{Offset, TimestampMs};
 
 const HAS_KEY: i64 = 1;
 const HAS_TURN: i64 = 2;

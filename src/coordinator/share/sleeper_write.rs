@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use crate::coordinator::share::command::{StateError, require};
-use crate::coordinator::share::loose::Loose;
-use crate::coordinator::share::pages::Pages;
-use crate::coordinator::share::record::{
+use crate::share::command::{StateError, require};
+use crate::share::loose::Loose;
+use crate::share::pages::Pages;
+use crate::share::record::{
     LooseChange, MAX_ADDED_PAGES, MAX_LOOSE_SLEEPERS, MAX_PAGES, ShareStateRecord, StoredPage,
 };
-use crate::coordinator::share::{encoding, sleeper_codec};
-use crate::types::share::{SharePartitionKey, StateEpoch};
-use crate::types::sleepers::{PageId, Sleeper, SleeperPage, SleeperWrite};
-use crate::types::{ErrorCode, Offset};
+use crate::share::{encoding, sleeper_codec};
+use ottla_types::share::{SharePartitionKey, StateEpoch};
+use ottla_types::sleepers::{PageId, Sleeper, SleeperPage, SleeperWrite};
+use ottla_types::{ErrorCode, Offset};
 
 const OUT_OF_SEQUENCE: &str = "The write of sleepers does not follow the last one that is stored.";
 const TOO_LARGE: &str = "The write changes too many sleepers or pages.";

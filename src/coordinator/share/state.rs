@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::shard::RequestId;
-use crate::coordinator::share::batches::Batches;
-use crate::coordinator::share::command::{Effect, PageOffsets, ShareStateSummary, StateResult};
-use crate::coordinator::share::config::ShareStateConfig;
-use crate::coordinator::share::encoding::size_bytes;
-use crate::coordinator::share::loose::Loose;
-use crate::coordinator::share::pages::{Extent, Pages};
-use crate::coordinator::share::record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
-use crate::metadata::Image;
-use crate::types::machine::Decision;
-use crate::types::share::{SharePartitionKey, StateEpoch};
-use crate::types::{LeaderEpoch, Monotonic, Offset, PartitionId, TimestampMs};
+use crate::shard::RequestId;
+use crate::share::batches::Batches;
+use crate::share::command::{Effect, PageOffsets, ShareStateSummary, StateResult};
+use crate::share::config::ShareStateConfig;
+use crate::share::encoding::size_bytes;
+use crate::share::loose::Loose;
+use crate::share::pages::{Extent, Pages};
+use crate::share::record::{ShareSnapshot, ShareStateRecord, ShareUpdate};
+use ottla_metadata::Image;
+use ottla_types::machine::Decision;
+use ottla_types::share::{SharePartitionKey, StateEpoch};
+use ottla_types::{LeaderEpoch, Monotonic, Offset, PartitionId, TimestampMs};
 
 pub(super) type ShareDecision = Decision<ShareStateRecord, Note, (RequestId, StateResult), Effect>;
 

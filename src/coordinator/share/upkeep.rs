@@ -12,13 +12,13 @@ use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 
-use crate::coordinator::share::command::{Effect, PagesFound, Prune, Relocation};
-use crate::coordinator::share::encoding::size_bytes;
-use crate::coordinator::share::record::ShareStateRecord;
-use crate::coordinator::share::state::{Note, ShareDecision, ShareStateMachine};
-use crate::metadata::Image;
-use crate::types::machine::Now;
-use crate::types::{Monotonic, Offset};
+use crate::share::command::{Effect, PagesFound, Prune, Relocation};
+use crate::share::encoding::size_bytes;
+use crate::share::record::ShareStateRecord;
+use crate::share::state::{Note, ShareDecision, ShareStateMachine};
+use ottla_metadata::Image;
+use ottla_types::machine::Now;
+use ottla_types::{Monotonic, Offset};
 
 /// The most bytes that one tick writes, unless they are one record: a decision is one batch. The next
 /// tick, with the rest, follows at once.

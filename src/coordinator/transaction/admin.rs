@@ -1,18 +1,18 @@
 //! Listing and describing transactional ids (KIP-664).
 
-use crate::coordinator::shard::RequestId;
-use crate::coordinator::transaction::command::{TransactionFilter, TransactionResponse};
-use crate::coordinator::transaction::draft::Draft;
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::interruption::Interruption;
-use crate::coordinator::transaction::state::{Transaction, TransactionMachine};
-use crate::protocol::messages::describe_transactions::{
+use crate::shard::RequestId;
+use crate::transaction::command::{TransactionFilter, TransactionResponse};
+use crate::transaction::draft::Draft;
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::interruption::Interruption;
+use crate::transaction::state::{Transaction, TransactionMachine};
+use ottla_protocol::messages::describe_transactions::{
     DescribedTransaction, DescribedTransactionTopic,
 };
-use crate::protocol::messages::list_transactions::{ListedInterruption, ListedTransaction};
-use crate::protocol::{Estimate, Str};
-use crate::types::ErrorCode;
-use crate::types::ids::by_topic;
+use ottla_protocol::messages::list_transactions::{ListedInterruption, ListedTransaction};
+use ottla_protocol::{Estimate, Str};
+use ottla_types::ErrorCode;
+use ottla_types::ids::by_topic;
 
 /// The approximate size of a transaction in a response, without its id and its partitions.
 const TRANSACTION_BYTES: usize = 48;

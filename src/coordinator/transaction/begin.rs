@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::transaction::command::{
-    InitProducer, TransactionRequest, TransactionResponse,
-};
-use crate::coordinator::transaction::draft::Draft;
-use crate::coordinator::transaction::end;
-use crate::coordinator::transaction::interruption::InterruptionCause;
-use crate::coordinator::transaction::state::{State, Transaction, timeout};
-use crate::types::{ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs};
+use crate::transaction::command::{InitProducer, TransactionRequest, TransactionResponse};
+use crate::transaction::draft::Draft;
+use crate::transaction::end;
+use crate::transaction::interruption::InterruptionCause;
+use crate::transaction::state::{State, Transaction, timeout};
+use ottla_types::{ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs};
 
 /// InitProducerId with a transactional id.
 ///

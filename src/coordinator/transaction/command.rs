@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use regex::Regex;
 
-use crate::coordinator::shard::RequestId;
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::interruption::ClientName;
-use crate::protocol::messages::describe_transactions::DescribedTransaction;
-use crate::protocol::messages::list_transactions::ListedTransaction;
-use crate::types::{
+use crate::shard::RequestId;
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::interruption::ClientName;
+use ottla_protocol::messages::describe_transactions::DescribedTransaction;
+use ottla_protocol::messages::list_transactions::ListedTransaction;
+use ottla_types::{
     ErrorCode, LeaderEpoch, PartitionId, ProducerId, ProducerIdAndEpoch, TopicPartition,
 };
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::types::Monotonic;
+use ottla_types::Monotonic;
 
 /// Settings of transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::coordinator::shard::RequestId;
-use crate::coordinator::transaction::command::{Effect, TransactionResponse};
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::record::TransactionRecord;
-use crate::coordinator::transaction::state::{Note, Transaction, TransactionMachine};
-use crate::types::machine::{Decision, Now};
+use crate::shard::RequestId;
+use crate::transaction::command::{Effect, TransactionResponse};
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::record::TransactionRecord;
+use crate::transaction::state::{Note, Transaction, TransactionMachine};
+use ottla_types::machine::{Decision, Now};
 
 /// A decision that is being made.
 pub(super) struct Draft<'a> {

@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::interruption::{ClientName, Interruption, InterruptionCause};
-use crate::coordinator::transaction::record::TransactionRecord;
-use crate::coordinator::transaction::state::{State, Transaction};
-use crate::message;
-use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
-use crate::types::ids::by_topic;
-use crate::types::{
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::interruption::{ClientName, Interruption, InterruptionCause};
+use crate::transaction::record::TransactionRecord;
+use crate::transaction::state::{State, Transaction};
+use ottla_protocol::message;
+use ottla_protocol::{DecodeError, Message, Reader, Str, Writer};
+use ottla_types::ids::by_topic;
+use ottla_types::{
     ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicName, TopicPartition,
 };
 

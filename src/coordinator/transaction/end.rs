@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::coordinator::transaction::command::{
+use crate::transaction::command::{
     Effect, EndTransaction, Marking, TransactionRequest, TransactionResponse,
 };
-use crate::coordinator::transaction::draft::Draft;
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::interruption::{ClientName, Interruption, InterruptionCause};
-use crate::coordinator::transaction::state::{Note, State, Transaction};
-use crate::types::{
+use crate::transaction::draft::Draft;
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::interruption::{ClientName, Interruption, InterruptionCause};
+use crate::transaction::state::{Note, State, Transaction};
+use ottla_types::{
     ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicPartition,
 };
 

@@ -2,11 +2,11 @@
 
 use std::ops::Bound;
 
-use crate::coordinator::transaction::draft::Draft;
-use crate::coordinator::transaction::end;
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::interruption::InterruptionCause;
-use crate::coordinator::transaction::state::{Note, State, Transaction};
+use crate::transaction::draft::Draft;
+use crate::transaction::end;
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::interruption::InterruptionCause;
+use crate::transaction::state::{Note, State, Transaction};
 
 /// The most transactions that one tick aborts. The next tick, with the others, follows at once.
 const ABORTED_PER_TICK: usize = 64;

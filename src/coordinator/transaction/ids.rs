@@ -1,6 +1,6 @@
 //! Ids of transactions.
 
-use crate::coordinator::names::names;
+use crate::names::names;
 
 names! {
     /// `transactional.id`: the permanent name of a producer. It has one transaction at a time.

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::types::{ProducerIdAndEpoch, TimestampMs};
+use crate::transaction::ids::TransactionalId;
+use ottla_types::{ProducerIdAndEpoch, TimestampMs};
 
 /// The most interruptions that an id keeps: they are written with each change of its state. Like
 /// ones in a row count as one.

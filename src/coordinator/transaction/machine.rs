@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::coordinator::transaction::command::{Command, Effect, TransactionResponse};
-use crate::coordinator::transaction::draft::Draft;
-use crate::coordinator::transaction::record::TransactionRecord;
-use crate::coordinator::transaction::state::{Note, State, TransactionMachine, timeout};
-use crate::coordinator::transaction::{admin, begin, encoding, end, expiry, partitions};
-use crate::metadata::Image;
-use crate::protocol::DecodeError;
-use crate::types::Monotonic;
-use crate::types::machine::{Decision, Machine, Now};
+use crate::shard::{RequestId, ShardMachine};
+use crate::transaction::command::{Command, Effect, TransactionResponse};
+use crate::transaction::draft::Draft;
+use crate::transaction::record::TransactionRecord;
+use crate::transaction::state::{Note, State, TransactionMachine, timeout};
+use crate::transaction::{admin, begin, encoding, end, expiry, partitions};
+use ottla_metadata::Image;
+use ottla_protocol::DecodeError;
+use ottla_types::Monotonic;
+use ottla_types::machine::{Decision, Machine, Now};
 
 impl TransactionMachine {
     fn loaded(&self, draft: &mut Draft<'_>) {

@@ -1,11 +1,11 @@
 //! The partitions that a transaction includes.
 
-use crate::coordinator::transaction::command::{
+use crate::transaction::command::{
     AddPartitions, TransactionRequest, TransactionResponse, VerifyPartitions,
 };
-use crate::coordinator::transaction::draft::Draft;
-use crate::coordinator::transaction::state::{State, Transaction, timeout};
-use crate::types::{ErrorCode, ProducerIdAndEpoch};
+use crate::transaction::draft::Draft;
+use crate::transaction::state::{State, Transaction, timeout};
+use ottla_types::{ErrorCode, ProducerIdAndEpoch};
 
 /// Adds partitions to the producer's transaction, which begins with the first ones.
 pub(super) fn add(draft: &mut Draft<'_>, request: TransactionRequest<AddPartitions>) {

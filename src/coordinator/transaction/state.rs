@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::transaction::TransactionConfig;
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::interruption::{
+use crate::transaction::TransactionConfig;
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::interruption::{
     ClientName, Interruption, InterruptionCause, with_one_more,
 };
-use crate::types::{
+use ottla_types::{
     LeaderEpoch, Monotonic, PartitionId, ProducerEpoch, ProducerId, ProducerIdAndEpoch,
     TimestampMs, TopicPartition,
 };

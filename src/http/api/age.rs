@@ -7,13 +7,13 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::middleware::Next;
 use axum::response::Response;
 
-use crate::http::node::Node;
+use crate::node::Node;
 
 /// The age in milliseconds. Absent while the node hears an active controller.
 const HEADER: HeaderName = HeaderName::from_static("ottla-metadata-age-ms");
 
 /// Adds the header to the response.
-pub(in crate::http) async fn add_header(
+pub(crate) async fn add_header(
     State(node): State<Arc<Node>>,
     request: Request,
     next: Next,

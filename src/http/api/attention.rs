@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::metadata::{Image, Partition, Topic};
-use crate::types::NodeId;
+use ottla_metadata::{Image, Partition, Topic};
+use ottla_types::NodeId;
 
 /// The most topics that are named one by one: so many effects, and so many without a known cause.
 const MAX_NAMED: usize = 5;

@@ -9,13 +9,13 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::log_sizes::LogSizes;
-use crate::http::api::cluster::{BrokerView, brokers};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::metadata::Image;
-use crate::types::{ErrorCode, NodeId};
+use crate::api::cluster::{BrokerView, brokers};
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::log_sizes::LogSizes;
+use ottla_metadata::Image;
+use ottla_types::{ErrorCode, NodeId};
 
 /// All brokers.
 #[derive(Debug, Serialize, ToSchema)]

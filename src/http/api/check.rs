@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 
-use crate::client::Cluster;
-use crate::http::api::attention::{Attention, Severity};
-use crate::http::api::mirrors::view::{MirrorProblemKind, MirrorsView};
-use crate::http::api::topic::topic_partitions;
-use crate::http::node::Node;
-use crate::protocol::messages::describe_quorum::ReplicaState;
-use crate::protocol::own::describe_activity::DescribeActivityRequest;
-use crate::types::NodeId;
+use crate::api::attention::{Attention, Severity};
+use crate::api::mirrors::view::{MirrorProblemKind, MirrorsView};
+use crate::api::topic::topic_partitions;
+use crate::node::Node;
+use ottla_client::Cluster;
+use ottla_protocol::messages::describe_quorum::ReplicaState;
+use ottla_protocol::own::describe_activity::DescribeActivityRequest;
+use ottla_types::NodeId;
 
 /// The longest wait for a broker to tell its time.
 const CLOCK_PATIENCE: Duration = Duration::from_secs(2);

@@ -9,14 +9,14 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::broker::security::certificates;
-use crate::http::api::attention::{Attention, Severity, with_effects};
-use crate::http::api::check;
-use crate::http::api::consoles::Consoles;
-use crate::http::node::Node;
-use crate::metadata::{BrokerRegistration, Image, Partition, Topic};
-use crate::topic_config::{self, TopicConfigKey};
-use crate::types::NodeId;
+use crate::api::attention::{Attention, Severity, with_effects};
+use crate::api::check;
+use crate::api::consoles::Consoles;
+use crate::node::Node;
+use ottla_metadata::{BrokerRegistration, Image, Partition, Topic};
+use ottla_node::security::certificates;
+use ottla_topic_config::{self as topic_config, TopicConfigKey};
+use ottla_types::NodeId;
 
 /// An overview of the cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
@@ -115,7 +115,7 @@ pub(super) async fn show(State(node): State<Arc<Node>>) -> Json<ClusterView> {
 }
 
 /// Builds the overview from the given metadata and controller.
-pub(super) fn view(node: &Node, image: &Image, controller: ControllerView) -> ClusterView {
+pub fn view(node: &Node, image: &Image, controller: ControllerView) -> ClusterView {
     let defaults = Arc::clone(&node.live.at(image).topic_defaults);
     let (counts, mut attention) = examine(image, &defaults, controller, node.vitals.attention());
     attention.extend(about_certificates(node));
@@ -318,9 +318,9 @@ fn about_broker(broker: &BrokerRegistration) -> Option<Attention> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::broker::tests::world::image;
-    use crate::metadata::{Cause, MetadataRecord};
-    use crate::types::{PartitionEpoch, PartitionId};
+    use ottla_metadata::{Cause, MetadataRecord};
+    use ottla_node::testing::image;
+    use ottla_types::{PartitionEpoch, PartitionId};
 
     /// A cluster with `t-0`, whose replicas are 1, 2 and 3. Those in `isr` are in sync.
     fn with(leader: Option<i32>, isr: &[i32]) -> Image {

@@ -9,12 +9,12 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Body, Named};
-use crate::http::node::Node;
-use crate::metadata::ConfigMap;
-use crate::types::{ErrorCode, NodeId};
+use crate::error::{ApiError, Refused};
+use crate::extract::{Body, Named};
+use crate::node::Node;
+use ottla_client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
+use ottla_metadata::ConfigMap;
+use ottla_types::{ErrorCode, NodeId};
 
 /// A list of configuration keys with their values.
 #[derive(Debug, Serialize, ToSchema)]

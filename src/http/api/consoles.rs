@@ -10,13 +10,11 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 
-use crate::broker::config::http::{is_loopback, parse_address};
-use crate::client::{ClientFailure, Cluster};
-use crate::metadata::{BrokerRegistration, Image};
-use crate::protocol::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use crate::types::{BrokerEpoch, NodeId};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_config::http::{is_loopback, parse_address};
+use ottla_metadata::{BrokerRegistration, Image};
+use ottla_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ottla_types::{BrokerEpoch, NodeId};
 
 /// The key that holds a broker's HTTP listeners.
 const LISTENERS: &str = "ottla.http.listeners";
@@ -30,7 +28,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 
 /// The known consoles, each with the epoch of its broker's registration.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Consoles(Mutex<BTreeMap<NodeId, (BrokerEpoch, Option<String>)>>);
+pub(crate) struct Consoles(Mutex<BTreeMap<NodeId, (BrokerEpoch, Option<String>)>>);
 
 impl Consoles {
     /// The address of a broker's console, if it is known.

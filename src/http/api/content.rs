@@ -9,12 +9,12 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::client::consumed::ConsumedRecord;
-use crate::client::reading::PageSize;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::types::{Offset, TopicName, TopicPartition};
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::reading::PageSize;
+use ottla_types::{Offset, TopicName, TopicPartition};
 
 /// A part of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, ToSchema)]

@@ -16,16 +16,16 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::FusedFuture;
 
-use crate::client::configs::{Resource, ResourceType};
-use crate::client::copying::Copying;
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::client::options::{ConsumerOptions, ProducerOptions};
-use crate::client::{ClientFailure, Cluster};
-use crate::http::api::copy_list::{CopyStatus, OneCopy};
-use crate::http::error::ApiError;
-use crate::http::node::Node;
-use crate::record::Compression;
-use crate::types::{LeaderEpoch, NodeId, TopicId, TopicPartition, watch};
+use crate::api::copy_list::{CopyStatus, OneCopy};
+use crate::error::ApiError;
+use crate::node::Node;
+use ottla_client::configs::{Resource, ResourceType};
+use ottla_client::copying::Copying;
+use ottla_client::groups::offsets::{Committed, Offsets};
+use ottla_client::options::{ConsumerOptions, ProducerOptions};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_record::Compression;
+use ottla_types::{LeaderEpoch, NodeId, TopicId, TopicPartition, watch};
 
 /// The interval at which progress is committed.
 const NOTES: Duration = Duration::from_secs(1);

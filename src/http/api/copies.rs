@@ -11,20 +11,20 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::admin::NewTopic;
-use crate::client::copying::{Copied, Copying};
-use crate::client::log_offsets::LogPoint;
-use crate::http::api::copier::{settle, trace, while_filled};
-use crate::http::api::copy_list::{CopyStatus, OneCopy};
-use crate::http::api::topic::topic_partitions;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Body, Named};
-use crate::http::node::Node;
-use crate::http::rights::UserRights;
-use crate::metadata::Topic;
-use crate::metadata::topic_name::CONSUMER_OFFSETS;
-use crate::security::acl::{Operation, ResourceType};
-use crate::types::{ErrorCode, NodeId, Offset, PartitionId, TopicName};
+use crate::api::copier::{settle, trace, while_filled};
+use crate::api::copy_list::{CopyStatus, OneCopy};
+use crate::api::topic::topic_partitions;
+use crate::error::{ApiError, Refused};
+use crate::extract::{Body, Named};
+use crate::node::Node;
+use crate::rights::UserRights;
+use ottla_client::admin::NewTopic;
+use ottla_client::copying::{Copied, Copying};
+use ottla_client::log_offsets::LogPoint;
+use ottla_metadata::Topic;
+use ottla_metadata::topic_name::CONSUMER_OFFSETS;
+use ottla_security::acl::{Operation, ResourceType};
+use ottla_types::{ErrorCode, NodeId, Offset, PartitionId, TopicName};
 
 /// The longest wait for leaders to report the remaining offsets of a copy that this node does not
 /// make.

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::client::copying::Copying;
-use crate::http::error::ApiError;
-use crate::types::{TopicId, watch};
+use crate::error::ApiError;
+use ottla_client::copying::Copying;
+use ottla_types::{TopicId, watch};
 
 /// The most copies that run at the same time on one node.
 const MAX_RUNNING: usize = 4;
@@ -39,7 +39,7 @@ pub(super) struct OneCopy {
 
 /// The copies, by the names of the new topics.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Copies(Mutex<BTreeMap<String, Arc<OneCopy>>>);
+pub(crate) struct Copies(Mutex<BTreeMap<String, Arc<OneCopy>>>);
 
 impl Copies {
     /// The copy to the topic with this name.

@@ -11,14 +11,14 @@ use serde::Serialize;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 use utoipa::ToSchema;
 
-use crate::http::api::check;
-use crate::http::api::cluster::{ClusterView, ControllerView, controller, view};
-use crate::http::api::throughput::{Sample, samples};
-use crate::http::api::timeline::{EventView, events};
-use crate::http::error::{ApiError, Refused};
-use crate::http::node::Node;
-use crate::http::stream::{StreamEvent, respond};
-use crate::types::{NodeId, watch};
+use crate::api::check;
+use crate::api::cluster::{ClusterView, ControllerView, controller, view};
+use crate::api::throughput::{Sample, samples};
+use crate::api::timeline::{EventView, events};
+use crate::error::{ApiError, Refused};
+use crate::node::Node;
+use crate::stream::{StreamEvent, respond};
+use ottla_types::{NodeId, watch};
 
 /// The shortest time between two overviews, however much changes.
 const PAUSE: Duration = Duration::from_secs(1);

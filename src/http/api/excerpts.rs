@@ -3,11 +3,11 @@
 
 use regex::bytes::{Regex, RegexBuilder};
 
-use crate::http::api::content::record_at;
-use crate::http::api::message::{Data, Excerpt, Message};
-use crate::http::api::search_params::{Case, SearchParams, SearchPlace};
-use crate::http::node::Node;
-use crate::types::TopicName;
+use crate::api::content::record_at;
+use crate::api::message::{Data, Excerpt, Message};
+use crate::api::search_params::{Case, SearchParams, SearchPlace};
+use crate::node::Node;
+use ottla_types::TopicName;
 
 /// The bytes to show on each side of the match.
 const AROUND_BYTES: usize = 120;

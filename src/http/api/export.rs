@@ -15,17 +15,17 @@ use futures::stream::{BoxStream, once, unfold};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::http::api::content::{attachment, record_at};
-use crate::http::api::csv::cell;
-use crate::http::api::message::{Data, Message};
-use crate::http::api::messages::{From, PageParams};
-use crate::http::api::search::{SearchEvent, begin};
-use crate::http::api::search_params::{Case, Order, SearchParams, SearchPlace};
-use crate::http::api::selection::{Selection, check_readable};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Named, Params};
-use crate::http::node::Node;
-use crate::types::{ErrorCode, TimestampMs, TopicName};
+use crate::api::content::{attachment, record_at};
+use crate::api::csv::cell;
+use crate::api::message::{Data, Message};
+use crate::api::messages::{From, PageParams};
+use crate::api::search::{SearchEvent, begin};
+use crate::api::search_params::{Case, Order, SearchParams, SearchPlace};
+use crate::api::selection::{Selection, check_readable};
+use crate::error::{ApiError, Refused};
+use crate::extract::{Named, Params};
+use crate::node::Node;
+use ottla_types::{ErrorCode, TimestampMs, TopicName};
 
 /// A search with at most this limit is sorted by time. With a higher limit, messages are written as
 /// they are found.

@@ -8,10 +8,10 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::controller::{Build, QuorumInfo};
-use crate::http::node::Node;
-use crate::metadata::features::{KRAFT_VERSION, level_name, range};
-use crate::metadata::{FeatureRange, Image};
+use crate::node::Node;
+use ottla_controller::{Build, QuorumInfo};
+use ottla_metadata::features::{KRAFT_VERSION, level_name, range};
+use ottla_metadata::{FeatureRange, Image};
 
 /// The longest wait for the quorum's leader, which knows the releases of all nodes.
 const LEADER_PATIENCE: Duration = Duration::from_secs(2);
@@ -89,10 +89,10 @@ fn view(image: &Image, quorum: &QuorumInfo) -> Features {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::controller::QuorumMember;
-    use crate::metadata::MetadataRecord;
-    use crate::metadata::features::METADATA_VERSION;
-    use crate::types::{DirectoryId, NodeId, Offset, TimestampMs};
+    use ottla_controller::QuorumMember;
+    use ottla_metadata::MetadataRecord;
+    use ottla_metadata::features::METADATA_VERSION;
+    use ottla_types::{DirectoryId, NodeId, Offset, TimestampMs};
 
     fn member(id: i32, build: Option<Build>) -> QuorumMember {
         QuorumMember {

@@ -9,19 +9,19 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::broker::history::rebalances::rebalances;
-use crate::client::Cluster;
-use crate::client::activity::ActivityWanted;
-use crate::client::groups::describe::{GroupDescription, MemberDescription};
-use crate::client::groups::offsets::Offsets;
-use crate::client::log_offsets::LogPoint;
-use crate::client::shares::admin::ShareMember;
-use crate::coordinator::history::Remembered;
-use crate::http::api::streams::{self, StreamsView};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::api::streams::{self, StreamsView};
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::Cluster;
+use ottla_client::activity::ActivityWanted;
+use ottla_client::groups::describe::{GroupDescription, MemberDescription};
+use ottla_client::groups::offsets::Offsets;
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::shares::admin::ShareMember;
+use ottla_coordinator::history::Remembered;
+use ottla_node::history::rebalances::rebalances;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 /// The longest wait for leaders to report the ends of their logs.
 const PATIENCE: Duration = Duration::from_secs(2);

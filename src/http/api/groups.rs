@@ -10,16 +10,16 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::groups::listing::{ListedGroup, STREAMS};
-use crate::client::groups::offsets::Offsets;
-use crate::client::log_offsets::LogPoint;
-use crate::client::{ClientFailure, Cluster};
-use crate::http::api::queues::list::share_groups;
-use crate::http::api::topic::topic_partitions;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::types::{Offset, TopicPartition};
+use crate::api::queues::list::share_groups;
+use crate::api::topic::topic_partitions;
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::groups::listing::{ListedGroup, STREAMS};
+use ottla_client::groups::offsets::Offsets;
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::{Offset, TopicPartition};
 
 /// The longest wait for the lags. The list is shown without them if they take longer.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -205,8 +205,8 @@ pub(super) async fn delete(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::groups::offsets::Committed;
-    use crate::types::LeaderEpoch;
+    use ottla_client::groups::offsets::Committed;
+    use ottla_types::LeaderEpoch;
 
     #[test]
     fn group_lag_needs_all_end_offsets_and_is_never_negative() {

@@ -8,10 +8,10 @@ use futures::future::join_all;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::http::error::{ApiError, Refused};
-use crate::http::node::Node;
-use crate::protocol::messages::describe_log_dirs::DescribeLogDirsResult;
-use crate::types::ErrorCode;
+use crate::error::{ApiError, Refused};
+use crate::node::Node;
+use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
+use ottla_types::ErrorCode;
 
 /// The data directories of all brokers.
 #[derive(Debug, Serialize, ToSchema)]

@@ -7,12 +7,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::consumed::{ConsumedRecord, TimestampKind};
-use crate::http::error::ApiError;
-use crate::record::delay::{due_of, is_delay_header};
-use crate::schema::reader::Reader;
-use crate::schema::{self, framing};
-use crate::types::TimestampMs;
+use crate::error::ApiError;
+use ottla_client::consumed::{ConsumedRecord, TimestampKind};
+use ottla_record::delay::{due_of, is_delay_header};
+use ottla_schema::reader::Reader;
+use ottla_schema::{self as schema, framing};
+use ottla_types::TimestampMs;
 
 /// The most bytes shown of each key, value and header in a list of messages.
 pub(super) const MAX_SHOWN_BYTES: usize = 64 * 1024;
@@ -240,7 +240,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::schema::registry::{Change, NewSchema, Registry};
+    use ottla_schema::registry::{Change, NewSchema, Registry};
 
     #[test]
     fn utf8_data_is_shown_as_text_and_truncated_between_characters() {

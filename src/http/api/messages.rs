@@ -12,17 +12,17 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::client::Cluster;
-use crate::client::log_offsets::LogPoint;
-use crate::client::producer::{Producer, ProducerRecord};
-use crate::http::api::message::{Data, MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
-use crate::http::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
-use crate::http::api::topic::topic_partitions;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Body, Named, Params};
-use crate::http::node::Node;
-use crate::record::Header;
-use crate::types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
+use crate::api::message::{Data, MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
+use crate::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
+use crate::api::topic::topic_partitions;
+use crate::error::{ApiError, Refused};
+use crate::extract::{Body, Named, Params};
+use crate::node::Node;
+use ottla_client::Cluster;
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::producer::{Producer, ProducerRecord};
+use ottla_record::Header;
+use ottla_types::{ErrorCode, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const DEFAULT_LIMIT: usize = 50;
 const MAX_LIMIT: usize = 500;

@@ -76,7 +76,7 @@ use axum::extract::DefaultBodyLimit;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
-use crate::http::node::Node;
+use crate::node::Node;
 
 /// All paths under `/api/v1`.
 pub(super) fn router() -> OpenApiRouter<Arc<Node>> {

@@ -8,16 +8,16 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::client::log_offsets::LogPoint;
-use crate::client::{ClientFailure, Cluster};
-use crate::http::api::topic::topic_partitions;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Body, Named};
-use crate::http::node::Node;
-use crate::http::rights::UserRights;
-use crate::security::acl::{Operation, ResourceType};
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use crate::api::topic::topic_partitions;
+use crate::error::{ApiError, Refused};
+use crate::extract::{Body, Named};
+use crate::node::Node;
+use crate::rights::UserRights;
+use ottla_client::groups::offsets::{Committed, Offsets};
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_security::acl::{Operation, ResourceType};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 /// The new position of a group.
 #[derive(Debug, Deserialize, ToSchema)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::types::{Monotonic, TopicPartition};
+use ottla_types::{Monotonic, TopicPartition};
 
 /// The rate is the average of this time.
 const WINDOW: Duration = Duration::from_secs(30);
@@ -38,7 +38,7 @@ pub(super) struct Estimate {
 
 /// The looks of this node.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Pace(Mutex<Seen>);
+pub(crate) struct Pace(Mutex<Seen>);
 
 #[derive(Debug, Default)]
 struct Seen {

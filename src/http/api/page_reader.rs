@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
 
-use crate::client::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::options::ConsumerOptions;
-use crate::http::api::message::Message;
-use crate::http::error::ApiError;
-use crate::types::{Offset, PartitionId, TopicPartition};
+use crate::api::message::Message;
+use crate::error::ApiError;
+use ottla_client::Cluster;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::options::ConsumerOptions;
+use ottla_types::{Offset, PartitionId, TopicPartition};
 
 /// The number of partitions that are read concurrently.
 pub(super) const PARTITIONS_AT_ONCE: usize = 4;

@@ -9,18 +9,18 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::broker::config::BalanceMode;
-use crate::client::log_sizes::LogSizes;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Named, Params};
-use crate::http::node::Node;
-use crate::metadata::balance::Weights;
-use crate::metadata::layout::Layout;
-use crate::metadata::plan::{
+use crate::error::{ApiError, Refused};
+use crate::extract::{Named, Params};
+use crate::node::Node;
+use ottla_client::log_sizes::LogSizes;
+use ottla_config::BalanceMode;
+use ottla_metadata::balance::Weights;
+use ottla_metadata::layout::Layout;
+use ottla_metadata::plan::{
     Cost, NewReplicas, PlanError, Share, balanced, cost, crowded, resized, without,
 };
-use crate::storage::offload;
-use crate::types::{ErrorCode, NodeId};
+use ottla_storage::offload;
+use ottla_types::{ErrorCode, NodeId};
 
 /// A plan, and what it costs. Nothing has changed yet.
 #[derive(Debug, Serialize, ToSchema)]

@@ -8,12 +8,12 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::transactions::Producers;
-use crate::http::api::topic::topic_partitions;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::types::ProducerId;
+use crate::api::topic::topic_partitions;
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::transactions::Producers;
+use ottla_types::ProducerId;
 
 /// The producers of a topic.
 #[derive(Debug, Serialize, ToSchema)]
@@ -93,9 +93,9 @@ fn list(described: Producers, names: &BTreeMap<ProducerId, String>) -> ProducerL
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::ClientFailure;
-    use crate::protocol::messages::describe_producers::DescribedProducer;
-    use crate::types::TopicPartition;
+    use ottla_client::ClientFailure;
+    use ottla_protocol::messages::describe_producers::DescribedProducer;
+    use ottla_types::TopicPartition;
 
     #[test]
     fn producer_list_has_null_for_absent_values_and_names_failed_partitions() {

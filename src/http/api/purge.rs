@@ -9,11 +9,11 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::ClientFailure;
-use crate::http::error::{ApiError, ErrorDetail, Refused};
-use crate::http::extract::{Body, Named};
-use crate::http::node::Node;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::error::{ApiError, ErrorDetail, Refused};
+use crate::extract::{Body, Named};
+use crate::node::Node;
+use ottla_client::ClientFailure;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 /// The protocol's value for the end of the committed records.
 const UP_TO_THE_END: Offset = Offset(-1);

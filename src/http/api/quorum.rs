@@ -7,9 +7,9 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::http::error::{ApiError, Refused};
-use crate::http::node::Node;
-use crate::protocol::messages::describe_quorum::ReplicaState;
+use crate::error::{ApiError, Refused};
+use crate::node::Node;
+use ottla_protocol::messages::describe_quorum::ReplicaState;
 
 /// The metadata quorum as its leader sees it.
 #[derive(Debug, Serialize, ToSchema)]

@@ -10,18 +10,18 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::ClientFailure;
-use crate::client::log_sizes::LogSizes;
-use crate::client::throttles::{RATES, REPLICAS};
-use crate::http::api::pace::{Copies, Copying, Estimate};
-use crate::http::api::plans::{Move, check_idle, refusal};
-use crate::http::error::{ApiError, ErrorDetail, Refused};
-use crate::http::extract::Body;
-use crate::http::node::Node;
-use crate::metadata::layout::{Held, Layout};
-use crate::metadata::plan::{NewReplicas, cost};
-use crate::metadata::{ConfigResource, Image, Topic};
-use crate::types::{ErrorCode, NodeId, TopicPartition};
+use crate::api::pace::{Copies, Copying, Estimate};
+use crate::api::plans::{Move, check_idle, refusal};
+use crate::error::{ApiError, ErrorDetail, Refused};
+use crate::extract::Body;
+use crate::node::Node;
+use ottla_client::ClientFailure;
+use ottla_client::log_sizes::LogSizes;
+use ottla_client::throttles::{RATES, REPLICAS};
+use ottla_metadata::layout::{Held, Layout};
+use ottla_metadata::plan::{NewReplicas, cost};
+use ottla_metadata::{ConfigResource, Image, Topic};
+use ottla_types::{ErrorCode, NodeId, TopicPartition};
 
 /// The largest body with a plan, enough for some hundred thousand partitions.
 pub(super) const MAX_PLAN_BYTES: usize = 32 << 20;
@@ -410,7 +410,7 @@ async fn free(node: &Node, topics: BTreeSet<String>) -> Result<(), ApiError> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::protocol::messages::describe_log_dirs::{
+    use ottla_protocol::messages::describe_log_dirs::{
         DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
     };
 

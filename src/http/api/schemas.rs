@@ -8,12 +8,12 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::schema::layout::laid_out;
-use crate::schema::registry::{Deleted, Page, Registry, SchemaVersion, Version};
-use crate::schema::{Parsed, Roles};
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_schema::layout::laid_out;
+use ottla_schema::registry::{Deleted, Page, Registry, SchemaVersion, Version};
+use ottla_schema::{Parsed, Roles};
 
 /// The most versions of one subject that are shown: the latest ones.
 const MOST_VERSIONS: usize = 20;
@@ -99,7 +99,7 @@ fn shown((version, parsed): &Known, earlier: Option<&Known>) -> SchemaView {
         let (old, new_name, old_name) = (old.as_ref()?, name(version), name(before));
         let forth = new.cannot_read(old, Roles { reader: &new_name, writer: &old_name });
         let back = old.cannot_read(new, Roles { reader: &old_name, writer: &new_name });
-        let messages = |all: Vec<crate::schema::Difference>| all.into_iter().map(|it| it.message);
+        let messages = |all: Vec<ottla_schema::Difference>| all.into_iter().map(|it| it.message);
         Some((messages(forth).collect(), messages(back).collect()))
     });
     let (cannot_read_earlier, unreadable_for_earlier) = compared.unwrap_or_default();
@@ -117,7 +117,7 @@ fn shown((version, parsed): &Known, earlier: Option<&Known>) -> SchemaView {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::schema::registry::{Change, NewSchema};
+    use ottla_schema::registry::{Change, NewSchema};
 
     #[test]
     fn each_schema_version_is_compared_with_the_previous_one() {

@@ -14,19 +14,19 @@ use futures::{Stream, StreamExt};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::log_offsets::LogPoint;
-use crate::client::{ClientFailure, Cluster};
-use crate::http::api::excerpts::ExcerptFinder;
-use crate::http::api::message::{Data, MAX_SHOWN_BYTES, Message};
-use crate::http::api::search_params::{Case, Order, SearchParams, SearchPlace};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Named, Params};
-use crate::http::node::Node;
-use crate::http::stream::{StreamEvent, respond};
-use crate::protocol::own::search_records::{
+use crate::api::excerpts::ExcerptFinder;
+use crate::api::message::{Data, MAX_SHOWN_BYTES, Message};
+use crate::api::search_params::{Case, Order, SearchParams, SearchPlace};
+use crate::error::{ApiError, Refused};
+use crate::extract::{Named, Params};
+use crate::node::Node;
+use crate::stream::{StreamEvent, respond};
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_protocol::own::search_records::{
     SearchRecordsField, SearchRecordsMatch, SearchRecordsRequest, SearchRecordsResponse,
 };
-use crate::types::{Offset, TimestampMs, TopicName};
+use ottla_types::{Offset, TimestampMs, TopicName};
 
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;
@@ -456,7 +456,7 @@ mod tests {
     use futures::stream::iter;
 
     use super::*;
-    use crate::types::{ErrorCode, NodeId};
+    use ottla_types::{ErrorCode, NodeId};
 
     fn slice(matches: i64, scanned_bytes: u64) -> Result<Slice, ClientFailure> {
         let found = |offset| SearchRecordsMatch { offset, ..Default::default() };

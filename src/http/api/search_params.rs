@@ -3,8 +3,8 @@
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::http::error::ApiError;
-use crate::record::SearchIn;
+use crate::error::ApiError;
+use ottla_record::SearchIn;
 
 /// The text to search for, and the part of the topic to search.
 #[derive(Debug, Default, Deserialize, IntoParams)]

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt};
 
-use crate::client::Cluster;
-use crate::http::api::message::Message;
-use crate::http::api::messages::{PageParams, Spans, spans};
-use crate::http::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
-use crate::http::error::ApiError;
-use crate::http::node::Node;
-use crate::types::{ErrorCode, TopicPartition};
+use crate::api::message::Message;
+use crate::api::messages::{PageParams, Spans, spans};
+use crate::api::page_reader::{Amount, PARTITIONS_AT_ONCE, PageReader, Part};
+use crate::error::ApiError;
+use crate::node::Node;
+use ottla_client::Cluster;
+use ottla_types::{ErrorCode, TopicPartition};
 
 /// The most bytes that are read ahead, of all partitions together.
 const READ_AHEAD_BYTES: usize = 2 << 20;

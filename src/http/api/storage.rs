@@ -8,14 +8,14 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::remote_logs::RemoteLogs;
-use crate::http::api::topic::topic_partitions;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::protocol::own::describe_remote_logs::{DescribedRemoteLog, StoreUsage};
-use crate::topic_config::is_tiered;
-use crate::types::NodeId;
+use crate::api::topic::topic_partitions;
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::remote_logs::RemoteLogs;
+use ottla_protocol::own::describe_remote_logs::{DescribedRemoteLog, StoreUsage};
+use ottla_topic_config::is_tiered;
+use ottla_types::NodeId;
 
 /// The longest wait for a broker. The rest is shown without it if it takes longer.
 const PATIENCE: Duration = Duration::from_secs(2);

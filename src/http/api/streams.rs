@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::streams::group::{StreamsGroupDescription, StreamsMember, Task};
-use crate::client::streams::processors;
-use crate::client::streams::topology::GroupTopology;
-use crate::metadata::Image;
+use ottla_client::streams::group::{StreamsGroupDescription, StreamsMember, Task};
+use ottla_client::streams::processors;
+use ottla_client::streams::topology::GroupTopology;
+use ottla_metadata::Image;
 
 /// The application behind a streams group.
 #[derive(Debug, Serialize, ToSchema)]
@@ -80,7 +80,7 @@ struct StreamsInternalTopic {
     partitions: Option<usize>,
 }
 
-pub(super) fn view(group: StreamsGroupDescription, image: &Image) -> StreamsView {
+pub fn view(group: StreamsGroupDescription, image: &Image) -> StreamsView {
     let internal_topics = internal_topics(&group.topology, image);
     let subtopologies =
         group.topology.subtopologies.into_iter().map(|(id, it)| StreamsSubtopology {

@@ -8,14 +8,14 @@ use futures::StreamExt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::client::consumer::{Consumer, Start};
-use crate::client::log_offsets::LogPoint;
-use crate::http::api::message::{MAX_SHOWN_BYTES, Message};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Named, Params};
-use crate::http::node::Node;
-use crate::http::rights::UserRights;
-use crate::http::stream::{StreamEvent, respond};
+use crate::api::message::{MAX_SHOWN_BYTES, Message};
+use crate::error::{ApiError, Refused};
+use crate::extract::{Named, Params};
+use crate::node::Node;
+use crate::rights::UserRights;
+use crate::stream::{StreamEvent, respond};
+use ottla_client::consumer::{Consumer, Start};
+use ottla_client::log_offsets::LogPoint;
 
 /// The selection of messages.
 #[derive(Debug, Deserialize, IntoParams)]

@@ -10,10 +10,10 @@ use futures::{Stream, StreamExt};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::activity::{ActivityWanted, ClusterActivity};
-use crate::http::node::Node;
-use crate::protocol::own::describe_activity::ActivitySample;
-use crate::types::{Bandwidth, TopicPartition};
+use crate::node::Node;
+use ottla_client::activity::{ActivityWanted, ClusterActivity};
+use ottla_protocol::own::describe_activity::ActivitySample;
+use ottla_types::{Bandwidth, TopicPartition};
 
 /// The longest wait for the brokers' answers.
 const PATIENCE: Duration = Duration::from_secs(3);

@@ -9,11 +9,11 @@ use futures::{Stream, StreamExt};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::http::error::Refused;
-use crate::http::extract::Params;
-use crate::http::node::Node;
-use crate::metadata::timeline::{Event, TimelinePage, TimelineQuery};
-use crate::types::watch;
+use crate::error::Refused;
+use crate::extract::Params;
+use crate::node::Node;
+use ottla_metadata::timeline::{Event, TimelinePage, TimelineQuery};
+use ottla_types::watch;
 
 const DEFAULT_LIMIT: usize = 200;
 const MAX_LIMIT: usize = 1_000;

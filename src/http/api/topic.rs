@@ -10,14 +10,14 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::configs::ResourceType;
-use crate::client::log_offsets::LogPoint;
-use crate::http::api::configs::{ConfigView, configs};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::metadata::{Image, Partition, Topic};
-use crate::types::{NodeId, Offset, PartitionId, TopicPartition};
+use crate::api::configs::{ConfigView, configs};
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::configs::ResourceType;
+use ottla_client::log_offsets::LogPoint;
+use ottla_metadata::{Image, Partition, Topic};
+use ottla_types::{NodeId, Offset, PartitionId, TopicPartition};
 
 /// The longest wait for leaders to report offsets. The rest is shown without them if they take
 /// longer.

@@ -9,13 +9,13 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::admin::NewTopic;
-use crate::http::api::cluster::count;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Body, Named};
-use crate::http::node::Node;
-use crate::http::rights::UserRights;
-use crate::security::acl::{Operation, ResourceType};
+use crate::api::cluster::count;
+use crate::error::{ApiError, Refused};
+use crate::extract::{Body, Named};
+use crate::node::Node;
+use crate::rights::UserRights;
+use ottla_client::admin::NewTopic;
+use ottla_security::acl::{Operation, ResourceType};
 
 /// All topics.
 #[derive(Debug, Serialize, ToSchema)]

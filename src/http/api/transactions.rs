@@ -8,13 +8,13 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::transactions::OpenTransaction;
-use crate::client::waiting;
-use crate::http::api::topic::topic_partitions;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::types::TimestampMs;
+use crate::api::topic::topic_partitions;
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::transactions::OpenTransaction;
+use ottla_client::waiting;
+use ottla_types::TimestampMs;
 
 /// The open transactions in a topic.
 #[derive(Debug, Serialize, ToSchema)]

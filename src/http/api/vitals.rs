@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::client::log_sizes::LogSizes;
-use crate::controller::clocks::{AheadMs, WRONG_CLOCK_ADVICE};
-use crate::http::api::attention::{Attention, Severity};
-use crate::log::kept_bytes;
-use crate::protocol::messages::describe_quorum::ReplicaState;
-use crate::types::{Monotonic, NodeId};
+use crate::api::attention::{Attention, Severity};
+use ottla_client::log_sizes::LogSizes;
+use ottla_controller::clocks::{AheadMs, WRONG_CLOCK_ADVICE};
+use ottla_log::kept_bytes;
+use ottla_protocol::messages::describe_quorum::ReplicaState;
+use ottla_types::{Monotonic, NodeId};
 
 /// The time between two checks. They only run while somebody uses the console.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ const WRONG_CLOCK_MS: u64 = 30_000;
 
 /// The result of the last check.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Vitals(Mutex<Seen>);
+pub(crate) struct Vitals(Mutex<Seen>);
 
 #[derive(Debug, Default)]
 struct Seen {
@@ -178,7 +178,7 @@ fn warning(sentence: String) -> Attention {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::log_sizes::Disk;
+    use ottla_client::log_sizes::Disk;
 
     fn voters(heard: [i64; 3]) -> Vec<ReplicaState> {
         let voter = |(replica_id, last_fetch_timestamp)| ReplicaState {

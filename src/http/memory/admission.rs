@@ -12,15 +12,15 @@ use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 
-use crate::client::memory::Reservation;
-use crate::http::connection::Peer;
-use crate::http::error::ApiError;
-use crate::http::health::is_about_health;
-use crate::http::memory::delivery::Delivery;
-use crate::http::memory::pools::{Memory, in_time};
-use crate::http::memory::upload::Upload;
-use crate::http::{assets, programs, queues, rest};
-use crate::types::guarded;
+use crate::connection::Peer;
+use crate::error::ApiError;
+use crate::health::is_about_health;
+use crate::memory::delivery::Delivery;
+use crate::memory::pools::{Memory, in_time};
+use crate::memory::upload::Upload;
+use crate::{assets, programs, queues, rest};
+use ottla_client::memory::Reservation;
+use ottla_types::guarded;
 
 /// The memory that is reserved while a response is made. A page reads several partitions at once.
 const RESPONSE_BYTES: usize = 1 << 20;
@@ -64,7 +64,7 @@ impl Admission {
 }
 
 /// Runs a request once there is memory for it.
-pub(in crate::http) async fn admit(
+pub(crate) async fn admit(
     State(memory): State<Arc<Memory>>,
     ConnectInfo(peer): ConnectInfo<Peer>,
     request: Request,

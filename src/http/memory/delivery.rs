@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::client::memory::{Pressure, Reservation};
+use ottla_client::memory::{Pressure, Reservation};
 
 /// Tells the route that its response was written.
 type Written = oneshot::Sender<()>;
@@ -14,7 +14,7 @@ type Written = oneshot::Sender<()>;
 /// An extension of a response whose route has reserved its memory, and wants to know what becomes
 /// of it.
 #[derive(Debug, Clone)]
-pub(in crate::http) struct Delivery(Arc<Mutex<Option<(Written, Reservation)>>>);
+pub(crate) struct Delivery(Arc<Mutex<Option<(Written, Reservation)>>>);
 
 impl Delivery {
     /// The receiver gets a value once the socket has taken the whole response, or else an error.
@@ -45,7 +45,7 @@ impl Drop for Sending {
 
 /// What a connection knows of the responses that it writes.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Outbox {
+pub(crate) struct Outbox {
     /// Set by the first response that takes memory of a pool.
     pub pressure: OnceLock<Arc<Pressure>>,
     unflushed: Mutex<Vec<Written>>,

@@ -9,8 +9,8 @@ use axum::http::StatusCode;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use crate::client::memory::{ConsumerMemory, Pool, Pressure, Reservation};
-use crate::http::error::ApiError;
+use crate::error::ApiError;
+use ottla_client::memory::{ConsumerMemory, Pool, Pressure, Reservation};
 
 const REQUEST_BYTES: usize = 16 << 20;
 const RESPONSE_BYTES: usize = 40 << 20;
@@ -26,7 +26,7 @@ const TURNS: usize = 3;
 const MAX_WAIT: Duration = Duration::from_secs(40);
 
 #[derive(Debug)]
-pub(in crate::http) struct Memory {
+pub(crate) struct Memory {
     pub pressure: Arc<Pressure>,
     /// The bodies of requests.
     pub requests: Arc<Pool>,
@@ -74,7 +74,7 @@ impl Memory {
 }
 
 /// Limits a wait for memory.
-pub(in crate::http) async fn in_time<T>(waiting: impl Future<Output = T>) -> Result<T, ApiError> {
+pub(crate) async fn in_time<T>(waiting: impl Future<Output = T>) -> Result<T, ApiError> {
     tokio::time::timeout(MAX_WAIT, waiting).await.map_err(|_| {
         let message = "other requests take all the memory that this node has for HTTP: try again, \
                        or ask another node";

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::client::memory::Pressure;
+use ottla_client::memory::Pressure;
 
 /// A client has stalled if it has not moved `MIN_BYTES` in this many ticks. A lost packet may cost a
 /// second. A tick that is late counts once: while the node is busy, the client is not to blame.
@@ -17,7 +17,7 @@ const MIN_BYTES: usize = 128 << 10;
 
 /// The progress of a transfer, since the node began to wait for it.
 #[derive(Default)]
-pub(in crate::http) struct Stall {
+pub(crate) struct Stall {
     stalled: Option<BoxFuture<'static, ()>>,
     moved_bytes: usize,
 }

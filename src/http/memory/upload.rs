@@ -9,10 +9,10 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use futures::StreamExt;
 
-use crate::client::memory::Reservation;
-use crate::http::error::ApiError;
-use crate::http::memory::pools::{Memory, in_time};
-use crate::http::memory::stall::Stall;
+use crate::error::ApiError;
+use crate::memory::pools::{Memory, in_time};
+use crate::memory::stall::Stall;
+use ottla_client::memory::Reservation;
 
 /// Every connection may take this much without waiting, so that small requests are never held up.
 const FREE_BODY_BYTES: usize = 16 << 10;
@@ -25,7 +25,7 @@ const OBJECT_BYTES: usize = 400;
 /// Requests to produce have no more records than this.
 const MAX_OBJECTS: usize = 50_000;
 
-pub(in crate::http) struct Upload {
+pub(crate) struct Upload {
     body: BodyDataStream,
     memory: Arc<Memory>,
     expected_bytes: usize,

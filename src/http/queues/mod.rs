@@ -10,7 +10,7 @@ mod receipts;
 mod routes;
 mod rows;
 mod session;
-pub(in crate::http) mod sessions;
+pub(crate) mod sessions;
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use axum::extract::DefaultBodyLimit;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::node::Node;
+use crate::node::Node;
 
 /// Room for the most receipts that one request may have.
 const MAX_BODY_BYTES: usize = 64 << 10;

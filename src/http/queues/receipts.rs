@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::http::rest::error::RestError;
-use crate::types::{Monotonic, NodeId, Offset, PartitionId};
+use crate::rest::error::RestError;
+use ottla_types::{Monotonic, NodeId, Offset, PartitionId};
 
 /// Names one delivery of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,19 +11,19 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::broker::security::Rights;
-use crate::client::shares::consumer::Acknowledgement;
-use crate::http::memory::delivery::Delivery;
-use crate::http::node::Node;
-use crate::http::queues::receipts::{Receipt, stale};
-use crate::http::queues::rows::Converter;
-use crate::http::rest::base::BaseUrl;
-use crate::http::rest::embedded::Decoder;
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::{InPath, InQuery, RestBody, whole};
-use crate::http::rest::media::Format;
-use crate::http::rest::schemas::SchemaReader;
-use crate::http::rights::UserRights;
+use crate::memory::delivery::Delivery;
+use crate::node::Node;
+use crate::queues::receipts::{Receipt, stale};
+use crate::queues::rows::Converter;
+use crate::rest::base::BaseUrl;
+use crate::rest::embedded::Decoder;
+use crate::rest::error::RestError;
+use crate::rest::extract::{InPath, InQuery, RestBody, whole};
+use crate::rest::media::Format;
+use crate::rest::schemas::SchemaReader;
+use crate::rights::UserRights;
+use ottla_client::shares::consumer::Acknowledgement;
+use ottla_node::security::Rights;
 
 /// The most records in a response, and the most receipts in a request.
 const MAX_RECORDS: usize = 500;

@@ -10,13 +10,13 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::Serialize;
 
-use crate::client::consumed::ConsumedRecord;
-use crate::client::shares::consumer::Delivery;
-use crate::http::queues::receipts::Receipt;
-use crate::http::rest::embedded::{Decoder, Shown};
-use crate::http::rest::media::Format;
-use crate::record::Header;
-use crate::schema::framing::{KEY_HEADER, VALUE_HEADER};
+use crate::queues::receipts::Receipt;
+use crate::rest::embedded::{Decoder, Shown};
+use crate::rest::media::Format;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::shares::consumer::Delivery;
+use ottla_record::Header;
+use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
 
 /// A record in a response.
 #[derive(Serialize)]

@@ -12,13 +12,13 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use crate::client::ClientFailure;
-use crate::client::memory::Reservation;
-use crate::client::shares::consumer::{Acknowledgement, Delivery, ShareConsumer};
-use crate::http::queues::receipts::{Receipt, Receipts, stale};
-use crate::http::rest::error::RestError;
-use crate::types::random::SystemRandom;
-use crate::types::{Clock, ErrorCode, Monotonic, NodeId, Random, TopicName, TopicPartition, watch};
+use crate::queues::receipts::{Receipt, Receipts, stale};
+use crate::rest::error::RestError;
+use ottla_client::ClientFailure;
+use ottla_client::memory::Reservation;
+use ottla_client::shares::consumer::{Acknowledgement, Delivery, ShareConsumer};
+use ottla_types::random::SystemRandom;
+use ottla_types::{Clock, ErrorCode, Monotonic, NodeId, Random, TopicName, TopicPartition, watch};
 
 /// The time without a request after which a session that holds no record ends.
 const UNUSED: Duration = Duration::from_secs(10);

@@ -7,14 +7,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
-use crate::client::Cluster;
-use crate::client::memory::Pool;
-use crate::client::options::ConsumerOptions;
-use crate::client::shares::consumer::{ShareConsumer, ShareOptions};
-use crate::http::queues::session::{InUse, Session};
-use crate::http::rest::error::RestError;
-use crate::types::random::SystemRandom;
-use crate::types::{NodeId, TopicName, watch};
+use crate::queues::session::{InUse, Session};
+use crate::rest::error::RestError;
+use ottla_client::Cluster;
+use ottla_client::memory::Pool;
+use ottla_client::options::ConsumerOptions;
+use ottla_client::shares::consumer::{ShareConsumer, ShareOptions};
+use ottla_types::random::SystemRandom;
+use ottla_types::{NodeId, TopicName, watch};
 
 const MAX_SESSIONS: usize = 100;
 /// The most records that are out, in all sessions together.
@@ -25,7 +25,7 @@ const MAX_RESPONSE_BYTES: usize = 4 << 20;
 const ENDING: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(in crate::http) struct Sessions {
+pub(crate) struct Sessions {
     running: Mutex<Running>,
     receipts: Arc<Pool>,
     is_ending: watch::Sender<bool>,
@@ -98,7 +98,7 @@ impl Sessions {
 
     /// Ends all sessions. They release their records and leave their groups, so the brokers must still
     /// be there.
-    pub(in crate::http) async fn end_all(&self) {
+    pub(crate) async fn end_all(&self) {
         self.is_ending.send_replace(true);
         let mut tasks = std::mem::take(&mut self.running.lock().tasks);
         let ended = async { while tasks.join_next().await.is_some() {} };

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
-use crate::broker::schemas::Schemas;
-use crate::schema::registry::{Change, ChangeResponse, Registry, RegistryError};
-use crate::storage::{Offload, offload};
+use ottla_node::schemas::Schemas;
+use ottla_schema::registry::{Change, ChangeResponse, Registry, RegistryError};
+use ottla_storage::{Offload, offload};
 
 /// The registry's code for an error in its store.
 const FAILED: u32 = 50_001;

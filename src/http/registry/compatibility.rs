@@ -8,7 +8,7 @@ use super::access::Access;
 use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, Reply};
-use crate::schema::registry::{Compatibility, NewSchema, Version};
+use ottla_schema::registry::{Compatibility, NewSchema, Version};
 
 /// Tests a schema against one version.
 pub(super) async fn test_version(

@@ -8,8 +8,8 @@ use super::access::Access;
 use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
-use crate::schema::document::Document;
-use crate::schema::registry::{Change, ChangeResponse, Config};
+use ottla_schema::document::Document;
+use ottla_schema::registry::{Change, ChangeResponse, Config};
 
 /// Shows a configuration.
 pub(super) async fn show(

@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use super::access::Access;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
-use crate::schema::registry::{Change, ChangeResponse};
+use ottla_schema::registry::{Change, ChangeResponse};
 
 /// Lists the contexts.
 pub(super) async fn list(

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::schema::registry::{Registry, RegistryError, SchemaVersion};
-use crate::schema::{Parsed, SchemaType};
+use ottla_schema::registry::{Registry, RegistryError, SchemaVersion};
+use ottla_schema::{Parsed, SchemaType};
 
 /// The text of a schema in a format. A format that its language does not have gives the usual text,
 /// as in other registries: clients name one before they know the language.

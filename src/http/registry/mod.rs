@@ -41,7 +41,7 @@ use axum::routing::{MethodRouter, any, delete, get, post};
 use self::access::Access;
 use self::body::MAX_BODY_BYTES;
 pub(super) use self::reply::RegistryRefusal;
-use crate::broker::schemas::Schemas;
+use ottla_node::schemas::Schemas;
 
 /// All paths of the registry, for a router with any state.
 pub(super) fn router<S: Clone + Send + Sync + 'static>(schemas: Arc<Schemas>) -> Router<S> {

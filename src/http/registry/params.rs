@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 
 use super::context::Context;
 use super::reply::RegistryRefusal;
-use crate::schema::registry::{Deleted, Page, Version};
+use ottla_schema::registry::{Deleted, Page, Version};
 
 /// Clients send this header if they pass over members that they do not know.
 const ACCEPTS_UNKNOWN: &str = "confluent-accept-unknown-properties";

@@ -9,13 +9,13 @@ const ROOTS: [&str; 7] =
 
 /// What a request to the registry does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::http) enum Purpose {
+pub(crate) enum Purpose {
     Read,
     Change,
 }
 
 /// What a request does; none if it is not for the registry.
-pub(in crate::http) fn purpose(method: &Method, path: &str) -> Option<Purpose> {
+pub(crate) fn purpose(method: &Method, path: &str) -> Option<Purpose> {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     if !parts.first().is_some_and(|root| ROOTS.contains(root)) && !path.starts_with("/v1/metadata/")
     {

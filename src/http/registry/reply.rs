@@ -6,7 +6,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-use crate::schema::registry::RegistryError;
+use ottla_schema::registry::RegistryError;
 
 const CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
@@ -41,7 +41,7 @@ impl IntoResponse for SchemaText {
 
 /// An error to return to a registry client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::http) struct RegistryRefusal(RegistryError);
+pub(crate) struct RegistryRefusal(RegistryError);
 
 impl RegistryRefusal {
     /// An error for which the registry has no code: then the code is the HTTP status.

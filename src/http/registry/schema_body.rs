@@ -7,9 +7,9 @@ use uuid::Uuid;
 
 use super::format::formatted;
 use super::params::RequestParams;
-use crate::schema::SchemaType;
-use crate::schema::document::Document;
-use crate::schema::registry::{Reference, Registry, RegistryError, SchemaVersion};
+use ottla_schema::SchemaType;
+use ottla_schema::document::Document;
+use ottla_schema::registry::{Reference, Registry, RegistryError, SchemaVersion};
 
 /// What an answer tells about a schema. Absent members are left out.
 #[derive(Debug, Clone, Default, Serialize)]

@@ -9,8 +9,8 @@ use super::format::formatted;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply, SchemaText};
 use super::schema_body::SchemaBody;
-use crate::schema::SchemaType;
-use crate::schema::registry::{ContextId, SchemaFilter, SchemaVersion, SubjectVersion};
+use ottla_schema::SchemaType;
+use ottla_schema::registry::{ContextId, SchemaFilter, SchemaVersion, SubjectVersion};
 
 /// Lists all versions of all subjects.
 pub(super) async fn list(

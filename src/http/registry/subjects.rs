@@ -9,7 +9,7 @@ use super::body::Body;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply};
 use super::schema_body::SchemaBody;
-use crate::schema::registry::{Change, ChangeResponse, NewSchema};
+use ottla_schema::registry::{Change, ChangeResponse, NewSchema};
 
 /// Lists the subjects.
 pub(super) async fn list(

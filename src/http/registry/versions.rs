@@ -10,7 +10,7 @@ use super::format::formatted;
 use super::params::RequestParams;
 use super::reply::{Json, RegistryRefusal, Reply, SchemaText};
 use super::schema_body::SchemaBody;
-use crate::schema::registry::{Change, ChangeResponse, Deleted, NewSchema};
+use ottla_schema::registry::{Change, ChangeResponse, Deleted, NewSchema};
 
 /// Lists the numbers of a subject's versions.
 pub(super) async fn list(

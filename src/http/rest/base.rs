@@ -6,13 +6,13 @@ use axum::http::{HeaderMap, header};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use crate::broker::config::http::is_loopback;
-use crate::http::node::Node;
-use crate::net::HostPort;
+use crate::node::Node;
+use ottla_config::http::is_loopback;
+use ottla_net::HostPort;
 
 /// The beginning of a URL that leads to this node, such as `http://localhost:8080`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::http) struct BaseUrl(String);
+pub(crate) struct BaseUrl(String);
 
 impl BaseUrl {
     /// Joins the parts of a path to it.

@@ -6,10 +6,10 @@ use axum::Json;
 use axum::extract::State;
 use serde::Serialize;
 
-use crate::http::node::Node;
-use crate::http::rest::base::BaseUrl;
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::InPath;
+use crate::node::Node;
+use crate::rest::base::BaseUrl;
+use crate::rest::error::RestError;
+use crate::rest::extract::InPath;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Clusters {

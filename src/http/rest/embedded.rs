@@ -10,9 +10,9 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use crate::http::rest::error::RestError;
-use crate::http::rest::media::Format;
-use crate::http::rest::schemas::{Registered, SchemaReader};
+use crate::rest::error::RestError;
+use crate::rest::media::Format;
+use crate::rest::schemas::{Registered, SchemaReader};
 
 /// Takes base64 with and without the padding at its end.
 const LENIENT: GeneralPurpose = GeneralPurpose::new(
@@ -99,14 +99,14 @@ fn shortened(json: &str) -> String {
 /// A key or value in a response.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
-pub(in crate::http) enum Shown<'a> {
+pub(crate) enum Shown<'a> {
     Text(String),
     Json(&'a RawValue),
     Converted(Box<RawValue>),
 }
 
 /// Converts the keys and values for a consumer instance.
-pub(in crate::http) struct Decoder {
+pub(crate) struct Decoder {
     pub format: Format,
     pub schemas: SchemaReader,
 }

@@ -5,13 +5,13 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-use crate::client::ClientFailure;
-use crate::http::error::ApiError;
-use crate::types::ErrorCode;
+use crate::error::ApiError;
+use ottla_client::ClientFailure;
+use ottla_types::ErrorCode;
 
 /// An error, which is also the body of its response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(in crate::http) struct RestError {
+pub(crate) struct RestError {
     #[serde(rename = "error_code")]
     pub code: u32,
     pub message: String,
@@ -98,7 +98,7 @@ impl From<ClientFailure> for RestError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::TopicName;
+    use ottla_types::TopicName;
 
     #[test]
     fn http_status_is_the_prefix_of_the_error_code() {

@@ -6,15 +6,15 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use serde::de::DeserializeOwned;
 
-use crate::http::extract::{Named, Params};
-use crate::http::rest::error::RestError;
-use crate::http::rest::media::is_json;
+use crate::extract::{Named, Params};
+use crate::rest::error::RestError;
+use crate::rest::media::is_json;
 
 /// The largest body of a request, and the largest record in a stream.
 pub(super) const MAX_BODY_BYTES: usize = 4 << 20;
 
 /// The object in a request's body. An empty body is read as null.
-pub(in crate::http) struct RestBody<T>(pub T);
+pub(crate) struct RestBody<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for RestBody<T> {
     type Rejection = RestError;
@@ -31,10 +31,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for RestBody<T> {
 }
 
 /// Reads a request's body.
-pub(in crate::http) async fn whole<S: Send + Sync>(
-    request: Request,
-    state: &S,
-) -> Result<Bytes, RestError> {
+pub(crate) async fn whole<S: Send + Sync>(request: Request, state: &S) -> Result<Bytes, RestError> {
     let body = Bytes::from_request(request, state).await;
     body.map_err(|rejection| match rejection.status() {
         StatusCode::PAYLOAD_TOO_LARGE => too_large(),
@@ -62,7 +59,7 @@ pub(super) fn read<'a, T: serde::Deserialize<'a>>(json: &'a [u8]) -> Result<T, R
 }
 
 /// The parameters in the path, with this API's errors.
-pub(in crate::http) struct InPath<T>(pub T);
+pub(crate) struct InPath<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for InPath<T> {
     type Rejection = RestError;
@@ -74,7 +71,7 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for InPath<
 }
 
 /// The parameters of the query string, with this API's errors.
-pub(in crate::http) struct InQuery<T>(pub T);
+pub(crate) struct InQuery<T>(pub T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for InQuery<T> {
     type Rejection = RestError;

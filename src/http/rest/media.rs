@@ -5,15 +5,15 @@ use axum::http::{HeaderMap, HeaderName, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
-use crate::http::rest::error::RestError;
-use crate::schema::SchemaType;
+use crate::rest::error::RestError;
+use ottla_schema::SchemaType;
 
 /// The type of all responses of version 2 without records.
 const PLAIN: &str = "application/vnd.kafka.v2+json";
 
 /// The format of keys and values within JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::http) enum Format {
+pub(crate) enum Format {
     /// Any bytes, in base64.
     Binary,
     /// JSON text, which is written as it is.

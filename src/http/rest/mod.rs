@@ -9,22 +9,22 @@
 //! - `embedded`: keys and values as JSON; `schemas`: those that have a schema
 //! - `consumers`: consumer instances, which live on the node that made them
 
-pub(in crate::http) mod base;
+pub(crate) mod base;
 mod clusters;
-pub(in crate::http) mod consumers;
-pub(in crate::http) mod embedded;
-pub(in crate::http) mod error;
-pub(in crate::http) mod extract;
-pub(in crate::http) mod media;
+pub(crate) mod consumers;
+pub(crate) mod embedded;
+pub(crate) mod error;
+pub(crate) mod extract;
+pub(crate) mod media;
 mod objects;
 mod produce;
 mod record;
-pub(in crate::http) mod schemas;
+pub(crate) mod schemas;
 mod stream;
 #[cfg(test)]
 mod tests;
 mod topics;
-pub(in crate::http) mod writers;
+pub(crate) mod writers;
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ use axum::extract::DefaultBodyLimit;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::node::Node;
+use crate::node::Node;
 pub(super) use error::RestError;
 use extract::MAX_BODY_BYTES;
 

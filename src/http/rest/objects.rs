@@ -2,8 +2,8 @@
 
 use bytes::{Bytes, BytesMut};
 
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::{MAX_BODY_BYTES, too_large};
+use crate::rest::error::RestError;
+use crate::rest::extract::{MAX_BODY_BYTES, too_large};
 
 /// The objects whose bytes have arrived, and the beginning of the next one.
 #[derive(Debug, Default)]

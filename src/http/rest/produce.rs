@@ -8,16 +8,16 @@ use serde::de::{SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
-use crate::client::producer::ProducerRecord;
-use crate::http::node::Node;
-use crate::http::rest::embedded::Encoding;
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::{InPath, read, whole};
-use crate::http::rest::media::{Format, V2};
-use crate::http::rest::schemas::{Finder, SchemaSelector};
-use crate::http::rest::writers::{Outcome, Written};
-use crate::http::rights::UserRights;
-use crate::types::PartitionId;
+use crate::node::Node;
+use crate::rest::embedded::Encoding;
+use crate::rest::error::RestError;
+use crate::rest::extract::{InPath, read, whole};
+use crate::rest::media::{Format, V2};
+use crate::rest::schemas::{Finder, SchemaSelector};
+use crate::rest::writers::{Outcome, Written};
+use crate::rights::UserRights;
+use ottla_client::producer::ProducerRecord;
+use ottla_types::PartitionId;
 
 /// The most records in a request. A short one takes many times its text in memory.
 const MAX_RECORDS: usize = 50_000;

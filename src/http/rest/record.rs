@@ -4,18 +4,18 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::client::ClientFailure;
-use crate::client::producer::ProducerRecord;
-use crate::http::rest::embedded::{Encoding, encode};
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::read;
-use crate::http::rest::media::Format;
-use crate::http::rest::schemas::{Finder, SchemaSelector};
-use crate::record::Header;
-use crate::record::delay::due_of;
-use crate::schema::subject_strategy::SubjectStrategy;
-use crate::types::datetime::parse_datetime;
-use crate::types::{ErrorCode, PartitionId, TimestampMs};
+use crate::rest::embedded::{Encoding, encode};
+use crate::rest::error::RestError;
+use crate::rest::extract::read;
+use crate::rest::media::Format;
+use crate::rest::schemas::{Finder, SchemaSelector};
+use ottla_client::ClientFailure;
+use ottla_client::producer::ProducerRecord;
+use ottla_record::Header;
+use ottla_record::delay::due_of;
+use ottla_types::datetime::parse_datetime;
+use ottla_types::subject_strategy::SubjectStrategy;
+use ottla_types::{ErrorCode, PartitionId, TimestampMs};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

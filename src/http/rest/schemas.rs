@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::broker::schemas::Schemas;
-use crate::http::rest::error::RestError;
-use crate::http::rights::UserRights;
-use crate::protocol::own::SCHEMAS;
-use crate::schema::reader::Reader;
-use crate::schema::registry::{
+use crate::rest::error::RestError;
+use crate::rights::UserRights;
+use ottla_node::schemas::Schemas;
+use ottla_protocol::own::SCHEMAS;
+use ottla_schema::reader::Reader;
+use ottla_schema::registry::{
     Change, ChangeResponse, NewSchema, Registry, RegistryError, SchemaVersion, Version,
 };
-use crate::schema::subject_strategy::SubjectStrategy;
-use crate::schema::{Parsed, Rules, SchemaType, framing};
-use crate::security::acl::{Operation, ResourceType};
+use ottla_schema::{Parsed, Rules, SchemaType, framing};
+use ottla_security::acl::{Operation, ResourceType};
+use ottla_types::subject_strategy::SubjectStrategy;
 
 /// The most schemas that are kept for the records of one request.
 const MAX_KEPT: usize = 16;
@@ -154,7 +154,7 @@ impl From<RegistryError> for RestError {
 }
 
 /// Reads keys and values with the schemas that they name.
-pub(in crate::http) struct SchemaReader {
+pub(crate) struct SchemaReader {
     schemas: Arc<Schemas>,
     reader: Reader,
 }

@@ -13,17 +13,17 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use serde::Serialize;
 
-use crate::http::memory::upload::Upload;
-use crate::http::node::Node;
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::InPath;
-use crate::http::rest::media::is_json;
-use crate::http::rest::objects::Objects;
-use crate::http::rest::record::{Described, Kind, convert};
-use crate::http::rest::schemas::Finder;
-use crate::http::rest::writers::Outcome;
-use crate::http::rights::UserRights;
-use crate::types::TimestampMs;
+use crate::memory::upload::Upload;
+use crate::node::Node;
+use crate::rest::error::RestError;
+use crate::rest::extract::InPath;
+use crate::rest::media::is_json;
+use crate::rest::objects::Objects;
+use crate::rest::record::{Described, Kind, convert};
+use crate::rest::schemas::Finder;
+use crate::rest::writers::Outcome;
+use crate::rights::UserRights;
+use ottla_types::TimestampMs;
 
 /// The response to a record.
 #[derive(Debug, Serialize)]

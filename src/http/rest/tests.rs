@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::http::tests::Served;
+use crate::tests::Served;
 
 const JSON: &str = "Content-Type: application/vnd.kafka.json.v2+json\r\n";
 const BINARY: &str = "Content-Type: application/vnd.kafka.binary.v2+json\r\n";

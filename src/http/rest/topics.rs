@@ -6,14 +6,14 @@ use std::sync::Arc;
 use axum::extract::State;
 use serde::Serialize;
 
-use crate::client::configs::{Resource, ResourceType};
-use crate::client::log_offsets::LogPoint;
-use crate::http::node::Node;
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::InPath;
-use crate::http::rest::media::V2;
-use crate::metadata::{Image, Partition, Topic};
-use crate::types::{NodeId, PartitionId, TopicPartition};
+use crate::node::Node;
+use crate::rest::error::RestError;
+use crate::rest::extract::InPath;
+use crate::rest::media::V2;
+use ottla_client::configs::{Resource, ResourceType};
+use ottla_client::log_offsets::LogPoint;
+use ottla_metadata::{Image, Partition, Topic};
+use ottla_types::{NodeId, PartitionId, TopicPartition};
 
 #[derive(Debug, Serialize)]
 pub(super) struct TopicView {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::client::Cluster;
-use crate::client::options::ProducerOptions;
-use crate::client::producer::{Delivery, Producer, ProducerRecord};
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::MAX_BODY_BYTES;
-use crate::types::{Offset, PartitionId, TopicId, TopicName};
+use crate::rest::error::RestError;
+use crate::rest::extract::MAX_BODY_BYTES;
+use ottla_client::Cluster;
+use ottla_client::options::ProducerOptions;
+use ottla_client::producer::{Delivery, Producer, ProducerRecord};
+use ottla_types::{Offset, PartitionId, TopicId, TopicName};
 
 /// The most producers that wait. Each has a task for every partition that it has written to.
 const MAX_WAITING: usize = 64;
@@ -19,7 +19,7 @@ const BATCH_BYTES: usize = 256 << 10;
 
 /// The producers that wait for requests, the one used last at the end.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Writers(Mutex<Vec<(TopicId, Writer)>>);
+pub(crate) struct Writers(Mutex<Vec<(TopicId, Writer)>>);
 
 /// A producer for one topic.
 #[derive(Debug)]

@@ -2,10 +2,10 @@
 
 use super::users::{RESTRICTED, signed_in};
 use super::*;
-use crate::protocol::messages::incremental_alter_configs::{
+use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use crate::security::acl::{Acl, Operation, ResourceType};
+use ottla_security::acl::{Acl, Operation, ResourceType};
 
 const LIST: &str = "GET /api/v1/queues/g/letters";
 const REDRIVE: &str = "POST /api/v1/queues/g/redrive";

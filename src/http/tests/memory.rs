@@ -4,10 +4,10 @@ use bytes::Bytes;
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::*;
-use crate::client::options::ProducerOptions;
-use crate::client::producer::{Producer, ProducerRecord};
-use crate::record::Compression;
-use crate::types::{PartitionId, TimestampMs, TopicName};
+use ottla_client::options::ProducerOptions;
+use ottla_client::producer::{Producer, ProducerRecord};
+use ottla_record::Compression;
+use ottla_types::{PartitionId, TimestampMs, TopicName};
 
 const V2: &str = "Content-Type: application/vnd.kafka.v2+json\r\n";
 const RECORDS: &str = "GET /consumers/g/instances/i/records?timeout=30000";

@@ -16,13 +16,14 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::broker::config::HttpConfig;
-use crate::broker::health::Health;
-use crate::broker::tests::world::{Node as Broker, seams};
-use crate::http::server::BoundHttp;
-use crate::http::{HttpServer, Node};
-use crate::net::HostPort;
-use crate::net::transport::{Network, TcpNetwork};
+use crate::server::BoundHttp;
+use crate::{HttpServer, Node};
+use ottla_broker::health::Health;
+use ottla_broker::testing::Node as Broker;
+use ottla_config::HttpConfig;
+use ottla_net::HostPort;
+use ottla_net::transport::{Network, TcpNetwork};
+use ottla_node::testing::seams;
 
 /// The longest wait for anything, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);

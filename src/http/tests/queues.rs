@@ -2,11 +2,11 @@
 
 use super::users::{RESTRICTED, signed_in};
 use super::*;
-use crate::protocol::messages::incremental_alter_configs::{
+use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use crate::protocol::messages::share_group_describe::ShareGroupDescribeRequest;
-use crate::security::acl::{Acl, Operation, ResourceType};
+use ottla_protocol::messages::share_group_describe::ShareGroupDescribeRequest;
+use ottla_security::acl::{Acl, Operation, ResourceType};
 
 pub(super) const JSON: &str = "Content-Type: application/json\r\n";
 pub(super) const SMALL: &str = "share.coordinator.state.topic.num.partitions=1\n\

@@ -3,7 +3,7 @@
 use super::queues::{JSON, SMALL, Worker, deliveries};
 use super::users::{RESTRICTED, signed_in};
 use super::*;
-use crate::security::acl::{Acl, Operation, ResourceType};
+use ottla_security::acl::{Acl, Operation, ResourceType};
 
 const HOUR_MS: &str = "3600000";
 const QUEUE: &str = "GET /api/v1/queues/g";

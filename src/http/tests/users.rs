@@ -6,15 +6,15 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::*;
-use crate::net::secure::ClientTls;
-use crate::protocol::messages::alter_user_scram_credentials::{
+use ottla_net::secure::ClientTls;
+use ottla_protocol::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
 };
-use crate::protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::security::sasl::Mechanism;
-use crate::security::sasl::scram::{MIN_ITERATIONS, salted};
-use crate::security::tls::TlsSettings;
+use ottla_protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_security::sasl::Mechanism;
+use ottla_security::sasl::scram::{MIN_ITERATIONS, salted};
+use ottla_security::tls::TlsSettings;
 
 pub(super) const RESTRICTED: &str = "super.users=User:ANONYMOUS\n\
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";

@@ -1,8 +1,8 @@
 //! The part of a segment that batches take.
 
-use crate::log::segment::Segment;
-use crate::record::BatchHeader;
-use crate::types::{Offset, TimestampMs};
+use crate::segment::Segment;
+use ottla_record::BatchHeader;
+use ottla_types::{Offset, TimestampMs};
 
 /// The part of a segment that successive batches take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::StorageError;
-use crate::log::partition_log::{Log, NewEpoch};
-use crate::log::stored;
-use crate::types::LeaderEpoch;
+use crate::error::StorageError;
+use crate::partition_log::{Log, NewEpoch};
+use crate::stored;
+use ottla_types::LeaderEpoch;
 
 impl Log {
     /// Durably notes that the leader epoch `epoch` begins at the log's end (rule `reigns`). Has no

@@ -8,18 +8,18 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 
-use crate::log::append::extent::{Extent, Filled};
-use crate::log::append::{AppendInfo, check_producer};
-use crate::log::batches::recompress::recompress;
-use crate::log::batches::stamp::{Head, stamp};
-use crate::log::batches::validate::{AppendOrigin, Few, ValidBatch, validate};
-use crate::log::error::{AppendError, StorageError};
-use crate::log::known::producers::ProducerBatch;
-use crate::log::partition_log::{Log, Writer};
-use crate::log::together::rounds::Round;
-use crate::record::{BatchHeader, HEADER_BYTES};
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
+use crate::append::extent::{Extent, Filled};
+use crate::append::{AppendInfo, check_producer};
+use crate::batches::recompress::recompress;
+use crate::batches::stamp::{Head, stamp};
+use crate::batches::validate::{AppendOrigin, Few, ValidBatch, validate};
+use crate::error::{AppendError, StorageError};
+use crate::known::producers::ProducerBatch;
+use crate::partition_log::{Log, Writer};
+use crate::together::rounds::Round;
+use ottla_record::{BatchHeader, HEADER_BYTES};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
 
 /// Up to this size, a batch is copied behind its new header, so that both are written from one
 /// place.
@@ -125,7 +125,7 @@ impl Log {
         let config = self.config.load();
         let at = self.shared.clock.wall();
         let mut batches = validate(records, origin, &config, at)
-            .inspect_err(|invalid| self.warn_of_faulty_delay(invalid))?;
+            .inspect_err(|invalid| self.warn_of_invalid_header(invalid))?;
         if let Some(codec) = config.compression {
             recompress(&mut batches, codec, &config)?;
         }
@@ -214,9 +214,9 @@ impl Log {
         with_parts(&run.heads, batches.clone(), |parts| self.write(active.segment(), parts))
             .map_err(|error| (error, count))?;
         for batch in batches.clone() {
-            if let Some(delay) = batch.longest_delay {
-                self.raise_delays_end(batch.header.next_offset());
-                self.warn_of_long_delay(config, delay);
+            if let Some(needed_for) = batch.needed_for {
+                self.raise_flagged_end(batch.header.next_offset());
+                self.warn_of_short_retention(config, needed_for);
             }
         }
         let published = batches.map(|batch| (&batch.header, &batch.bytes));

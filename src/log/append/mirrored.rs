@@ -3,12 +3,12 @@
 
 use bytes::Bytes;
 
-use crate::log::append::AppendInfo;
-use crate::log::error::{AppendError, InvalidBatch};
-use crate::log::known::producers::Mirrored;
-use crate::log::partition_log::{Log, Writer};
-use crate::record::{Batch, BatchBuilder, EndTransactionMarker, RecordError, assign};
-use crate::types::{ErrorCode, LeaderEpoch, Offset};
+use crate::append::AppendInfo;
+use crate::error::{AppendError, InvalidBatch};
+use crate::known::producers::Mirrored;
+use crate::partition_log::{Log, Writer};
+use ottla_record::{Batch, BatchBuilder, EndTransactionMarker, RecordError, assign};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
 /// The most offsets that a segment or a batch spans beyond its first.
 const REACH: i64 = i32::MAX as i64;

@@ -5,14 +5,14 @@
 //! - `mirrored`: appends another cluster's batches as a leader, with their offsets
 //! - `rolling`: decides when a segment is sealed and another begins; `extent`: the part of a segment that
 //!   batches take
-//! - `delays`: notes where the records with a delay end
+//! - `delays`: notes where the records end that a header flags
 
 mod delays;
-pub(in crate::log) mod extent;
-pub(in crate::log) mod leader_epochs;
-pub(in crate::log) mod leading;
-pub(in crate::log) mod mirrored;
-pub(in crate::log) mod rolling;
+pub(crate) mod extent;
+pub(crate) mod leader_epochs;
+pub(crate) mod leading;
+pub(crate) mod mirrored;
+pub(crate) mod rolling;
 
 use std::io::IoSlice;
 use std::sync::Arc;
@@ -21,17 +21,17 @@ use std::sync::atomic::Ordering;
 use arc_swap::Guard;
 use bytes::Bytes;
 
-use crate::log::append::extent::{Extent, Filled};
-use crate::log::batches::validate::{AppendOrigin, Few};
-use crate::log::error::{AppendError, InvalidBatch, StorageError};
-use crate::log::known::applied::{marker_of, note_producer, producer_append};
-use crate::log::known::producers::{ProducerBatch, ProducerError, Sequence};
-use crate::log::partition_log::{Log, Writer};
-use crate::log::segment::Segment;
-use crate::record::{Batch, BatchHeader, HEADER_BYTES};
-use crate::storage::offload;
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs};
+use crate::append::extent::{Extent, Filled};
+use crate::batches::validate::{AppendOrigin, Few};
+use crate::error::{AppendError, InvalidBatch, StorageError};
+use crate::known::applied::{marker_of, note_producer, producer_append};
+use crate::known::producers::{ProducerBatch, ProducerError, Sequence};
+use crate::partition_log::{Log, Writer};
+use crate::segment::Segment;
+use ottla_record::{Batch, BatchHeader, HEADER_BYTES};
+use ottla_storage::offload;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs};
 
 /// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -163,7 +163,7 @@ impl Log {
         let length = usize::try_from(extent.size_bytes).unwrap_or(usize::MAX);
         self.write(active.segment(), &[IoSlice::new(&records[..length])])?;
         // Nobody has looked into these records here.
-        self.raise_delays_end(extent.next_offset());
+        self.raise_flagged_end(extent.next_offset());
         let published = batches.iter().map(|batch| (&batch.header, &batch.bytes));
         self.publish_all(writer, active.segment(), self.latest_epoch(), published, now);
         let next_offset = extent.next_offset();

@@ -5,14 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::append::extent::{Extent, Filled};
-use crate::log::error::{AppendError, StorageError};
-use crate::log::partition_log::{Log, Writer};
-use crate::log::segment::Segment;
-use crate::storage::offload;
-use crate::topic_config::TopicConfig;
-use crate::types::random::mix;
-use crate::types::{Offset, TimestampMs};
+use crate::append::extent::{Extent, Filled};
+use crate::error::{AppendError, StorageError};
+use crate::partition_log::{Log, Writer};
+use crate::segment::Segment;
+use ottla_storage::offload;
+use ottla_topic_config::TopicConfig;
+use ottla_types::random::mix;
+use ottla_types::{Offset, TimestampMs};
 
 /// A smaller segment is sealed for `local.retention.bytes` only if that is 0, as in Kafka. Otherwise a low
 /// limit would make an object of each round's few records. It is the least `segment.bytes`.

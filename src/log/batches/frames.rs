@@ -1,9 +1,9 @@
 //! Walks over the records of one uncompressed payload without decoding them: it reads only lengths,
-//! deltas, whether there is a key, and whether a header delays the record. Pure.
+//! deltas, whether there is a key, and whether a header flags the record. Pure.
 //!
 //! The profile `dist` optimises for size. This runs for every record, so it insists on being inlined.
 
-use crate::record::delay::is_delay_header;
+use ottla_record::header_rule;
 
 /// The fields of one record that validation needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,13 +19,13 @@ pub struct Frame {
 }
 
 /// Calls `visit` for each of `count` records, which must fill `payload` exactly. Returns true if
-/// one of them has a header that delays it. The error describes what is wrong.
+/// one of them has a header that flags it. The error describes what is wrong.
 pub fn walk(
     payload: &[u8],
     count: i32,
     mut visit: impl FnMut(Frame) -> Result<(), String>,
 ) -> Result<bool, String> {
-    let (mut rest, mut has_delay) = (payload, false);
+    let (mut rest, mut is_flagged) = (payload, false);
     for index in 0..count {
         if let Some((frame, left)) = plain(rest) {
             rest = left;
@@ -35,12 +35,12 @@ pub fn walk(
         let body = take_record(&mut rest).ok_or_else(|| {
             format!("Record {index} of {count} has an invalid length or is cut off")
         })?;
-        let frame = frame(body, &mut has_delay)
+        let frame = frame(body, &mut is_flagged)
             .ok_or_else(|| format!("Record {index} does not fill its length exactly"))?;
         visit(frame)?;
     }
     if rest.is_empty() {
-        Ok(has_delay)
+        Ok(is_flagged)
     } else {
         Err(format!("{} bytes follow the last of {count} records", rest.len()))
     }
@@ -106,7 +106,7 @@ fn take_record<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 #[inline(always)]
-fn frame(mut body: &[u8], has_delay: &mut bool) -> Option<Frame> {
+fn frame(mut body: &[u8], is_flagged: &mut bool) -> Option<Frame> {
     let size_bytes = body.len();
     let rest = &mut body;
     take(rest, 1)?;
@@ -120,7 +120,7 @@ fn frame(mut body: &[u8], has_delay: &mut bool) -> Option<Frame> {
     }
     for _ in 0..headers {
         let name_bytes = usize::try_from(varint(rest)?).ok()?;
-        *has_delay |= is_delay_header(take(rest, name_bytes)?);
+        *is_flagged |= header_rule::flags(take(rest, name_bytes)?);
         skip_nullable(rest)?;
     }
     rest.is_empty().then_some(Frame { timestamp_delta, offset_delta, has_key, size_bytes })

@@ -7,8 +7,8 @@
 //! - `recompress`: changes the codec if the topic asks for another
 //! - `stamp`: writes base offset and leader epoch into the batch's header
 
-pub(in crate::log) mod frames;
-pub(in crate::log) mod recompress;
-pub(in crate::log) mod stamp;
-pub(in crate::log) mod unpacking;
-pub(in crate::log) mod validate;
+pub(crate) mod frames;
+pub(crate) mod recompress;
+pub(crate) mod stamp;
+pub(crate) mod unpacking;
+pub(crate) mod validate;

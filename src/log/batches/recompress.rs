@@ -4,12 +4,12 @@
 
 use bytes::Bytes;
 
-use crate::log::batches::unpacking::unpack;
-use crate::log::batches::validate::{ValidBatch, format_error};
-use crate::log::error::InvalidBatch;
-use crate::record::{Batch, BatchBuilder, BatchHeader, Compression, Record, RecordError};
-use crate::topic_config::TopicConfig;
-use crate::types::ErrorCode;
+use crate::batches::unpacking::unpack;
+use crate::batches::validate::{ValidBatch, format_error};
+use crate::error::InvalidBatch;
+use ottla_record::{Batch, BatchBuilder, BatchHeader, Compression, Record, RecordError};
+use ottla_topic_config::TopicConfig;
+use ottla_types::ErrorCode;
 
 /// Recompresses those of `batches` that are not in `codec`.
 pub(crate) fn recompress(

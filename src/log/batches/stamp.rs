@@ -1,9 +1,9 @@
 //! Builds the header of a batch as the log writes it: the producer's header, with the fields that
 //! the broker fills in. Pure. The records behind it are never copied.
 
-use crate::log::batches::validate::ValidBatch;
-use crate::record::{BatchHeader, HEADER_BYTES};
-use crate::types::{LeaderEpoch, Offset, TimestampMs};
+use crate::batches::validate::ValidBatch;
+use ottla_record::{BatchHeader, HEADER_BYTES};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 /// Position from which the checksum covers a batch: that of the attributes.
 const CRC_FROM: usize = 21;

@@ -3,7 +3,7 @@
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::record::RecordError;
+use ottla_record::RecordError;
 
 /// The most that a batch may unpack to.
 const MAX_UNPACKED_BYTES: usize = 256 << 20;
@@ -15,14 +15,14 @@ static TURN: Mutex<()> = Mutex::new(());
 
 /// The unpacked content. If it is large, it holds its turn until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Unpacked<T> {
-    pub(crate) content: T,
+pub struct Unpacked<T> {
+    pub content: T,
     _turn: Option<MutexGuard<'static, ()>>,
 }
 
 /// Calls `within` with the most bytes that may come out. Content that turns out to be large is
 /// unpacked again once this process holds no other large content.
-pub(crate) fn unpack<T>(
+pub fn unpack<T>(
     within: impl Fn(usize) -> Result<T, RecordError>,
 ) -> Result<Unpacked<T>, RecordError> {
     match within(UNPACKED_AT_ONCE_BYTES) {
@@ -39,7 +39,7 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
     use super::*;
-    use crate::record::Compression;
+    use ottla_record::Compression;
 
     #[test]
     fn large_batches_decompress_one_at_a_time_and_small_ones_do_not_wait() {

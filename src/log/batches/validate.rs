@@ -7,16 +7,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use crate::log::batches::frames::{Frame, walk};
-use crate::log::batches::unpacking::unpack;
-use crate::log::error::{InvalidBatch, RecordError};
-use crate::log::known::verification::VerificationGuard;
-use crate::record::delay::due_of;
-use crate::record::{
+use crate::batches::frames::{Frame, walk};
+use crate::batches::unpacking::unpack;
+use crate::error::{InvalidBatch, RecordError};
+use crate::known::verification::VerificationGuard;
+use ottla_record::header_rule;
+use ottla_record::{
     Batch, BatchHeader, Compression, RecordError as FormatError, TimestampType, raw_records,
 };
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, ProducerId, TimestampMs};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, ProducerId, TimestampMs};
 
 /// The most bad records that one answer names.
 const RECORD_ERRORS_NAMED: usize = 100;
@@ -65,9 +65,8 @@ pub struct ValidBatch {
     pub append_time: Option<TimestampMs>,
     /// The largest timestamp of the records, if the header had a wrong one.
     pub corrected_max_timestamp: Option<TimestampMs>,
-    /// The longest time from a record's timestamp until it is due, of those that are not due yet. None if
-    /// no record has a header that delays it.
-    pub longest_delay: Option<Duration>,
+    /// The longest time that retention has to keep one of the records. None if no header flags any.
+    pub needed_for: Option<Duration>,
 }
 
 /// Checks `records` against the format and the topic's configuration.
@@ -133,11 +132,11 @@ fn validate_batch(
         TimestampType::LogAppendTime if origin != AppendOrigin::RaftLeader => Some(now),
         TimestampType::LogAppendTime | TimestampType::CreateTime => None,
     };
-    let (seen, longest_delay) = validate_records(&batch, origin, config, append_time, now)?;
+    let (seen, needed_for) = validate_records(&batch, origin, config, append_time, now)?;
     let Batch { header, bytes } = batch;
     let corrected_max_timestamp =
         (append_time.is_none() && seen != header.max_timestamp).then_some(seen);
-    Ok(ValidBatch { header, bytes, append_time, corrected_max_timestamp, longest_delay })
+    Ok(ValidBatch { header, bytes, append_time, corrected_max_timestamp, needed_for })
 }
 
 fn validate_header(
@@ -191,7 +190,7 @@ fn validate_header(
     Ok(())
 }
 
-/// Checks the records and returns their largest timestamp and their longest delay.
+/// Checks the records and returns their largest timestamp, and [`ValidBatch::needed_for`].
 fn validate_records(
     batch: &Batch,
     origin: AppendOrigin,
@@ -203,9 +202,9 @@ fn validate_records(
     let decompressed;
     let mut check = RecordCheck::new(header, origin, config, now);
     let payload = match header.compression().map_err(|error| format_error(&error))? {
-        Compression::None => &batch.bytes[crate::record::HEADER_BYTES..],
+        Compression::None => &batch.bytes[ottla_record::HEADER_BYTES..],
         codec => {
-            let packed = &batch.bytes[crate::record::HEADER_BYTES..];
+            let packed = &batch.bytes[ottla_record::HEADER_BYTES..];
             decompressed = unpack(|limit_bytes| codec.decompress(packed, limit_bytes))
                 .map_err(|error| format_error(&error))?;
             if origin.is_client() {
@@ -214,45 +213,41 @@ fn validate_records(
             &decompressed.content[..]
         }
     };
-    let has_delay =
+    let is_flagged =
         walk(payload, header.record_count, |frame| check.record(frame)).map_err(invalid_record)?;
-    let mut longest_delay = None;
-    if has_delay {
-        let (longest, faults) = read_delays(header, payload, append_time, now);
+    let mut needed_for = None;
+    if is_flagged {
+        let (longest, faults) = check_flagged(header, payload, append_time, now);
         for fault in faults.into_iter().filter(|_| origin.is_client()) {
             check.refuse(ErrorCode::InvalidRecord, fault.batch_index, fault.message);
-            check.has_faulty_delay = true;
+            check.has_invalid_header = true;
         }
-        longest_delay = Some(longest);
+        needed_for = Some(longest);
     }
-    Ok((check.verdict()?, longest_delay))
+    Ok((check.verdict()?, needed_for))
 }
 
-/// Returns the longest delay that is not over, and the first records whose delays are faulty. This is a
-/// walk of its own, so that batches without delays pay nothing for it.
+/// Returns the longest time for which a record is needed, and the first records with invalid headers. This
+/// is a walk of its own, so that batches without flagged records pay nothing for it.
 #[inline(never)]
-fn read_delays(
+fn check_flagged(
     header: &BatchHeader,
     payload: &[u8],
     append_time: Option<TimestampMs>,
     now: TimestampMs,
 ) -> (Duration, Vec<RecordError>) {
-    let (mut longest_ms, mut faults) = (0, Vec::new());
+    let (mut longest, mut faults) = (Duration::ZERO, Vec::new());
     for (batch_index, record) in (0..).zip(raw_records(payload).flatten()) {
         let timestamp = append_time.unwrap_or_else(|| record.timestamp(header));
-        match due_of(record.headers(), timestamp, now) {
-            Ok(Some(due)) if due > now => {
-                // Retention too counts from the timestamp.
-                let since = if timestamp.0 < 0 { now } else { timestamp };
-                longest_ms = longest_ms.max(due.0.saturating_sub(since.0));
-            }
+        match header_rule::needed_for(&record, timestamp, now) {
+            Ok(needed_for) => longest = longest.max(needed_for),
             Err(error) if faults.len() < RECORD_ERRORS_NAMED => {
                 faults.push(RecordError { batch_index, message: error.to_string() });
             }
-            Ok(_) | Err(_) => {}
+            Err(_) => {}
         }
     }
-    (Duration::from_millis(longest_ms.unsigned_abs()), faults)
+    (longest, faults)
 }
 
 /// The state of a walk over the records of one batch.
@@ -266,7 +261,7 @@ struct RecordCheck<'a> {
     index: i32,
     code: ErrorCode,
     errors: Vec<RecordError>,
-    has_faulty_delay: bool,
+    has_invalid_header: bool,
 }
 
 impl<'a> RecordCheck<'a> {
@@ -292,7 +287,7 @@ impl<'a> RecordCheck<'a> {
             index: 0,
             code: ErrorCode::None,
             errors: Vec::new(),
-            has_faulty_delay: false,
+            has_invalid_header: false,
         }
     }
 
@@ -362,8 +357,8 @@ impl<'a> RecordCheck<'a> {
                 first.join("; ")
             ),
         };
-        let Self { code, errors: record_errors, has_faulty_delay, .. } = self;
-        Err(InvalidBatch { code, message, record_errors, has_faulty_delay })
+        let Self { code, errors: record_errors, has_invalid_header, .. } = self;
+        Err(InvalidBatch { code, message, record_errors, has_faulty_delay: has_invalid_header })
     }
 }
 

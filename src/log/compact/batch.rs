@@ -1,7 +1,7 @@
 //! Compacts one batch. Pure.
 
-use crate::log::compact::decide::{Decision, Rule};
-use crate::record::{
+use crate::compact::decide::{Decision, Rule};
+use ottla_record::{
     BatchHeader, Compression, ControlType, HEADER_BYTES, MAX_DECOMPRESSED_BYTES, RecordError,
     Retained, emptied, raw_records,
 };
@@ -128,10 +128,10 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::log::compact::decide::{LastOf, Passed};
-    use crate::log::compact::offset_map::OffsetMap;
-    use crate::record::{Batch, BatchBuilder, batches};
-    use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
+    use crate::compact::decide::{LastOf, Passed};
+    use crate::compact::offset_map::OffsetMap;
+    use ottla_record::{Batch, BatchBuilder, batches};
+    use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
     const NOW: TimestampMs = TimestampMs(1_000);
 

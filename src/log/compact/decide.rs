@@ -12,11 +12,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::log::compact::offset_map::OffsetMap;
-use crate::log::known::producers::ProducerState;
-use crate::log::known::transactions::AbortedTransaction;
-use crate::record::{BatchHeader, ControlType};
-use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
+use crate::compact::offset_map::OffsetMap;
+use crate::known::producers::ProducerState;
+use crate::known::transactions::AbortedTransaction;
+use ottla_record::{BatchHeader, ControlType};
+use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// The transactions that were met on the way through the log.
 #[derive(Debug, Default)]
@@ -200,8 +200,8 @@ impl Decision {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::record::{BatchBuilder, EndTransactionMarker, batches};
-    use crate::types::LeaderEpoch;
+    use ottla_record::{BatchBuilder, EndTransactionMarker, batches};
+    use ottla_types::LeaderEpoch;
 
     const NOW: TimestampMs = TimestampMs(10_000);
 

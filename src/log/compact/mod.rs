@@ -19,11 +19,11 @@ mod reader;
 
 use std::sync::atomic::Ordering;
 
-use crate::log::error::{AppendError, StorageError};
-use crate::log::partition_log::Log;
-use crate::log::segment::Segment;
-use crate::log::stored;
-use crate::types::{Offset, TimestampMs};
+use crate::error::{AppendError, StorageError};
+use crate::partition_log::Log;
+use crate::segment::Segment;
+use crate::stored;
+use ottla_types::{Offset, TimestampMs};
 
 pub use pass::{CleanError, Cleaned, Cleaning, PassLimits, Step};
 pub use range::Cleanable;

@@ -1,8 +1,8 @@
 //! The last offset of each key, in bounded memory: a slot of 24 bytes holds the key's hash and the
 //! offset. Pure.
 
-use crate::log::compact::hash::hash;
-use crate::types::Offset;
+use crate::compact::hash::hash;
+use ottla_types::Offset;
 
 /// The size of one slot.
 pub const SLOT_BYTES: usize = 24;

@@ -6,18 +6,18 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::compact::batch::{Counts, Outcome, clean, control_type, with_content};
-use crate::log::compact::decide::{Decision, LastOf, Passed};
-use crate::log::compact::offset_map::OffsetMap;
-use crate::log::compact::range::{Cleanable, Sealed, groups};
-use crate::log::compact::reader::BatchReader;
-use crate::log::error::{ReadError, ReplaceError, StorageError};
-use crate::log::known::producers::ProducerState;
-use crate::log::partition_log::Log;
-use crate::log::replace::ReplacementFile;
-use crate::log::segment::{ReadMode, Segment};
-use crate::record::{BatchHeader, RecordError, raw_records};
-use crate::types::{Offset, ProducerId, TimestampMs};
+use crate::compact::batch::{Counts, Outcome, clean, control_type, with_content};
+use crate::compact::decide::{Decision, LastOf, Passed};
+use crate::compact::offset_map::OffsetMap;
+use crate::compact::range::{Cleanable, Sealed, groups};
+use crate::compact::reader::BatchReader;
+use crate::error::{ReadError, ReplaceError, StorageError};
+use crate::known::producers::ProducerState;
+use crate::partition_log::Log;
+use crate::replace::ReplacementFile;
+use crate::segment::{ReadMode, Segment};
+use ottla_record::{BatchHeader, RecordError, raw_records};
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 /// The resources that a pass may use.
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::types::{Offset, TimestampMs};
+use ottla_types::{Offset, TimestampMs};
 
 /// The properties of a sealed segment that are known without reading it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::log::error::ReadError;
-use crate::log::segment::Segment;
-use crate::record::{BatchHeader, HEADER_BYTES, verify_crc};
+use crate::error::ReadError;
+use crate::segment::Segment;
+use ottla_record::{BatchHeader, HEADER_BYTES, verify_crc};
 
 /// Reads the batches of a segment from a position on.
 #[derive(Debug)]

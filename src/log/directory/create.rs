@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::directory::LogDirectory;
-use crate::log::directory::meta_properties::write_partition_metadata;
-use crate::log::directory::new_log::{Made, NewLog};
-use crate::log::error::{CreateError, StorageError};
-use crate::log::known::names::log_name;
-use crate::log::known::producers::{Forgotten, Producers};
-use crate::log::partition_log::{Log, LogParts};
-use crate::log::segment::Segment;
-use crate::log::stored;
-use crate::storage::OffloadError;
-use crate::topic_config::TopicConfig;
-use crate::types::{Offset, TopicId, TopicPartition};
+use crate::directory::LogDirectory;
+use crate::directory::meta_properties::write_partition_metadata;
+use crate::directory::new_log::{Made, NewLog};
+use crate::error::{CreateError, StorageError};
+use crate::known::names::log_name;
+use crate::known::producers::{Forgotten, Producers};
+use crate::partition_log::{Log, LogParts};
+use crate::segment::Segment;
+use crate::stored;
+use ottla_storage::OffloadError;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Offset, TopicId, TopicPartition};
 
 impl LogDirectory {
     /// Creates the log of a partition, or returns the existing one. Logs that are requested at the

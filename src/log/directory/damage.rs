@@ -3,8 +3,8 @@
 
 use parking_lot::Mutex;
 
-use crate::log::directory::marker::{Markers, PreviousRun};
-use crate::log::error::StorageError;
+use crate::directory::marker::{Markers, PreviousRun};
+use crate::error::StorageError;
 
 /// Notes damage in one directory.
 #[derive(Debug)]

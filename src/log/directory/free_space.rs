@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::storage::Space;
-use crate::types::{Monotonic, watch};
+use ottla_storage::Space;
+use ottla_types::{Monotonic, watch};
 
 /// Below this much room, or a fiftieth of a smaller disk, records are refused.
 pub(super) const KEPT_BYTES: u64 = 32 << 20;

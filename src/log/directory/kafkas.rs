@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::log::known::names::DirectoryName;
-use crate::storage::Disk;
+use crate::known::names::DirectoryName;
+use ottla_storage::Disk;
 
 /// Files that only Kafka writes into a data directory: its tool for formatting, or a broker.
 const IN_DIRECTORIES: [&str; 6] = [

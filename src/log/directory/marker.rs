@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use crate::log::error::StorageError;
-use crate::log::stored::format::{RunningMarker, from_bytes, to_bytes};
-use crate::storage::{Disk, Origin};
-use crate::types::{BrokerEpoch, DirectoryId};
+use crate::error::StorageError;
+use crate::stored::format::{RunningMarker, from_bytes, to_bytes};
+use ottla_storage::{Disk, Origin};
+use ottla_types::{BrokerEpoch, DirectoryId};
 
 const RUNNING: &str = ".ottla_running";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";

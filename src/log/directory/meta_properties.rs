@@ -5,10 +5,10 @@ use std::path::Path;
 
 use uuid::Uuid;
 
-use crate::log::error::{OpenError, StorageError};
-use crate::storage::{Disk, OpenMode};
-use crate::types::ids::{uuid_from_base64, uuid_to_base64};
-use crate::types::{DirectoryId, NodeId, TopicId};
+use crate::error::{OpenError, StorageError};
+use ottla_storage::{Disk, OpenMode};
+use ottla_types::ids::{uuid_from_base64, uuid_to_base64};
+use ottla_types::{DirectoryId, NodeId, TopicId};
 
 /// The file's name in the data directory.
 pub const META_PROPERTIES: &str = "meta.properties";

@@ -10,21 +10,21 @@
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own
 
-pub(in crate::log) mod create;
-pub(in crate::log) mod damage;
-pub(in crate::log) mod free_space;
-pub(in crate::log) mod kafkas;
-pub(in crate::log) mod marker;
-pub(in crate::log) mod meta_properties;
-pub(in crate::log) mod new_cluster;
-pub(in crate::log) mod new_log;
-pub(in crate::log) mod opening;
-pub(in crate::log) mod recovery;
-pub(in crate::log) mod room;
-pub(in crate::log) mod salvage;
-pub(in crate::log) mod strays;
-pub(in crate::log) mod tail;
-pub(in crate::log) mod to_open;
+pub(crate) mod create;
+pub(crate) mod damage;
+pub(crate) mod free_space;
+pub(crate) mod kafkas;
+pub(crate) mod marker;
+pub(crate) mod meta_properties;
+pub(crate) mod new_cluster;
+pub(crate) mod new_log;
+pub(crate) mod opening;
+pub(crate) mod recovery;
+pub(crate) mod room;
+pub(crate) mod salvage;
+pub(crate) mod strays;
+pub(crate) mod tail;
+pub(crate) mod to_open;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -35,21 +35,21 @@ use std::sync::{Arc, Weak};
 use parking_lot::{Mutex, RwLock};
 use tokio::task::JoinHandle;
 
-use crate::log::directory::marker::{Markers, PreviousRun};
-use crate::log::directory::meta_properties::MetaProperties;
-use crate::log::directory::new_log::{Made, NewLog};
-use crate::log::error::{OpenError, StorageError};
-use crate::log::flush::CHECKPOINT_INTERVAL;
-use crate::log::flush::checkpoint::checkpoint;
-use crate::log::flush::timed;
-use crate::log::known::names::{DirectoryName, NEST, NESTED_ROOT, discarded_name};
-use crate::log::partition_log::Log;
-use crate::log::shared::DirectoryShared;
-use crate::log::stored;
-use crate::log::together::gathering::Gathering;
-use crate::meters::Histogram;
-use crate::storage::{Catalog, CatalogError, DirLock, Disk, Offload, offload};
-use crate::types::{
+use crate::directory::marker::{Markers, PreviousRun};
+use crate::directory::meta_properties::MetaProperties;
+use crate::directory::new_log::{Made, NewLog};
+use crate::error::{OpenError, StorageError};
+use crate::flush::CHECKPOINT_INTERVAL;
+use crate::flush::checkpoint::checkpoint;
+use crate::flush::timed;
+use crate::known::names::{DirectoryName, NEST, NESTED_ROOT, discarded_name};
+use crate::partition_log::Log;
+use crate::shared::DirectoryShared;
+use crate::stored;
+use crate::together::gathering::Gathering;
+use ottla_meters::Histogram;
+use ottla_storage::{Catalog, CatalogError, DirLock, Disk, Offload, offload};
+use ottla_types::{
     BrokerEpoch, Clock, DirectoryId, NodeId, Random, TopicIdPartition, TopicPartition, watch,
 };
 
@@ -79,7 +79,7 @@ pub struct LogEnvironment {
     pub recovery_threads: usize,
     /// The source of the directory's id.
     pub random: Arc<dyn Random>,
-    /// The machine's boot id ([`crate::log::kernel_boot_id`]); empty if unknown: then a killed
+    /// The machine's boot id ([`crate::kernel_boot_id`]); empty if unknown: then a killed
     /// process's directory counts as unclean.
     pub boot_id: String,
 }

@@ -3,12 +3,12 @@
 
 use std::path::PathBuf;
 
-use crate::log::directory::meta_properties::MetaProperties;
-use crate::log::directory::opening::LOCK;
-use crate::log::error::{OpenError, StorageError};
-use crate::storage::{DirLock, Disk};
-use crate::types::ids::uuid_to_base64;
-use crate::types::random::mix;
+use crate::directory::meta_properties::MetaProperties;
+use crate::directory::opening::LOCK;
+use crate::error::{OpenError, StorageError};
+use ottla_storage::{DirLock, Disk};
+use ottla_types::ids::uuid_to_base64;
+use ottla_types::random::mix;
 
 /// Reasons why the directories were not changed.
 #[derive(Debug, thiserror::Error)]
@@ -110,8 +110,8 @@ fn derived(from: &str) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::storage::MemoryDisk;
-    use crate::types::{DirectoryId, NodeId};
+    use ottla_storage::MemoryDisk;
+    use ottla_types::{DirectoryId, NodeId};
 
     fn directory(disk: &MemoryDisk, path: &str, cluster_id: Option<&str>) -> PathBuf {
         let path = PathBuf::from(path);

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::log::error::CreateError;
-use crate::log::known::owner::LogOwner;
-use crate::log::partition_log::Log;
-use crate::topic_config::TopicConfig;
-use crate::types::{ProducerId, TopicId, TopicPartition};
+use crate::error::CreateError;
+use crate::known::owner::LogOwner;
+use crate::partition_log::Log;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ProducerId, TopicId, TopicPartition};
 
 #[derive(Debug, Clone)]
 pub struct NewLog {

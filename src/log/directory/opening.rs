@@ -8,24 +8,24 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 
-use crate::log::directory::damage::DamageNotes;
-use crate::log::directory::kafkas::is_kafkas_log;
-use crate::log::directory::marker::Markers;
-use crate::log::directory::meta_properties::{
+use crate::directory::damage::DamageNotes;
+use crate::directory::kafkas::is_kafkas_log;
+use crate::directory::marker::Markers;
+use crate::directory::meta_properties::{
     META_PROPERTIES, MetaProperties, read_partition_metadata, replace_partition_metadata,
 };
-use crate::log::directory::recovery::recover;
-use crate::log::directory::room::make_room_to_start;
-use crate::log::directory::to_open::LogToOpen;
-use crate::log::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
-use crate::log::error::{OpenError, StorageError};
-use crate::log::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, discarded_name};
-use crate::log::moving::future::futures_found;
-use crate::log::shared::DirectoryShared;
-use crate::log::stored::{self, StoredLog};
-use crate::storage::{Catalog, CatalogBatch, CatalogError, DirEntry, Disk, share_out};
-use crate::topic_config::TopicConfig;
-use crate::types::{BrokerEpoch, DirectoryId, Random, TopicId, TopicIdPartition, TopicPartition};
+use crate::directory::recovery::recover;
+use crate::directory::room::make_room_to_start;
+use crate::directory::to_open::LogToOpen;
+use crate::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
+use crate::error::{OpenError, StorageError};
+use crate::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, discarded_name};
+use crate::moving::future::futures_found;
+use crate::shared::DirectoryShared;
+use crate::stored::{self, StoredLog};
+use ottla_storage::{Catalog, CatalogBatch, CatalogError, DirEntry, Disk, share_out};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{BrokerEpoch, DirectoryId, Random, TopicId, TopicIdPartition, TopicPartition};
 
 /// The file in a data directory that a running broker locks.
 pub const LOCK: &str = ".lock";
@@ -279,7 +279,7 @@ fn has_logs(disk: &dyn Disk, path: &Path) -> Result<bool, StorageError> {
     }))
 }
 
-type Logs = BTreeMap<TopicPartition, Arc<crate::log::partition_log::Log>>;
+type Logs = BTreeMap<TopicPartition, Arc<crate::partition_log::Log>>;
 
 /// Returns the logs and the future logs whose directories exist, each with the catalog's knowledge
 /// of it. Logs that only the catalog knows are lost.

@@ -9,16 +9,16 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::log::directory::LogDirectory;
-use crate::log::directory::free_space::{
+use crate::directory::LogDirectory;
+use crate::directory::free_space::{
     RESERVE, RefusedWrite, Seen, is_critical, is_exhausted, kept_bytes,
 };
-use crate::log::error::StorageError;
-use crate::log::partition_log::Log;
-use crate::log::shared::DirectoryShared;
-use crate::storage::{Disk, OpenMode, Space};
-use crate::topic_config::TopicConfig;
-use crate::types::watch;
+use crate::error::StorageError;
+use crate::partition_log::Log;
+use crate::shared::DirectoryShared;
+use ottla_storage::{Disk, OpenMode, Space};
+use ottla_topic_config::TopicConfig;
+use ottla_types::watch;
 
 /// Time for which a refusal by the file system counts although it reports room: quotas and inodes
 /// run out as well.
@@ -219,10 +219,10 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::log::directory::free_space::KEPT_BYTES;
-    use crate::log::tests::world::{EPOCH, World, batch, one_log};
-    use crate::log::{AppendOrigin, PreviousRun};
-    use crate::types::Monotonic;
+    use crate::directory::free_space::KEPT_BYTES;
+    use crate::testing::world::{EPOCH, World, batch, one_log};
+    use crate::{AppendOrigin, PreviousRun};
+    use ottla_types::Monotonic;
 
     const MB: u64 = 1 << 20;
 

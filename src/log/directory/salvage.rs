@@ -7,22 +7,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::LogDirectory;
-use crate::log::directory::damage::DamageNotes;
-use crate::log::directory::recovery::recover;
-use crate::log::directory::to_open::LogToOpen;
-use crate::log::error::StorageError;
-use crate::log::known::incidents::{Incident, IncidentKind};
-use crate::log::partition_log::{Log, Starts};
-use crate::log::segment::base_offset_of;
-use crate::log::shared::damaged_ending;
-use crate::log::stored::StoredLog;
-use crate::storage::offload;
-use crate::topic_config::TopicConfig;
-use crate::types::Offset;
+use crate::directory::damage::DamageNotes;
+use crate::directory::recovery::recover;
+use crate::directory::to_open::LogToOpen;
+use crate::error::StorageError;
+use crate::known::incidents::{Incident, IncidentKind};
+use crate::partition_log::{Log, Starts};
+use crate::segment::base_offset_of;
+use crate::shared::damaged_ending;
+use crate::stored::StoredLog;
+use ottla_storage::offload;
+use ottla_topic_config::TopicConfig;
+use ottla_types::Offset;
 
 impl Log {
     /// Returns where this log would end with the segments that were set aside, if a loss has left it empty.
-    pub(crate) fn salvageable_end(&self) -> Option<Offset> {
+    pub fn salvageable_end(&self) -> Option<Offset> {
         loss_that_emptied(self).map(|loss| if loss.bytes > 0 { loss.to } else { loss.from })
     }
 }
@@ -30,7 +30,7 @@ impl Log {
 impl LogDirectory {
     /// Returns `log`, to which nobody may write meanwhile. If it is empty since its first segments were lost, returns
     /// a log of the later ones in its place. A tiered log keeps its start: a later one would delete its objects.
-    pub(crate) async fn salvage(
+    pub async fn salvage(
         self: &Arc<Self>,
         log: Arc<Log>,
         is_tiered: bool,

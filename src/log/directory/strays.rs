@@ -7,14 +7,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::LogDirectory;
-use crate::log::directory::kafkas::is_kafkas_log;
-use crate::log::error::{OpenError, StorageError};
-use crate::log::known::names::DirectoryName;
-use crate::log::known::owner::LogOwner;
-use crate::log::partition_log::Log;
-use crate::log::stored;
-use crate::storage::offload;
-use crate::types::{BrokerEpoch, TopicId, TopicPartition};
+use crate::directory::kafkas::is_kafkas_log;
+use crate::error::{OpenError, StorageError};
+use crate::known::names::DirectoryName;
+use crate::known::owner::LogOwner;
+use crate::partition_log::Log;
+use crate::stored;
+use ottla_storage::offload;
+use ottla_types::{BrokerEpoch, TopicId, TopicPartition};
 
 /// Time for which a stray log that this cluster wrote is kept before it is removed.
 pub const STRAY_KEPT: Duration = Duration::from_secs(24 * 3600);

@@ -1,14 +1,14 @@
 //! Derives a log's state while its tail is read, batch by batch.
 
-use crate::log::error::{ReadError, StorageError};
-use crate::log::known::applied::note_producer;
-use crate::log::known::applied::seen_at;
-use crate::log::known::epochs::EpochHistory;
-use crate::log::known::producers::Producers;
-use crate::log::known::transactions::Transactions;
-use crate::log::segment::Segment;
-use crate::record::{Batch, BatchHeader, HEADER_BYTES};
-use crate::types::{LeaderEpoch, ProducerId, TimestampMs};
+use crate::error::{ReadError, StorageError};
+use crate::known::applied::note_producer;
+use crate::known::applied::seen_at;
+use crate::known::epochs::EpochHistory;
+use crate::known::producers::Producers;
+use crate::known::transactions::Transactions;
+use crate::segment::Segment;
+use ottla_record::{Batch, BatchHeader, HEADER_BYTES};
+use ottla_types::{LeaderEpoch, ProducerId, TimestampMs};
 
 /// The distance behind a cut-off batch within which another one is looked for.
 const MAX_SEARCHED_BYTES: u64 = 32 << 20;

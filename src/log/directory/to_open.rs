@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::log::stored::StoredLog;
-use crate::topic_config::TopicConfig;
-use crate::types::{TopicId, TopicPartition};
+use crate::stored::StoredLog;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{TopicId, TopicPartition};
 
 /// A log to open, with the catalog's knowledge of it.
 pub(crate) struct LogToOpen {

@@ -6,16 +6,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::StorageError;
-use crate::log::flush::SyncPlan;
-use crate::log::known::producers::{Forgotten, ProducerState};
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::partition_log::{Log, Trimming, Writer};
-use crate::log::segment::SegmentPoint;
-use crate::log::shared::DirectoryShared;
-use crate::log::stored;
-use crate::storage::{CatalogBatch, share_out};
-use crate::types::{LeaderEpoch, Offset, ProducerId};
+use crate::error::StorageError;
+use crate::flush::SyncPlan;
+use crate::known::producers::{Forgotten, ProducerState};
+use crate::known::transactions::AbortedTransaction;
+use crate::partition_log::{Log, Trimming, Writer};
+use crate::segment::SegmentPoint;
+use crate::shared::DirectoryShared;
+use crate::stored;
+use ottla_storage::{CatalogBatch, share_out};
+use ottla_types::{LeaderEpoch, Offset, ProducerId};
 
 /// Number of logs that are synced at a time. The other threads stay free for other work.
 const SYNCS_AT_A_TIME: usize = 4;
@@ -224,9 +224,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::log::AppendOrigin;
-    use crate::log::tests::world::{World, idempotent, one_log};
-    use crate::types::LeaderEpoch;
+    use crate::AppendOrigin;
+    use crate::testing::world::{World, idempotent, one_log};
+    use ottla_types::LeaderEpoch;
 
     #[test]
     fn truncation_waiting_for_catalog_does_not_block_checkpoint_holding_it() {

@@ -6,7 +6,7 @@ use std::sync::Weak;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::types::Monotonic;
+use ottla_types::Monotonic;
 
 /// The logs with unsynced records whose `flush.ms` is running; each at most once.
 #[derive(Debug)]

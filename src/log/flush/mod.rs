@@ -4,21 +4,21 @@
 //! - `checkpoint`: stores in the catalog what is durable
 //! - `timed`: starts the syncs that `flush.ms` makes due, by `flush_timers`; `progress`: the syncs of a log
 
-pub(in crate::log) mod checkpoint;
-pub(in crate::log) mod flush_timers;
-pub(in crate::log) mod progress;
-pub(in crate::log) mod timed;
+pub(crate) mod checkpoint;
+pub(crate) mod flush_timers;
+pub(crate) mod progress;
+pub(crate) mod timed;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use crate::log::error::StorageError;
-use crate::log::partition_log::{Log, Writer};
-use crate::log::segment::{Segment, SegmentPoint};
-use crate::storage::OffloadError;
-use crate::topic_config::TopicConfig;
-use crate::types::Offset;
+use crate::error::StorageError;
+use crate::partition_log::{Log, Writer};
+use crate::segment::{Segment, SegmentPoint};
+use ottla_storage::OffloadError;
+use ottla_topic_config::TopicConfig;
+use ottla_types::Offset;
 
 /// Interval between two checkpoints of the logs.
 pub const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(500);

@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use crate::log::shared::DirectoryShared;
-use crate::types::{Monotonic, watch};
+use crate::shared::DirectoryShared;
+use ottla_types::{Monotonic, watch};
 
 /// Starts the syncs of a directory's logs when they are due, until `stopped`.
 pub(crate) async fn run(shared: Arc<DirectoryShared>, mut stopped: watch::Receiver<bool>) {
@@ -31,7 +31,7 @@ pub(crate) async fn run(shared: Arc<DirectoryShared>, mut stopped: watch::Receiv
 }
 
 /// Starts the syncs that are due. Returns the time of the next one.
-pub(in crate::log) fn start_due(shared: &DirectoryShared, now: Monotonic) -> Option<Monotonic> {
+pub(crate) fn start_due(shared: &DirectoryShared, now: Monotonic) -> Option<Monotonic> {
     let (due, next) = shared.flush_timers.take_due(now);
     for log in due.iter().filter_map(Weak::upgrade) {
         // From here on an append starts another timer, since this sync may not cover it.

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::log::directory::tail::Tail;
-use crate::log::error::StorageError;
-use crate::log::inspect::{Piece, SegmentReader, segment_files};
-use crate::log::known::epochs::EpochStart;
-use crate::log::known::producers::ProducerState;
-use crate::log::known::transactions::AbortedTransaction;
-use crate::storage::Disk;
-use crate::types::{ProducerId, TimestampMs};
+use crate::directory::tail::Tail;
+use crate::error::StorageError;
+use crate::inspect::{Piece, SegmentReader, segment_files};
+use crate::known::epochs::EpochStart;
+use crate::known::producers::ProducerState;
+use crate::known::transactions::AbortedTransaction;
+use ottla_storage::Disk;
+use ottla_types::{ProducerId, TimestampMs};
 
 /// The state derived from all batches in a log's directory.
 #[derive(Debug, Clone, Default)]

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::known::epochs::EpochStart;
-use crate::log::known::incidents::Incident;
-use crate::log::known::index::IndexEntry;
-use crate::log::known::producers::ProducerState;
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::stored::{self, StoredLog};
-use crate::storage::{Catalog, CatalogError};
-use crate::types::{Offset, ProducerId, TimestampMs, TopicIdPartition, TopicPartition};
+use crate::known::epochs::EpochStart;
+use crate::known::incidents::Incident;
+use crate::known::index::IndexEntry;
+use crate::known::producers::ProducerState;
+use crate::known::transactions::AbortedTransaction;
+use crate::stored::{self, StoredLog};
+use ottla_storage::{Catalog, CatalogError};
+use ottla_types::{Offset, ProducerId, TimestampMs, TopicIdPartition, TopicPartition};
 
 /// The progress of a log at its last checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use crate::log::error::StorageError;
-use crate::log::inspect::{Piece, SegmentReader};
-use crate::log::known::index::IndexEntry;
-use crate::storage::Disk;
-use crate::types::{Offset, TimestampMs};
+use crate::error::StorageError;
+use crate::inspect::{Piece, SegmentReader};
+use crate::known::index::IndexEntry;
+use ottla_storage::Disk;
+use ottla_types::{Offset, TimestampMs};
 
 /// A mark that is wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

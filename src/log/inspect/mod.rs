@@ -12,12 +12,12 @@ mod reader;
 
 use std::path::{Path, PathBuf};
 
-use crate::log::error::StorageError;
-use crate::log::segment::base_offset_of;
-use crate::storage::Disk;
-use crate::types::Offset;
+use crate::error::StorageError;
+use crate::segment::base_offset_of;
+use ottla_storage::Disk;
+use ottla_types::Offset;
 
-pub use crate::log::known::index::IndexEntry;
+pub use crate::known::index::IndexEntry;
 pub use derived::{Derived, derive};
 pub use known::{KnownLog, KnownProgress, KnownSegment, known_logs};
 pub use marks::{Mismatch, mismatches};

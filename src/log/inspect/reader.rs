@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 
-use crate::log::error::{ReadError, StorageError};
-use crate::record::{Batch, BatchHeader, HEADER_BYTES};
-use crate::storage::{Disk, DiskFile, OpenMode};
-use crate::types::Offset;
+use crate::error::{ReadError, StorageError};
+use ottla_record::{Batch, BatchHeader, HEADER_BYTES};
+use ottla_storage::{Disk, DiskFile, OpenMode};
+use ottla_types::Offset;
 
 /// Bytes that are read at once.
 const WINDOW_BYTES: u64 = 1 << 20;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
-use crate::types::Offset;
+use ottla_types::Offset;
 
 /// A part of a segment that no longer holds what was written there.
 #[derive(Debug, Clone, PartialEq, Eq)]

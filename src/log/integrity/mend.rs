@@ -10,16 +10,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::log::error::MendError;
-use crate::log::integrity::finding::Finding;
-use crate::log::integrity::verify::SegmentCheck;
-use crate::log::known::epochs::EpochHistory;
-use crate::log::partition_log::Log;
-use crate::log::replace::ReplacementFile;
-use crate::log::segment::Segment;
-use crate::log::segment::scan::Headers;
-use crate::record::{Batch, BatchBuilder, BatchHeader, RecordError};
-use crate::types::{LeaderEpoch, Offset};
+use crate::error::MendError;
+use crate::integrity::finding::Finding;
+use crate::integrity::verify::SegmentCheck;
+use crate::known::epochs::EpochHistory;
+use crate::partition_log::Log;
+use crate::replace::ReplacementFile;
+use crate::segment::Segment;
+use crate::segment::scan::Headers;
+use ottla_record::{Batch, BatchBuilder, BatchHeader, RecordError};
+use ottla_types::{LeaderEpoch, Offset};
 
 /// The next step of a mending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

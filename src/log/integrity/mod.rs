@@ -6,9 +6,9 @@
 //! - `finding`: a damaged part of a segment; `rot`: the known damage; `rot_kept`: keeps it across restarts
 //! - `mend`: puts a sound copy in the segment's place
 
-pub(in crate::log) mod finding;
-pub(in crate::log) mod mend;
-pub(in crate::log) mod rot;
-pub(in crate::log) mod rot_kept;
-pub(in crate::log) mod scrubbed;
-pub(in crate::log) mod verify;
+pub(crate) mod finding;
+pub(crate) mod mend;
+pub(crate) mod rot;
+pub(crate) mod rot_kept;
+pub(crate) mod scrubbed;
+pub(crate) mod verify;

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use crate::log::error::ReadError;
-use crate::log::integrity::finding::Finding;
-use crate::log::integrity::rot_kept;
-use crate::log::partition_log::Log;
-use crate::log::segment::base_offset_of;
-use crate::record::batches;
-use crate::storage::is_short_of_files;
-use crate::types::Offset;
+use crate::error::ReadError;
+use crate::integrity::finding::Finding;
+use crate::integrity::rot_kept;
+use crate::partition_log::Log;
+use crate::segment::base_offset_of;
+use ottla_record::batches;
+use ottla_storage::is_short_of_files;
+use ottla_types::Offset;
 
 impl Log {
     /// The known damage, by offset.
@@ -55,7 +55,7 @@ impl Log {
 
     /// Reports that the records read at `offset` are not what was written, as far as a reader can
     /// tell.
-    pub(crate) fn suspect_at(&self, offset: Offset, reason: &str) {
+    pub fn suspect_at(&self, offset: Offset, reason: &str) {
         let segments = self.segments.load();
         let after = segments.partition_point(|segment| segment.base_offset() <= offset);
         if let Some(segment) = after.checked_sub(1).and_then(|index| segments.get(index)) {

@@ -9,11 +9,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::directory::LogDirectory;
-use crate::log::integrity::finding::Finding;
-use crate::log::partition_log::Log;
-use crate::log::stored::format::{DamagedPart, DamagedSegment, from_bytes, to_bytes};
-use crate::types::Offset;
+use crate::directory::LogDirectory;
+use crate::integrity::finding::Finding;
+use crate::partition_log::Log;
+use crate::stored::format::{DamagedPart, DamagedSegment, from_bytes, to_bytes};
+use ottla_types::Offset;
 
 const PREFIX: &[u8] = b"rot";
 /// The most parts of one segment that are stored separately; more become one.
@@ -115,7 +115,7 @@ fn finding(segment: Offset, part: DamagedPart) -> Finding {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::storage::MAX_VALUE_BYTES;
+    use ottla_storage::MAX_VALUE_BYTES;
 
     fn found(count: i64) -> Vec<Finding> {
         let one = |index: i64| Finding {

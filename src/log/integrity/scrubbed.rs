@@ -1,9 +1,9 @@
 //! The progress of verifying a directory's segments: one small value in its catalog, which is
 //! durable with the next checkpoint. If it is lost, some segments are verified again.
 
-use crate::log::directory::LogDirectory;
-use crate::log::stored::format::{ScrubEntry, from_bytes, to_bytes};
-use crate::types::{Offset, TimestampMs, TopicName, TopicPartition};
+use crate::directory::LogDirectory;
+use crate::stored::format::{ScrubEntry, from_bytes, to_bytes};
+use ottla_types::{Offset, TimestampMs, TopicName, TopicPartition};
 
 /// The catalog's key for it; the keys of logs begin with `L`.
 const KEY: &[u8] = b"scrub";

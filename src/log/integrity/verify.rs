@@ -14,15 +14,15 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::log::integrity::finding::Finding;
-use crate::log::known::epochs::EpochHistory;
-use crate::log::known::index::{IndexEntry, SegmentIndex};
-use crate::log::partition_log::Log;
-use crate::log::segment::Segment;
-use crate::log::stored;
-use crate::record::{BatchHeader, CRC_FROM, HEADER_BYTES};
-use crate::storage::Offload;
-use crate::types::Offset;
+use crate::integrity::finding::Finding;
+use crate::known::epochs::EpochHistory;
+use crate::known::index::{IndexEntry, SegmentIndex};
+use crate::partition_log::Log;
+use crate::segment::Segment;
+use crate::stored;
+use ottla_record::{BatchHeader, CRC_FROM, HEADER_BYTES};
+use ottla_storage::Offload;
+use ottla_types::Offset;
 
 /// Bytes that are read at once.
 const WINDOW_BYTES: u64 = 128 << 10;

@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::log::known::producers::{ProducerAppend, ProducerBatch, ProducerMarker, Producers};
-use crate::log::known::transactions::Transactions;
-use crate::record::{Batch, BatchHeader, EndTransactionMarker};
-use crate::types::{Offset, TimestampMs};
+use crate::known::producers::{ProducerAppend, ProducerBatch, ProducerMarker, Producers};
+use crate::known::transactions::Transactions;
+use ottla_record::{Batch, BatchHeader, EndTransactionMarker};
+use ottla_types::{Offset, TimestampMs};
 
 /// Applies one batch to the producers and transactions of a log. Recovery uses it too.
 pub(crate) fn note_producer(

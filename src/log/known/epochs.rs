@@ -3,7 +3,7 @@
 
 use std::cmp::Ordering;
 
-use crate::types::{LeaderEpoch, Offset};
+use ottla_types::{LeaderEpoch, Offset};
 
 /// A leader epoch and the first offset that it wrote, or would have written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 
 use std::collections::VecDeque;
 
-use crate::log::stored::format::{IncidentEntry, Incidents as StoredIncidents};
-use crate::types::{Offset, TimestampMs};
+use crate::stored::format::{IncidentEntry, Incidents as StoredIncidents};
+use ottla_types::{Offset, TimestampMs};
 
 /// Number of incidents that are kept; a new one replaces the oldest.
 pub const KEPT_INCIDENTS: usize = 8;
@@ -166,8 +166,8 @@ pub(crate) fn from_entries(stored: &StoredIncidents) -> Vec<Incident> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::log::stored::format::{from_bytes, to_bytes};
-    use crate::storage::{CatalogBatch, MAX_VALUE_BYTES};
+    use crate::stored::format::{from_bytes, to_bytes};
+    use ottla_storage::{CatalogBatch, MAX_VALUE_BYTES};
 
     fn incident(kind: IncidentKind, from: i64, reason: &str) -> Incident {
         Incident {

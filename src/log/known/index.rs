@@ -3,7 +3,7 @@
 //! the memory once the segment is sealed, keep only the marks: an entry per
 //! [`MARK_INTERVAL_BYTES`].
 
-use crate::types::{LeaderEpoch, Offset, TimestampMs};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 /// A record that was found by time.
 pub type FoundByTime = (TimestampMs, Offset, LeaderEpoch);

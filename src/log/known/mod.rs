@@ -11,14 +11,14 @@
 //! - `owner`: the cluster that a log belongs to
 //! - `names`: the names of directories
 
-pub(in crate::log) mod applied;
+pub(crate) mod applied;
 pub mod epochs;
-pub(in crate::log) mod incidents;
-pub(in crate::log) mod index;
-pub(in crate::log) mod names;
-pub(in crate::log) mod owner;
+pub(crate) mod incidents;
+pub(crate) mod index;
+pub(crate) mod names;
+pub(crate) mod owner;
 pub mod producers;
-pub(in crate::log) mod read_ends;
-pub(in crate::log) mod recovery_summary;
+pub(crate) mod read_ends;
+pub(crate) mod recovery_summary;
 pub mod transactions;
-pub(in crate::log) mod verification;
+pub(crate) mod verification;

@@ -1,6 +1,6 @@
 //! The names of the directories within a data directory. Pure.
 
-use crate::types::{Random, TimestampMs, TopicId, TopicPartition};
+use ottla_types::{Random, TimestampMs, TopicId, TopicPartition};
 
 /// The topic of the metadata log, as Kafka names it. A node that has lost this log has lost its
 /// votes.
@@ -67,7 +67,7 @@ impl DirectoryName {
 
 /// True if `name` ends as Kafka and Ottla make it end before a suffix. People's folders do not, such as
 /// `backup.do-not-delete`.
-pub(crate) fn has_unique_digits(name: &str) -> bool {
+pub fn has_unique_digits(name: &str) -> bool {
     name.rsplit_once('.').is_some_and(|(_, unique)| {
         unique.len() == UNIQUE_DIGITS && unique.bytes().all(|byte| byte.is_ascii_hexdigit())
     })
@@ -113,7 +113,7 @@ pub(crate) fn discarded_name(
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::types::random::SeededRandom;
+    use ottla_types::random::SeededRandom;
 
     #[test]
     fn log_directory_names_are_parsed_by_kind() {

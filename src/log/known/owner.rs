@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::types::Offset;
+use ottla_types::Offset;
 
 /// The cluster whose metadata placed a log on this node. Only such a log is ever removed unasked.
 /// Releases up to 0.2.0 noted none: what they left gets an owner with its directory

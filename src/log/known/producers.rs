@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use crate::types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
+use ottla_types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// Number of batches that are remembered of a producer; a client has at most this many in flight.
 pub const BATCHES_KEPT: usize = 5;

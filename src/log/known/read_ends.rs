@@ -3,7 +3,7 @@
 
 use parking_lot::Mutex;
 
-use crate::types::Offset;
+use ottla_types::Offset;
 
 /// Number of readers that can follow each other through one segment without losing their places.
 const PLACES: usize = 4;

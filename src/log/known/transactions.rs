@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{Offset, ProducerId};
+use ottla_types::{Offset, ProducerId};
 
 /// A transaction whose records readers of committed data skip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

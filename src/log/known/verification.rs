@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::types::{ProducerEpoch, ProducerId, TimestampMs};
+use ottla_types::{ProducerEpoch, ProducerId, TimestampMs};
 
 /// A guard that is older than this belongs to a request that was given up.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(600);

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::{AppendError, CopyError, StorageError};
-use crate::log::known::epochs::EpochHistory;
-use crate::log::partition_log::Log;
-use crate::types::LeaderEpoch;
+use crate::error::{AppendError, CopyError, StorageError};
+use crate::known::epochs::EpochHistory;
+use crate::partition_log::Log;
+use ottla_types::LeaderEpoch;
 
 impl Log {
     /// Copies the next records of `source`, about `max_bytes` of them, after cutting off what

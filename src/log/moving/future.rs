@@ -6,18 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::directory::LogDirectory;
-use crate::log::directory::meta_properties::{read_partition_metadata, write_partition_metadata};
-use crate::log::directory::to_open::LogToOpen;
-use crate::log::error::{CreateError, StorageError};
-use crate::log::known::names::{DirectoryName, discarded_name, is_too_long_for_a_future};
-use crate::log::partition_log::{Log, LogParts, Starts};
-use crate::log::segment::Segment;
-use crate::log::shared::DirectoryShared;
-use crate::log::stored;
-use crate::storage::offload;
-use crate::topic_config::TopicConfig;
-use crate::types::{Offset, TopicId, TopicIdPartition, TopicPartition};
+use crate::directory::LogDirectory;
+use crate::directory::meta_properties::{read_partition_metadata, write_partition_metadata};
+use crate::directory::to_open::LogToOpen;
+use crate::error::{CreateError, StorageError};
+use crate::known::names::{DirectoryName, discarded_name, is_too_long_for_a_future};
+use crate::partition_log::{Log, LogParts, Starts};
+use crate::segment::Segment;
+use crate::shared::DirectoryShared;
+use crate::stored;
+use ottla_storage::offload;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Offset, TopicId, TopicIdPartition, TopicPartition};
 
 impl LogDirectory {
     /// The future logs that are being filled here.
@@ -101,7 +101,7 @@ impl LogDirectory {
     }
 
     /// Sets aside a future log whose source is gone: its records may be the last copy.
-    pub(crate) async fn keep_future_aside(
+    pub async fn keep_future_aside(
         self: &Arc<Self>,
         topic_partition: &TopicPartition,
     ) -> Result<(), StorageError> {

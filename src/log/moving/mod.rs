@@ -4,6 +4,6 @@
 //! - `future`: the copies that are being filled; `copying`: fills them; `promote`: makes the copy
 //!   the log
 
-pub(in crate::log) mod copying;
-pub(in crate::log) mod future;
-pub(in crate::log) mod promote;
+pub(crate) mod copying;
+pub(crate) mod future;
+pub(crate) mod promote;

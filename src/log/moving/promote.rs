@@ -14,16 +14,16 @@ use std::sync::Arc;
 
 use parking_lot::MutexGuard;
 
-use crate::log::directory::LogDirectory;
-use crate::log::directory::damage::DamageNotes;
-use crate::log::directory::recovery::recover;
-use crate::log::directory::to_open::LogToOpen;
-use crate::log::error::{CopyError, StorageError};
-use crate::log::known::names::log_name;
-use crate::log::partition_log::Log;
-use crate::log::stored;
-use crate::topic_config::TopicConfig;
-use crate::types::{DirectoryId, TopicIdPartition};
+use crate::directory::LogDirectory;
+use crate::directory::damage::DamageNotes;
+use crate::directory::recovery::recover;
+use crate::directory::to_open::LogToOpen;
+use crate::error::{CopyError, StorageError};
+use crate::known::names::log_name;
+use crate::partition_log::Log;
+use crate::stored;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{DirectoryId, TopicIdPartition};
 
 /// Bytes that are copied at once while writes are refused.
 const LAST_COPY_BYTES: usize = 1 << 20;

@@ -4,10 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::ReadError;
-use crate::log::partition_log::Log;
-use crate::log::segment::{ReadMode, Segment};
-use crate::types::{LeaderEpoch, Offset, TimestampMs};
+use crate::error::ReadError;
+use crate::partition_log::Log;
+use crate::segment::{ReadMode, Segment};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs};
 
 /// Batches that can be uploaded as one object.
 #[derive(Debug, Clone)]

@@ -8,15 +8,15 @@ use std::path::Path;
 
 use bytes::Bytes;
 
-use crate::log::error::ReadError;
-use crate::log::known::index::FoundByTime;
-use crate::log::known::index::SegmentIndex;
-use crate::log::object::footer::{ChunkIndex, ObjectDamage};
-use crate::log::segment::Segment;
-use crate::log::segment::scan::{Headers, Located};
-use crate::record::{Batch, batches};
-use crate::storage::{Disk, OpenMode};
-use crate::types::{Offset, TimestampMs};
+use crate::error::ReadError;
+use crate::known::index::FoundByTime;
+use crate::known::index::SegmentIndex;
+use crate::object::footer::{ChunkIndex, ObjectDamage};
+use crate::segment::Segment;
+use crate::segment::scan::{Headers, Located};
+use ottla_record::{Batch, batches};
+use ottla_storage::{Disk, OpenMode};
+use ottla_types::{Offset, TimestampMs};
 
 /// The batches of a chunk, as they were uploaded.
 #[derive(Debug)]

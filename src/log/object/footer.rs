@@ -12,14 +12,14 @@ use std::ops::Range;
 
 use uuid::Uuid;
 
-use crate::log::known::producers::Forgotten;
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::object::snapshot::ProducerSnapshot;
-use crate::log::stored::format::{AbortedEntry, EpochEntry, ProducerEntry, from_bytes, to_bytes};
-use crate::log::stored::{aborted_entry, aborted_of, producer_entry, producer_state};
-use crate::protocol::Message;
-use crate::types::remote::RemoteSegment;
-use crate::types::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicIdPartition};
+use crate::known::producers::Forgotten;
+use crate::known::transactions::AbortedTransaction;
+use crate::object::snapshot::ProducerSnapshot;
+use crate::stored::format::{AbortedEntry, EpochEntry, ProducerEntry, from_bytes, to_bytes};
+use crate::stored::{aborted_entry, aborted_of, producer_entry, producer_state};
+use ottla_protocol::Message;
+use ottla_types::remote::RemoteSegment;
+use ottla_types::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicIdPartition};
 
 /// The last bytes of every object.
 const MAGIC: [u8; 4] = *b"OTLA";
@@ -28,7 +28,7 @@ const TRAILER_BYTES: usize = 12;
 /// Far more than the index of the largest segment. It bounds the read that a damaged trailer can cause.
 const MAX_INDEX_BYTES: u64 = 16 << 20;
 
-crate::message! {
+ottla_protocol::message! {
     /// One chunk of an object, and the list of its aborted transactions.
     pub struct ObjectChunkEntry {
         /// The offset after its last batch. It begins where the chunk before it ends.

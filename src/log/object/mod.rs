@@ -6,11 +6,11 @@
 //! - `footer`: the footer's layout, and its checks; `snapshot`: the producers in it
 //! - `chunk`: a few MiB of an object's batches, checked and kept in a file
 
-pub(in crate::log) mod candidate;
-pub(in crate::log) mod chunk;
-pub(in crate::log) mod footer;
-pub(in crate::log) mod snapshot;
-pub(in crate::log) mod writer;
+pub(crate) mod candidate;
+pub(crate) mod chunk;
+pub(crate) mod footer;
+pub(crate) mod snapshot;
+pub(crate) mod writer;
 
 #[cfg(test)]
 pub(crate) mod tests;

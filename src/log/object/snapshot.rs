@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::known::producers::{Forgotten, ProducerState};
-use crate::types::ProducerId;
+use crate::known::producers::{Forgotten, ProducerState};
+use ottla_types::ProducerId;
 
 /// The producers of a log as they were at one offset, with their open transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

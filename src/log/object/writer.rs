@@ -6,22 +6,22 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::log::error::ReadError;
-use crate::log::known::applied::{note_producer, seen_at};
-use crate::log::known::producers::Producers;
-use crate::log::known::transactions::Transactions;
-use crate::log::object::candidate::UploadCandidate;
-use crate::log::object::footer::{
+use crate::error::ReadError;
+use crate::known::applied::{note_producer, seen_at};
+use crate::known::producers::Producers;
+use crate::known::transactions::Transactions;
+use crate::object::candidate::UploadCandidate;
+use crate::object::footer::{
     ObjectChunkEntry, ObjectIndexEntry, encode_aborted, encode_index, encode_producers,
 };
-use crate::log::object::snapshot::ProducerSnapshot;
-use crate::log::partition_log::Log;
-use crate::log::segment::ReadMode;
-use crate::log::segment::scan::{Headers, misplaced};
-use crate::log::stored::format::EpochEntry;
-use crate::record::{Batch, BatchHeader, BatchSpan, batches};
-use crate::types::remote::RemoteSegmentId;
-use crate::types::{Offset, ProducerId, TimestampMs};
+use crate::object::snapshot::ProducerSnapshot;
+use crate::partition_log::Log;
+use crate::segment::ReadMode;
+use crate::segment::scan::{Headers, misplaced};
+use crate::stored::format::EpochEntry;
+use ottla_record::{Batch, BatchHeader, BatchSpan, batches};
+use ottla_types::remote::RemoteSegmentId;
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 /// The most bytes in a chunk, unless one batch has more. Each costs a request when it is read back.
 const CHUNK_BYTES: usize = 4 << 20;
@@ -116,7 +116,7 @@ impl ObjectWriter {
         })
     }
 
-    #[cfg(test)]
+    #[cfg(any(test, feature = "testing"))]
     pub(crate) fn with_chunk_bytes(self, chunk_bytes: usize) -> Self {
         Self { chunk_bytes, ..self }
     }
@@ -282,7 +282,7 @@ impl ObjectWriter {
 
 impl Log {
     /// Returns `before` with the batches applied that `chunk`, which has been checked, has in `offsets`.
-    pub(crate) fn producers_after(
+    pub fn producers_after(
         &self,
         before: ProducerSnapshot,
         chunk: &Bytes,

@@ -6,12 +6,12 @@ use std::io;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::{ReadError, StorageError};
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::partition_log::{Log, Trimming};
-use crate::log::segment::ReadMode;
-use crate::log::stored;
-use crate::types::Offset;
+use crate::error::{ReadError, StorageError};
+use crate::known::transactions::AbortedTransaction;
+use crate::partition_log::{Log, Trimming};
+use crate::segment::ReadMode;
+use crate::stored;
+use ottla_types::Offset;
 
 /// Number of aborted transactions that are loaded at a time.
 const PAGE: usize = 128;

@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use crate::log::error::ReadError;
-use crate::log::partition_log::Log;
-use crate::log::read::FirstBatch;
-use crate::log::segment::ReadMode;
-use crate::record::BatchHeader;
-use crate::types::Offset;
+use crate::error::ReadError;
+use crate::partition_log::Log;
+use crate::read::FirstBatch;
+use crate::segment::ReadMode;
+use ottla_record::BatchHeader;
+use ottla_types::Offset;
 
 impl Log {
     /// Returns the headers from the batch that holds `offsets.start` on, of batches that end within

@@ -11,8 +11,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::log::segment::Segment;
-use crate::types::{Monotonic, Source};
+use crate::segment::Segment;
+use ottla_types::{Monotonic, Source};
 
 /// The least time that a response has after its segment has left the log. By default clients give up by then.
 const GRACE: Duration = Duration::from_secs(30);

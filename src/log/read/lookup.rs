@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::log::error::ReadError;
-use crate::log::known::index::FoundByTime;
-use crate::log::partition_log::Log;
-use crate::log::segment::Segment;
-use crate::log::segment::scan::{Headers, Located};
-use crate::record::Record;
-use crate::types::TimestampMs;
+use crate::error::ReadError;
+use crate::known::index::FoundByTime;
+use crate::partition_log::Log;
+use crate::segment::Segment;
+use crate::segment::scan::{Headers, Located};
+use ottla_record::Record;
+use ottla_types::TimestampMs;
 
 impl Log {
     /// The first record whose timestamp is at least `timestamp`.

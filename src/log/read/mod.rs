@@ -9,11 +9,11 @@
 //! - `aborted`: finds the aborted transactions among them
 //! - `lookup`: finds records by time; `headers`: reads only the headers of batches
 
-pub(in crate::log) mod aborted;
+pub(crate) mod aborted;
 mod headers;
-pub(in crate::log) mod leases;
-pub(in crate::log) mod lookup;
-pub(in crate::log) mod stretch;
+pub(crate) mod leases;
+pub(crate) mod lookup;
+pub(crate) mod stretch;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,14 +21,14 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use crate::log::error::ReadError;
-use crate::log::known::incidents::IncidentKind;
-use crate::log::partition_log::Log;
-use crate::log::segment::scan::{Located, misplaced};
-use crate::log::segment::{ReadMode, Segment};
-use crate::log::tiered::reads::RemoteChunk;
-use crate::record::{BatchHeader, BatchSpan, HEADER_BYTES, RecordError, verify_crc};
-use crate::types::{LeaderEpoch, Offset};
+use crate::error::ReadError;
+use crate::known::incidents::IncidentKind;
+use crate::partition_log::Log;
+use crate::segment::scan::{Located, misplaced};
+use crate::segment::{ReadMode, Segment};
+use crate::tiered::reads::RemoteChunk;
+use ottla_record::{BatchHeader, BatchSpan, HEADER_BYTES, RecordError, verify_crc};
+use ottla_types::{LeaderEpoch, Offset};
 
 /// Given instead of a count of cuts while no cut can happen: noted positions are not used then.
 const UNDER_THE_LOCK: u64 = u64::MAX;
@@ -258,7 +258,7 @@ impl Log {
         }
     }
 
-    pub(crate) fn check_range(&self, from: Offset, log_end: Offset) -> Result<(), ReadError> {
+    pub fn check_range(&self, from: Offset, log_end: Offset) -> Result<(), ReadError> {
         let log_start = self.log_start_offset();
         if from < log_start || from > log_end {
             return Err(ReadError::OutOfRange { offset: from, log_start, log_end });

@@ -13,13 +13,13 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::SemaphorePermit;
 
-use crate::log::error::ReadError;
-use crate::log::partition_log::{DirectoryShared, Log};
-use crate::log::read::{FirstBatch, Walk};
-use crate::log::segment::{MAX_CACHED_READ_BYTES, ReadMode, Segment};
-use crate::record::{BatchSpan, HEADER_BYTES, RunningCrc};
-use crate::storage::offload_bulk;
-use crate::types::{Offset, Source, Unread};
+use crate::error::ReadError;
+use crate::partition_log::{DirectoryShared, Log};
+use crate::read::{FirstBatch, Walk};
+use crate::segment::{MAX_CACHED_READ_BYTES, ReadMode, Segment};
+use ottla_record::{BatchSpan, HEADER_BYTES, RunningCrc};
+use ottla_storage::offload_bulk;
+use ottla_types::{Offset, Source, Unread};
 
 /// Bytes that are read at once where batches are small.
 const WINDOW_BYTES: usize = 32 << 10;

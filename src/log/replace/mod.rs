@@ -13,7 +13,7 @@
 //!
 //! Appends go on meanwhile. `swap` finishes a replacement after a crash.
 
-pub(in crate::log) mod swap;
+pub(crate) mod swap;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,14 +21,14 @@ use std::sync::atomic::Ordering;
 
 use bytes::BytesMut;
 
-use crate::log::error::{ReplaceError, StorageError};
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::partition_log::Log;
-use crate::log::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, Segment, file_name};
-use crate::log::stored;
-use crate::record::BatchHeader;
-use crate::storage::OpenMode;
-use crate::types::{Offset, TopicIdPartition};
+use crate::error::{ReplaceError, StorageError};
+use crate::known::transactions::AbortedTransaction;
+use crate::partition_log::Log;
+use crate::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, Segment, file_name};
+use crate::stored;
+use ottla_record::BatchHeader;
+use ottla_storage::OpenMode;
+use ottla_types::{Offset, TopicIdPartition};
 
 /// Bytes that are gathered before a write.
 const WRITE_BYTES: usize = 1 << 20;

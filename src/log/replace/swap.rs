@@ -12,14 +12,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::directory::to_open::LogToOpen;
-use crate::log::error::StorageError;
-use crate::log::inspect::SegmentReader;
-use crate::log::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, base_offset_of, file_name};
-use crate::log::shared::DirectoryShared;
-use crate::log::stored::{self, StoredLog};
-use crate::storage::Disk;
-use crate::types::{Offset, TopicIdPartition};
+use crate::directory::to_open::LogToOpen;
+use crate::error::StorageError;
+use crate::inspect::SegmentReader;
+use crate::segment::{CLEANED_SUFFIX, SWAP_SUFFIX, base_offset_of, file_name};
+use crate::shared::DirectoryShared;
+use crate::stored::{self, StoredLog};
+use ottla_storage::Disk;
+use ottla_types::{Offset, TopicIdPartition};
 
 /// The files in a log's directory that concern replacements.
 #[derive(Debug, Default)]

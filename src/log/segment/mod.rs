@@ -3,7 +3,7 @@
 //!
 //! - `scan`: iterates over the headers of its batches
 
-pub(in crate::log) mod scan;
+pub(crate) mod scan;
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -13,12 +13,12 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
-use crate::log::error::{ReadError, StorageError};
-use crate::log::known::index::SegmentIndex;
-use crate::log::known::read_ends::ReadEnds;
-use crate::record::{Batch, BatchHeader};
-use crate::storage::{Disk, DiskFile, open_unshared};
-use crate::types::{Offset, TimestampMs};
+use crate::error::{ReadError, StorageError};
+use crate::known::index::SegmentIndex;
+use crate::known::read_ends::ReadEnds;
+use ottla_record::{Batch, BatchHeader};
+use ottla_storage::{Disk, DiskFile, open_unshared};
+use ottla_types::{Offset, TimestampMs};
 
 /// Bytes that are read and written at once when a segment's end is rewritten.
 const REWRITTEN_AT_A_TIME: u64 = 1 << 20;
@@ -563,10 +563,10 @@ mod tests {
     use std::sync::{OnceLock, Weak};
 
     use super::*;
-    use crate::log::tests::world::batch_at;
-    use crate::record::batches;
-    use crate::storage::{MemoryDisk, OpenMode};
-    use crate::types::LeaderEpoch;
+    use crate::testing::world::batch_at;
+    use ottla_record::batches;
+    use ottla_storage::{MemoryDisk, OpenMode};
+    use ottla_types::LeaderEpoch;
 
     /// A file whose segment is cut to nothing while it is being synced.
     #[derive(Debug)]

@@ -3,11 +3,11 @@
 
 use bytes::Bytes;
 
-use crate::log::error::ReadError;
-use crate::log::known::index::SegmentIndex;
-use crate::log::segment::{ReadMode, Segment};
-use crate::record::{BatchHeader, BatchSpan, HEADER_BYTES};
-use crate::types::Offset;
+use crate::error::ReadError;
+use crate::known::index::SegmentIndex;
+use crate::segment::{ReadMode, Segment};
+use ottla_record::{BatchHeader, BatchSpan, HEADER_BYTES};
+use ottla_types::Offset;
 
 /// Bytes that are read at once when headers are close to each other.
 const WINDOW_BYTES: u64 = 32 << 10;

@@ -4,9 +4,9 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::log::known::epochs::EpochStart;
-use crate::protocol::{Message, Reader, Str, Writer};
-use crate::types::Offset;
+use crate::known::epochs::EpochStart;
+use ottla_protocol::{Message, Reader, Str, Writer};
+use ottla_types::Offset;
 
 /// The version in which everything is written.
 const VERSION: i16 = 0;
@@ -51,7 +51,7 @@ pub fn from_bytes<M: Message>(bytes: &[u8]) -> Result<M, FormatError> {
     Ok(message)
 }
 
-crate::message! {
+ottla_protocol::message! {
     /// The partition that a log belongs to.
     pub message Identity (flexible 0) {
         topic: Str [0..];
@@ -266,7 +266,7 @@ crate::message! {
         /// The kernel's boot id; empty if unknown.
         boot_id: Str [0..];
         /// The number of the mount in which the file was written, and the file's creation time;
-        /// each is 0 if unknown ([`crate::storage::Origin`]).
+        /// each is 0 if unknown ([`ottla_storage::Origin`]).
         mounting: i64 [0.., tag 0];
         born: i64 [0.., tag 1];
     }

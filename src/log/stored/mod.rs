@@ -16,7 +16,7 @@
 //! D                                                                      the catalog's owner
 //! ```
 
-pub(in crate::log) mod format;
+pub(crate) mod format;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -24,21 +24,21 @@ use std::sync::atomic::Ordering;
 
 use uuid::Uuid;
 
-use crate::log::known::epochs::EpochStart;
-use crate::log::known::incidents::{self, Incident};
-use crate::log::known::index::IndexEntry;
-use crate::log::known::owner::LogOwner;
-use crate::log::known::producers::{Forgotten, ProducerBatch, ProducerState};
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::partition_log::{Log, Writer};
-use crate::log::segment::{Segment, SegmentPoint};
-use crate::log::stored::format::{
+use crate::known::epochs::EpochStart;
+use crate::known::incidents::{self, Incident};
+use crate::known::index::IndexEntry;
+use crate::known::owner::LogOwner;
+use crate::known::producers::{Forgotten, ProducerBatch, ProducerState};
+use crate::known::transactions::AbortedTransaction;
+use crate::partition_log::{Log, Writer};
+use crate::segment::{Segment, SegmentPoint};
+use crate::stored::format::{
     AbortedEntry, CatalogOwner, Compacted, EpochEntry, Epochs, FormatError, Identity, Mark, Marks,
     MovingTo, PendingSwap, ProducerBatchEntry, ProducerEntry, Progress, SegmentEntry, from_bytes,
     to_bytes,
 };
-use crate::storage::{Catalog, CatalogBatch, CatalogError};
-use crate::types::{
+use ottla_storage::{Catalog, CatalogBatch, CatalogError};
+use ottla_types::{
     DirectoryId, LeaderEpoch, Offset, PartitionId, ProducerEpoch, ProducerId, TimestampMs, TopicId,
     TopicIdPartition, TopicName, TopicPartition,
 };
@@ -279,7 +279,7 @@ fn put_producer_of(
     batch.put(key, to_bytes(&producer_entry(state)));
 }
 
-pub(in crate::log) fn producer_entry(state: &ProducerState) -> ProducerEntry {
+pub(crate) fn producer_entry(state: &ProducerState) -> ProducerEntry {
     ProducerEntry {
         epoch: state.epoch.0,
         last_seen: state.last_seen.0,
@@ -319,7 +319,7 @@ fn put_aborted_of(batch: &mut CatalogBatch, id: TopicIdPartition, aborted: &Abor
     batch.put(key_of(id, b't', &[&aborted.last_offset.0.to_be_bytes()]), to_bytes(&entry));
 }
 
-pub(in crate::log) fn aborted_entry(aborted: &AbortedTransaction) -> AbortedEntry {
+pub(crate) fn aborted_entry(aborted: &AbortedTransaction) -> AbortedEntry {
     AbortedEntry {
         producer_id: aborted.producer_id.0,
         first_offset: aborted.first_offset.0,
@@ -556,7 +556,7 @@ fn aborted_transaction(value: &[u8]) -> Result<AbortedTransaction, FormatError> 
     Ok(aborted_of(&from_bytes(value)?))
 }
 
-pub(in crate::log) fn aborted_of(entry: &AbortedEntry) -> AbortedTransaction {
+pub(crate) fn aborted_of(entry: &AbortedEntry) -> AbortedTransaction {
     AbortedTransaction {
         producer_id: ProducerId(entry.producer_id),
         first_offset: Offset(entry.first_offset),
@@ -565,7 +565,7 @@ pub(in crate::log) fn aborted_of(entry: &AbortedEntry) -> AbortedTransaction {
     }
 }
 
-pub(in crate::log) fn producer_state(entry: ProducerEntry) -> ProducerState {
+pub(crate) fn producer_state(entry: ProducerEntry) -> ProducerState {
     ProducerState {
         epoch: ProducerEpoch(entry.epoch),
         batches: entry

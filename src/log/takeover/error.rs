@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::log::error::StorageError;
+use crate::error::StorageError;
 
 /// Kafka's logs cannot be taken over.
 #[derive(Debug, thiserror::Error)]

@@ -6,10 +6,10 @@ use std::str::FromStr;
 
 use bytes::{Buf, BufMut};
 
-use crate::log::known::epochs::EpochStart;
-use crate::log::known::producers::{ProducerBatch, ProducerState};
-use crate::log::known::transactions::AbortedTransaction;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
+use crate::known::epochs::EpochStart;
+use crate::known::producers::{ProducerBatch, ProducerState};
+use crate::known::transactions::AbortedTransaction;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
 
 // In a data directory.
 pub(crate) const LOG_START_CHECKPOINT: &str = "log-start-offset-checkpoint";
@@ -18,7 +18,7 @@ pub(crate) const HIGH_WATERMARK_CHECKPOINT: &str = "replication-offset-checkpoin
 pub(crate) const CLEANER_CHECKPOINT: &str = "cleaner-offset-checkpoint";
 pub(crate) const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 // In a log's folder.
-pub(crate) const EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
+pub const EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub(crate) const INDEX: &str = ".index";
 pub(crate) const TIME_INDEX: &str = ".timeindex";
 pub(crate) const TRANSACTION_INDEX: &str = ".txnindex";
@@ -82,7 +82,7 @@ pub(crate) fn write_offsets(offsets: &BTreeMap<TopicPartition, Offset>) -> Vec<u
     write_lines(lines.map(|(log, at)| format!("{} {} {}", log.topic, log.partition.0, at.0)))
 }
 
-pub(crate) fn read_epochs(bytes: &[u8]) -> Result<Vec<EpochStart>, String> {
+pub fn read_epochs(bytes: &[u8]) -> Result<Vec<EpochStart>, String> {
     read_lines(bytes, |words| {
         let [epoch, start] = *words else { return None };
         Some(EpochStart {

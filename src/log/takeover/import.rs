@@ -10,24 +10,24 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::log::catalog_gate::CatalogGate;
-use crate::log::directory::LogEnvironment;
-use crate::log::directory::marker::Markers;
-use crate::log::directory::meta_properties::{MetaProperties, replace_partition_metadata};
-use crate::log::directory::opening::CATALOG;
-use crate::log::error::StorageError;
-use crate::log::known::index::SegmentIndex;
-use crate::log::known::names::log_name;
-use crate::log::known::owner::LogOwner;
-use crate::log::segment::file_name;
-use crate::log::stored::format::{Progress, SegmentEntry};
-use crate::log::stored::{self, StoredLog};
-use crate::log::takeover::error::ImportError;
-use crate::log::takeover::indexed::Contents;
-use crate::log::takeover::state::{FoundSegment, LogState, state_of};
-use crate::log::takeover::survey::{KafkaDirectory, KafkaLog, room_beyond};
-use crate::storage::{Disk, OpenMode, share_out};
-use crate::types::{
+use crate::catalog_gate::CatalogGate;
+use crate::directory::LogEnvironment;
+use crate::directory::marker::Markers;
+use crate::directory::meta_properties::{MetaProperties, replace_partition_metadata};
+use crate::directory::opening::CATALOG;
+use crate::error::StorageError;
+use crate::known::index::SegmentIndex;
+use crate::known::names::log_name;
+use crate::known::owner::LogOwner;
+use crate::segment::file_name;
+use crate::stored::format::{Progress, SegmentEntry};
+use crate::stored::{self, StoredLog};
+use crate::takeover::error::ImportError;
+use crate::takeover::indexed::Contents;
+use crate::takeover::state::{FoundSegment, LogState, state_of};
+use crate::takeover::survey::{KafkaDirectory, KafkaLog, room_beyond};
+use ottla_storage::{Disk, OpenMode, share_out};
+use ottla_types::{
     BrokerEpoch, LeaderEpoch, Offset, TimestampMs, TopicId, TopicIdPartition, TopicPartition,
 };
 

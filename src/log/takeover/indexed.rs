@@ -4,16 +4,16 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use crate::log::known::epochs::{EpochHistory, EpochStart};
-use crate::log::known::index::{IndexEntry, MARK_INTERVAL_BYTES, SegmentIndex};
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::segment::scan::Located;
-use crate::log::takeover::formats::{self, INDEX, TIME_INDEX, TRANSACTION_INDEX, file_beside};
-use crate::log::takeover::survey::{KafkaLog, KafkaSegment};
-use crate::log::takeover::walk::{GLANCE_BYTES, Stop, Walk};
-use crate::record::BatchHeader;
-use crate::storage::{Disk, OpenMode};
-use crate::types::{Offset, TimestampMs};
+use crate::known::epochs::{EpochHistory, EpochStart};
+use crate::known::index::{IndexEntry, MARK_INTERVAL_BYTES, SegmentIndex};
+use crate::known::transactions::AbortedTransaction;
+use crate::segment::scan::Located;
+use crate::takeover::formats::{self, INDEX, TIME_INDEX, TRANSACTION_INDEX, file_beside};
+use crate::takeover::survey::{KafkaLog, KafkaSegment};
+use crate::takeover::walk::{GLANCE_BYTES, Stop, Walk};
+use ottla_record::BatchHeader;
+use ottla_storage::{Disk, OpenMode};
+use ottla_types::{Offset, TimestampMs};
 
 /// A larger index is not read: its segment is. Kafka's default limit is 10 MiB.
 const MAX_INDEX_BYTES: u64 = 128 << 20;

@@ -14,7 +14,7 @@
 //! - `error`: why logs cannot be taken over
 
 mod error;
-pub(crate) mod formats;
+pub mod formats;
 mod import;
 mod indexed;
 mod state;

@@ -12,19 +12,19 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
-use crate::log::error::StorageError;
-use crate::log::known::applied::{note_producer, seen_at};
-use crate::log::known::epochs::EpochHistory;
-use crate::log::known::index::SegmentIndex;
-use crate::log::known::producers::{Forgotten, ProducerState, Producers};
-use crate::log::known::transactions::{AbortedTransaction, Transactions};
-use crate::log::takeover::error::ImportError;
-use crate::log::takeover::formats::{self, EPOCH_CHECKPOINT, SNAPSHOT, file_beside};
-use crate::log::takeover::indexed::{Contents, Indexed, by_indexes};
-use crate::log::takeover::survey::{KafkaLog, KafkaSegment, read_if_there};
-use crate::log::takeover::walk::{SCAN_BYTES, Stop, Walk};
-use crate::storage::Disk;
-use crate::types::{Offset, ProducerId, TimestampMs};
+use crate::error::StorageError;
+use crate::known::applied::{note_producer, seen_at};
+use crate::known::epochs::EpochHistory;
+use crate::known::index::SegmentIndex;
+use crate::known::producers::{Forgotten, ProducerState, Producers};
+use crate::known::transactions::{AbortedTransaction, Transactions};
+use crate::takeover::error::ImportError;
+use crate::takeover::formats::{self, EPOCH_CHECKPOINT, SNAPSHOT, file_beside};
+use crate::takeover::indexed::{Contents, Indexed, by_indexes};
+use crate::takeover::survey::{KafkaLog, KafkaSegment, read_if_there};
+use crate::takeover::walk::{SCAN_BYTES, Stop, Walk};
+use ottla_storage::Disk;
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 type ProducerStates = BTreeMap<ProducerId, ProducerState>;
 

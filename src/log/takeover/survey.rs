@@ -4,20 +4,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::log::directory::free_space::kept_bytes;
-use crate::log::directory::meta_properties::read_partition_metadata;
-use crate::log::error::StorageError;
-use crate::log::known::names::{DirectoryName, METADATA_TOPIC};
-use crate::log::segment::{CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, base_offset_of};
-use crate::log::takeover::error::ImportError;
-use crate::log::takeover::formats::{
+use crate::directory::free_space::kept_bytes;
+use crate::directory::meta_properties::read_partition_metadata;
+use crate::error::StorageError;
+use crate::known::names::{DirectoryName, METADATA_TOPIC};
+use crate::segment::{CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, base_offset_of};
+use crate::takeover::error::ImportError;
+use crate::takeover::formats::{
     self, CLEAN_SHUTDOWN, CLEANER_CHECKPOINT, HIGH_WATERMARK_CHECKPOINT, LOG_START_CHECKPOINT,
     RECOVERY_POINT_CHECKPOINT,
 };
-use crate::log::takeover::walk::{SCAN_BYTES, Walk};
-use crate::record::HEADER_BYTES;
-use crate::storage::Disk;
-use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
+use crate::takeover::walk::{SCAN_BYTES, Walk};
+use ottla_record::HEADER_BYTES;
+use ottla_storage::Disk;
+use ottla_types::{BrokerEpoch, Offset, TopicId, TopicPartition};
 
 /// The room that a log's folder and small files take.
 const BYTES_PER_LOG: u64 = 16 << 10;

@@ -8,27 +8,27 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::log::directory::meta_properties::replace_partition_metadata;
-use crate::log::known::applied::note_producer;
-use crate::log::known::epochs::EpochHistory;
-use crate::log::known::producers::{ProducerBatch, Producers};
-use crate::log::known::transactions::Transactions;
-use crate::log::segment::{LOG_SUFFIX, file_name};
-use crate::log::takeover::formats::*;
-use crate::log::takeover::import::import_copying;
-use crate::log::takeover::{ImportError, ImportOptions, Imported, import, survey};
-use crate::log::tests::compacting::{LIMITS, compacted, pass};
-use crate::log::tests::world::{START, TOPIC_ID, World, aborted_between, batch, orders};
-use crate::log::to_kafka::indexes::Indexes;
-use crate::log::{
+use crate::directory::meta_properties::replace_partition_metadata;
+use crate::known::applied::note_producer;
+use crate::known::epochs::EpochHistory;
+use crate::known::producers::{ProducerBatch, Producers};
+use crate::known::transactions::Transactions;
+use crate::segment::{LOG_SUFFIX, file_name};
+use crate::takeover::formats::*;
+use crate::takeover::import::import_copying;
+use crate::takeover::{ImportError, ImportOptions, Imported, import, survey};
+use crate::testing::world::{START, TOPIC_ID, World, aborted_between, batch, orders};
+use crate::tests::compacting::{LIMITS, compacted, pass};
+use crate::to_kafka::indexes::Indexes;
+use crate::{
     AppendOrigin, Log, LogDirectory, LogDirectoryOptions, LogEnvironment, LogOwner, MetaProperties,
     PreviousRun,
 };
-use crate::record::{Batch, BatchBuilder, EndTransactionMarker, batches};
-use crate::storage::{Catalog, Disk, FileDisk, MemoryCatalog, MountedDisks, Operation};
-use crate::topic_config::TopicConfig;
-use crate::types::random::mix;
-use crate::types::{
+use ottla_record::{Batch, BatchBuilder, EndTransactionMarker, batches};
+use ottla_storage::{Catalog, Disk, FileDisk, MemoryCatalog, MountedDisks, Operation};
+use ottla_topic_config::TopicConfig;
+use ottla_types::random::mix;
+use ottla_types::{
     BrokerEpoch, DirectoryId, LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TimestampMs,
     TopicPartition,
 };

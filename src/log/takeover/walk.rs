@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::log::error::StorageError;
-use crate::log::segment::scan::Located;
-use crate::log::takeover::error::ImportError;
-use crate::record::{BatchHeader, CRC_FROM, HEADER_BYTES};
-use crate::storage::{Disk, DiskFile, OpenMode};
-use crate::types::Offset;
+use crate::error::StorageError;
+use crate::segment::scan::Located;
+use crate::takeover::error::ImportError;
+use ottla_record::{BatchHeader, CRC_FROM, HEADER_BYTES};
+use ottla_storage::{Disk, DiskFile, OpenMode};
+use ottla_types::Offset;
 
 /// Bytes that are read at once by a look at a few headers.
 pub(super) const GLANCE_BYTES: u64 = 8 << 10;

@@ -4,46 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
-use crate::record::{BatchBuilder, EndTransactionMarker};
-use crate::storage::{Catalog, Disk, OpenMode};
-use crate::types::random::next_mixed;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
-
-/// An aborted transaction: its producer, its first offset, and that of its marker.
-type Aborted = (i64, i64, i64);
-
-/// Appends about `count` batches of five producers, whose transactions overlap. Most are aborted.
-pub fn write_transactions(log: &Log, count: usize, mut seed: u64) -> Vec<Aborted> {
-    let (mut aborted, mut open, mut sequences) = (Vec::new(), BTreeMap::new(), [0; 5]);
-    for _ in 0..count {
-        let index = next_mixed(&mut seed) as usize % sequences.len();
-        let (id, offset) = (index as i64, log.log_end_offset().0);
-        let (records, origin) = match open.get(&id).copied() {
-            // Producer 0 has long transactions.
-            Some(first) if id > 0 || next_mixed(&mut seed).is_multiple_of(20) => {
-                open.remove(&id);
-                let committed = next_mixed(&mut seed).is_multiple_of(4);
-                aborted.extend((!committed).then_some((id, first, offset)));
-                let marker = EndTransactionMarker { committed, coordinator_epoch: LeaderEpoch(0) };
-                (
-                    marker.batch(START, ProducerId(id), ProducerEpoch(0)).unwrap(),
-                    AppendOrigin::Coordinator,
-                )
-            }
-            Some(_) | None => {
-                open.entry(id).or_insert(offset);
-                let builder = BatchBuilder::new(Offset::ZERO);
-                let builder = builder.producer(ProducerId(id), ProducerEpoch(0), sequences[index]);
-                sequences[index] += 1;
-                (fill(builder.transactional(), 1), in_transaction(log, id))
-            }
-        };
-        log.append_as_leader(records, EPOCH, origin).unwrap();
-    }
-    log.set_high_watermark(log.log_end_offset());
-    aborted
-}
+use crate::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
+use ottla_record::{BatchBuilder, EndTransactionMarker};
+use ottla_storage::{Catalog, Disk, OpenMode};
+use ottla_types::random::next_mixed;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 /// Makes two checkpoints: the second one pages out what the first one has stored.
 pub fn page_out(directory: &LogDirectory, log: &Log) {

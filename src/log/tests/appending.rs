@@ -1,9 +1,9 @@
 //! Appends to a log.
 
 use super::world::*;
-use crate::log::{AppendError, AppendOrigin};
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, LeaderEpoch, Offset};
+use crate::{AppendError, AppendOrigin};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
 #[test]
 fn leader_append_assigns_offsets_and_leader_epochs() {

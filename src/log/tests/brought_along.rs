@@ -2,13 +2,13 @@
 //! what people have changed by hand.
 
 use super::world::*;
-use crate::log::{AppendOrigin, LogOwner, NewLog, OpenError, STRAY_KEPT};
-use crate::storage::{Disk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
+use crate::{AppendOrigin, LogOwner, NewLog, OpenError, STRAY_KEPT};
+use ottla_storage::{Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{BrokerEpoch, Offset, TopicId, TopicPartition};
 
 /// Looks for what is due, twice: the first time only notes it.
-fn look_much_later(world: &World, directory: &crate::log::LogDirectory) {
+fn look_much_later(world: &World, directory: &crate::LogDirectory) {
     for _ in 0..2 {
         world.clock.advance(STRAY_KEPT * 400);
         directory.checkpoint_blocking().unwrap();

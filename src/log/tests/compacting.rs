@@ -8,15 +8,15 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::world::*;
-use crate::log::known::producers::ProducerState;
-use crate::log::segment::file_name;
-use crate::log::{
+use crate::known::producers::ProducerState;
+use crate::segment::file_name;
+use crate::{
     AppendOrigin, CleanError, Cleaned, Cleaning, Log, LogDirectory, PassLimits, ReadError, Step,
 };
-use crate::record::{BatchBuilder, Compression, EndTransactionMarker, batches};
-use crate::storage::{Disk, OpenMode, Operation};
-use crate::topic_config::TopicConfig;
-use crate::types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use ottla_record::{BatchBuilder, Compression, EndTransactionMarker, batches};
+use ottla_storage::{Disk, OpenMode, Operation};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 pub const LIMITS: PassLimits =
     PassLimits { map_bytes: 1 << 16, load_factor: 0.9, read_bytes: 4 << 10, hash_key: [3, 4] };
@@ -47,16 +47,6 @@ pub fn keyed(key: &str, value: Option<&str>, now: TimestampMs) -> Bytes {
 
 pub fn append(log: &Log, batch: Bytes, origin: AppendOrigin) -> Offset {
     log.append_as_leader(batch, EPOCH, origin).unwrap().base_offset
-}
-
-/// Commits and syncs everything, and seals the active segment.
-pub fn settle(directory: &LogDirectory, log: &Log) {
-    log.set_high_watermark(log.log_end_offset());
-    let size_bytes = log.active().size_bytes();
-    if size_bytes > 0 {
-        log.roll(&mut log.writer.lock(), log.log_end_offset()).unwrap();
-    }
-    directory.checkpoint_blocking().unwrap();
 }
 
 /// Runs one pass, in steps of about `step_bytes`.

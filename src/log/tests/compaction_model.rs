@@ -13,9 +13,9 @@ use rand::{Rng, SeedableRng};
 
 use super::compacting::{LIMITS, append, compacted, compacted_log};
 use super::world::*;
-use crate::log::{AppendOrigin, Cleaning, Log, LogDirectory, PassLimits, Step};
-use crate::record::{BatchBuilder, EndTransactionMarker, batches};
-use crate::types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::{AppendOrigin, Cleaning, Log, LogDirectory, PassLimits, Step};
+use ottla_record::{BatchBuilder, EndTransactionMarker, batches};
+use ottla_types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 /// One batch as it was written.
 #[derive(Debug, Clone)]
@@ -128,7 +128,7 @@ fn read_committed(log: &Log, step: usize) -> (View, BTreeSet<i64>) {
             batch.verify_crc().unwrap();
             let header = &batch.header;
             let due =
-                |entry: &crate::log::AbortedTransaction| entry.first_offset <= header.last_offset();
+                |entry: &crate::AbortedTransaction| entry.first_offset <= header.last_offset();
             while let Some(entry) = aborted.next_if(due) {
                 skipped.insert(entry.producer_id);
             }

@@ -1,9 +1,9 @@
 //! Appends from many threads to one log.
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log};
-use crate::storage::Operation;
-use crate::types::{ErrorCode, Offset};
+use crate::{AppendOrigin, Log};
+use ottla_storage::Operation;
+use ottla_types::{ErrorCode, Offset};
 
 const THREADS: usize = 8;
 const APPENDS: usize = 50;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::world::{EPOCH, World, batch_at, idempotent, read_all};
-use crate::log::{AppendOrigin, CreateError, Log, LogDirectory, NewLog};
-use crate::storage::Operation;
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicId, TopicPartition};
+use crate::{AppendOrigin, CreateError, Log, LogDirectory, NewLog};
+use ottla_storage::Operation;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerId, TopicId, TopicPartition};
 
 const LOGS: i32 = 4;
 

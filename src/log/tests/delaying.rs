@@ -6,12 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::world::*;
-use crate::log::batches::validate::validate;
-use crate::log::{AppendOrigin, Log, Mirrored, Round, SourceRecords};
-use crate::record::delay::{DELAY_MS, DELIVER_AT};
-use crate::record::{BatchBuilder, Compression, Header, TimestampType};
-use crate::topic_config::TopicConfig;
-use crate::types::{Clock, ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use crate::batches::validate::validate;
+use crate::{AppendOrigin, Log, Mirrored, Round, SourceRecords};
+use ottla_record::delay::{DELAY_MS, DELIVER_AT};
+use ottla_record::{BatchBuilder, Compression, Header, TimestampType};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Clock, ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 /// A batch with one record for each header.
 fn with_headers(mut builder: BatchBuilder, at: TimestampMs, headers: &[(&str, &str)]) -> Bytes {
@@ -48,7 +48,7 @@ fn clients_faulty_delays_are_refused_by_record() {
             assert!(error.message.contains("due in 1970"), "{error}");
             assert!(error.record_errors[1].message.contains("'10s'"), "{error}");
         }
-        assert!(check(AppendOrigin::Coordinator).unwrap()[0].longest_delay.is_some());
+        assert!(check(AppendOrigin::Coordinator).unwrap()[0].needed_for.is_some());
     }
 }
 
@@ -59,7 +59,7 @@ fn only_a_refusal_for_a_delay_is_warned_of() {
         [(Bytes::new(), false), (with_headers(plain(), START, &[(DELAY_MS, "")]), true)]
     {
         log.append_as_leader(sent, EPOCH, AppendOrigin::Client).unwrap_err();
-        assert_eq!(log.delay_warnings.faulty_ms.load(Ordering::Relaxed) > 0, warns);
+        assert_eq!(log.header_warnings.refusal_ms.load(Ordering::Relaxed) > 0, warns);
     }
 }
 
@@ -78,7 +78,7 @@ fn delay_counts_from_the_timestamp_that_is_stored() {
         let config = TopicConfig { timestamp_type, ..TopicConfig::default() };
         let sent = with_headers(plain(), TimestampMs(at), &[header]);
         let valid = validate(sent, AppendOrigin::Client, &config, START).ok();
-        let found = valid.map(|valid| valid[0].longest_delay.unwrap().as_millis());
+        let found = valid.map(|valid| valid[0].needed_for.unwrap().as_millis());
         assert_eq!(found, expected_ms, "{timestamp_type:?} {at} {header:?}");
     }
 }
@@ -206,9 +206,9 @@ fn delay_beyond_the_retention_is_accepted_and_seldom_warned_of() {
         world.clock.advance(Duration::from_secs(waited_s));
         let retention_ms = retention_ms.map(Duration::from_millis);
         log.set_config(TopicConfig { retention_ms, cleanup_delete, ..TopicConfig::default() });
-        let before = log.delay_warnings.long_ms.load(Ordering::Relaxed);
+        let before = log.header_warnings.retention_ms.load(Ordering::Relaxed);
         produce(&log, with_headers(plain(), world.clock.wall(), &[(DELAY_MS, "60000")]));
-        let has_warned = log.delay_warnings.long_ms.load(Ordering::Relaxed) != before;
+        let has_warned = log.header_warnings.retention_ms.load(Ordering::Relaxed) != before;
         assert_eq!(has_warned, warns, "{waited_s} {retention_ms:?} {cleanup_delete}");
     }
 }

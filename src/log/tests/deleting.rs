@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory};
-use crate::storage::{Disk, Operation};
-use crate::topic_config::TopicConfig;
-use crate::types::{Offset, TopicId, TopicPartition};
+use crate::{AppendOrigin, Log, LogDirectory};
+use ottla_storage::{Disk, Operation};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Offset, TopicId, TopicPartition};
 
 const NEW_TOPIC_ID: TopicId = TopicId(uuid::Uuid::from_u128(8));
 /// More calls of the disk than deleting takes.

@@ -6,10 +6,10 @@ use std::path::Path;
 use uuid::Uuid;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, StorageError};
-use crate::storage::{Disk, OpenMode, Operation};
-use crate::topic_config::TopicConfig;
-use crate::types::{Clock, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use crate::{AppendOrigin, Log, StorageError};
+use ottla_storage::{Disk, OpenMode, Operation};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 #[test]
 fn a_failed_write_poisons_the_log_and_takes_the_directory_offline() {
@@ -214,7 +214,7 @@ fn a_log_that_was_deleted_stays_deleted() {
     assert!(!directory.delete_blocking(&orders()).unwrap());
     assert!(log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).is_err());
     let fresh =
-        directory.create(&orders(), TOPIC_ID, crate::topic_config::TopicConfig::default()).unwrap();
+        directory.create(&orders(), TOPIC_ID, ottla_topic_config::TopicConfig::default()).unwrap();
     assert_eq!(fresh.log_end_offset(), Offset(0));
     let directory = world.crash(3).open();
     let log = directory.log(&orders()).unwrap();

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendOrigin, CreateError, LogDirectory, LogEnvironment, StorageError};
-use crate::storage::BoundedDisk;
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, TopicPartition};
+use crate::{AppendOrigin, CreateError, LogDirectory, LogEnvironment, StorageError};
+use ottla_storage::BoundedDisk;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, TopicPartition};
 
 fn open(world: &World) -> Arc<LogDirectory> {
     let disk = Arc::new(BoundedDisk::new(Arc::clone(&world.disk) as _, 3));
@@ -32,7 +32,7 @@ fn too_many_open_files_is_not_a_disk_failure() {
         // The checkpoint may do what it can.
         let _ = directory.checkpoint_blocking();
         let other = TopicPartition::new("others", 0);
-        let other_id = crate::types::TopicId(uuid::Uuid::from_u128(8));
+        let other_id = ottla_types::TopicId(uuid::Uuid::from_u128(8));
         let refused = directory.create(&other, other_id, TopicConfig::default()).unwrap_err();
         let is_short = matches!(refused, CreateError::Storage(StorageError::TooManyOpenFiles(_)));
         assert!(is_short, "{refused}");

@@ -7,11 +7,12 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 
 use super::world::*;
-use crate::log::flush::timed::start_due;
-use crate::log::{AppendOrigin, Log, LogDirectory, StorageError};
-use crate::storage::{DeviceWait, InlineOffload, ThreadOffload};
-use crate::topic_config::TopicConfig;
-use crate::types::{Offset, TopicPartition};
+use crate::flush::timed::start_due;
+use crate::{AppendOrigin, Log, LogDirectory, StorageError};
+use ottla_storage::{DeviceWait, InlineOffload, ThreadOffload};
+use ottla_topic_config::TopicConfig;
+use ottla_types::testing::Polling;
+use ottla_types::{Offset, TopicPartition};
 
 /// Counts the syncs of segments, and can hold them up.
 #[derive(Debug, Default)]
@@ -81,13 +82,7 @@ fn append(log: &Log, count: usize) {
 }
 
 async fn until(what: &str, done: impl Fn() -> bool) {
-    let waited = async {
-        while !done() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    let in_time = tokio::time::timeout(Duration::from_secs(20), waited).await;
-    assert!(in_time.is_ok(), "waited 20 s for {what}");
+    Polling::every_ms(1).within(Duration::from_secs(20)).eventually(what, done).await;
 }
 
 #[tokio::test]
@@ -195,7 +190,7 @@ async fn flush_ms_is_kept_by_the_directorys_task() {
 #[derive(Debug)]
 struct Stopped;
 
-impl crate::storage::Offload for Stopped {
+impl ottla_storage::Offload for Stopped {
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
         drop(job);
     }
@@ -204,8 +199,7 @@ impl crate::storage::Offload for Stopped {
 #[tokio::test]
 async fn flush_fails_if_its_job_cannot_be_run() {
     let world = World::new();
-    let environment =
-        crate::log::LogEnvironment { offload: Arc::new(Stopped), ..world.environment() };
+    let environment = crate::LogEnvironment { offload: Arc::new(Stopped), ..world.environment() };
     let directory = LogDirectory::open(World::options(), environment).unwrap();
     let log = directory.create(&orders(), TOPIC_ID, TopicConfig::default()).unwrap();
     append(&log, 1);
@@ -226,7 +220,7 @@ async fn failed_sync_fails_all_waiting_flushes() {
     };
     let waiting = [wait(), wait(), wait()];
     until("the sync", || syncs.begun() == 1).await;
-    world.disk.fail(crate::storage::Operation::Sync, 1);
+    world.disk.fail(ottla_storage::Operation::Sync, 1);
     syncs.hold(false);
     for flushed in waiting {
         assert!(matches!(flushed.await.unwrap(), Err(StorageError::Poisoned(_))));

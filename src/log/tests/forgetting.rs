@@ -9,10 +9,10 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory};
-use crate::record::BatchBuilder;
-use crate::topic_config::TopicConfig;
-use crate::types::{Clock, Offset, TimestampMs};
+use crate::{AppendOrigin, Log, LogDirectory};
+use ottla_record::BatchBuilder;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Clock, Offset, TimestampMs};
 
 /// A record that was appended. Its index in the list is its offset.
 #[derive(Debug, Clone, Copy)]

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::segment::file_name;
-use crate::log::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending};
-use crate::record::{Batch, HEADER_BYTES, batches};
-use crate::storage::{Disk, OpenMode, Operation};
-use crate::topic_config::TopicConfig;
-use crate::types::Offset;
+use crate::segment::file_name;
+use crate::{AppendOrigin, Log, LogDirectory, MendError, MendStep, Mending};
+use ottla_record::{Batch, HEADER_BYTES, batches};
+use ottla_storage::{Disk, OpenMode, Operation};
+use ottla_topic_config::TopicConfig;
+use ottla_types::Offset;
 
 struct Damaged {
     directory: Arc<LogDirectory>,

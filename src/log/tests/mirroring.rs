@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::compacting::{LIMITS, compacted_log, pass, settle};
+use super::compacting::{LIMITS, compacted_log, pass};
 use super::world::*;
-use crate::log::known::producers::ProducerError;
-use crate::log::{
+use crate::known::producers::ProducerError;
+use crate::{
     AppendError, AppendOrigin, Log, LogDirectory, MirrorAppendError, Mirrored, SourceRecords,
     UnfitBatch,
 };
-use crate::record::{Batch, BatchBuilder, Compression, EndTransactionMarker, assign, batches};
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use ottla_record::{Batch, BatchBuilder, Compression, EndTransactionMarker, assign, batches};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 const SOURCE_EPOCH: LeaderEpoch = LeaderEpoch(41);
 const FAR: i64 = 5 << 40;

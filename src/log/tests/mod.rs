@@ -57,4 +57,5 @@ mod together;
 mod truncating;
 mod validating;
 mod verifying;
-pub(super) mod world;
+
+use crate::testing::world;

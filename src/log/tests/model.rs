@@ -8,11 +8,11 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory};
-use crate::record::{BatchBuilder, batches};
-use crate::storage::Operation;
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::{AppendOrigin, Log, LogDirectory};
+use ottla_record::{BatchBuilder, batches};
+use ottla_storage::Operation;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 /// One batch as the log must give it back.
 #[derive(Debug, Clone, PartialEq, Eq)]

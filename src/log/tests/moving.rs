@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
-use super::compacting::{LIMITS, append, compacted, keyed, pass, settle};
+use super::compacting::{LIMITS, append, compacted, keyed, pass};
 use super::world::*;
-use crate::log::{
+use crate::{
     AppendOrigin, CleanError, Cleaning, CreateError, Log, LogDirectory, LogEnvironment,
     PromoteError, ReplaceError, ReplacementFile, Step, settle_moves,
 };
-use crate::record::{BatchBuilder, EndTransactionMarker, batches};
-use crate::storage::{Disk, Operation};
-use crate::topic_config::TopicConfig;
-use crate::types::random::SeededRandom;
-use crate::types::{
-    Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition,
-};
+use ottla_record::{BatchBuilder, EndTransactionMarker, batches};
+use ottla_storage::{Disk, Operation};
+use ottla_topic_config::TopicConfig;
+use ottla_types::random::SeededRandom;
+use ottla_types::{Clock, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition};
 
 /// Two disks of one machine, each with a data directory.
 struct Machine {
@@ -298,9 +296,9 @@ fn stale_handle_of_a_moved_log_does_no_harm() {
     assert_eq!(machine.stop(Some(2)).open().only_log().log_end_offset(), log.log_end_offset());
 }
 
-fn finding(segment: Offset) -> crate::log::Finding {
+fn finding(segment: Offset) -> crate::Finding {
     let (position, end, from, to) = (0, 10, segment, segment.plus(1));
-    crate::log::Finding { segment, position, end, from, to, reason: "rot".to_owned() }
+    crate::Finding { segment, position, end, from, to, reason: "rot".to_owned() }
 }
 
 /// True if a file is being written to replace segments.

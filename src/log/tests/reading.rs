@@ -4,11 +4,11 @@ use std::io::IoSlice;
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendOrigin, ReadError, ReadMode};
-use crate::record::HEADER_BYTES;
-use crate::storage::{Disk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::{Offset, TimestampMs, Unread};
+use crate::{AppendOrigin, ReadError, ReadMode};
+use ottla_record::HEADER_BYTES;
+use ottla_storage::{Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Offset, TimestampMs, Unread};
 
 #[test]
 fn read_keeps_its_limits_except_for_the_first_batch() {
@@ -192,7 +192,7 @@ fn records_are_found_by_timestamp() {
     log.set_config(small_segments());
     assert_eq!(log.max_timestamp_offset().unwrap(), None);
     for index in 0..60 {
-        let mut builder = crate::record::BatchBuilder::new(Offset::ZERO);
+        let mut builder = ottla_record::BatchBuilder::new(Offset::ZERO);
         for record in 0..3 {
             let timestamp = TimestampMs(START.0 + index * 10 + record);
             builder.push(timestamp, None, Some(&[b'v'; 100]), &[]).unwrap();
@@ -219,7 +219,7 @@ fn max_timestamp_is_found_wherever_the_log_was_truncated() {
     let (_directory, log) = one_log(&world);
     let times = [1, 2, 9, 3, 9, 4, 5, 6, 20, 7, 8, 6, 5, 30, 1];
     for ms in times {
-        let mut builder = crate::record::BatchBuilder::new(Offset::ZERO);
+        let mut builder = ottla_record::BatchBuilder::new(Offset::ZERO);
         builder.push(TimestampMs(START.0 + ms), None, Some(&[b'v'; 9_000]), &[]).unwrap();
         log.append_as_leader(builder.build().unwrap(), EPOCH, AppendOrigin::Client).unwrap();
     }

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::segment::Segment;
-use crate::log::{AppendOrigin, Log, LogDirectory, ReplaceError, Replaced, ReplacementFile};
-use crate::record::{Batch, batches};
-use crate::storage::{Disk, MemoryDisk, Operation};
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, Offset};
+use crate::segment::Segment;
+use crate::{AppendOrigin, Log, LogDirectory, ReplaceError, Replaced, ReplacementFile};
+use ottla_record::{Batch, batches};
+use ottla_storage::{Disk, MemoryDisk, Operation};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, Offset};
 
 const BATCHES: i64 = 30;
 

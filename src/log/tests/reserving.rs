@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log};
-use crate::storage::{Disk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::Offset;
+use crate::{AppendOrigin, Log};
+use ottla_storage::{Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::Offset;
 
 fn append(log: &Log) {
     log.append_as_leader(batch(1), EPOCH, AppendOrigin::Client).unwrap();

@@ -4,11 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{
-    AppendOrigin, LogDirectory, LogEnvironment, MetaProperties, OpenError, PreviousRun,
-};
-use crate::storage::{CatalogError, Disk};
-use crate::types::{BrokerEpoch, LeaderEpoch, Offset};
+use crate::{AppendOrigin, LogDirectory, LogEnvironment, MetaProperties, OpenError, PreviousRun};
+use ottla_storage::{CatalogError, Disk};
+use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
 
 #[test]
 fn checkpointed_state_survives_a_crash() {
@@ -153,7 +151,7 @@ fn a_directory_belongs_to_one_process_one_node_and_one_cluster() {
     drop(directory);
     let open = |node_id: i32, cluster_id: &str| {
         let mut options = World::options();
-        options.node_id = crate::types::NodeId(node_id);
+        options.node_id = ottla_types::NodeId(node_id);
         options.cluster_id = Some(cluster_id.to_owned());
         LogDirectory::open(options, world.environment())
     };
@@ -164,7 +162,7 @@ fn a_directory_belongs_to_one_process_one_node_and_one_cluster() {
 
 /// Creates a log with four sealed segments and an active one, checkpointed; then appends `more`
 /// batches.
-fn checkpointed_log(world: &World, more: usize) -> (Arc<LogDirectory>, Arc<crate::log::Log>) {
+fn checkpointed_log(world: &World, more: usize) -> (Arc<LogDirectory>, Arc<crate::Log>) {
     let (directory, log) = one_log(world);
     log.set_config(small_segments());
     while log.segment_count() < 5 || log.active().size_bytes() < 800 {
@@ -172,7 +170,7 @@ fn checkpointed_log(world: &World, more: usize) -> (Arc<LogDirectory>, Arc<crate
     }
     directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
     directory.checkpoint_blocking().unwrap();
-    log.set_config(crate::topic_config::TopicConfig::default());
+    log.set_config(ottla_topic_config::TopicConfig::default());
     for _ in 0..more {
         log.append_as_leader(batch(2), EPOCH, AppendOrigin::Client).unwrap();
     }
@@ -196,7 +194,7 @@ fn recovery_reads_what_lies_beyond_the_recovery_point_and_nothing_else() {
         let after = world.kill();
         after.disk.trace_reads();
         let directory = after.open();
-        let reads = |segment: &crate::log::segment::Segment| after.disk.reads(segment.path());
+        let reads = |segment: &crate::segment::Segment| after.disk.reads(segment.path());
         for sealed in segments.iter().filter(|segment| segment.path() != active) {
             assert_eq!(reads(sealed), [], "a sealed segment was read");
         }
@@ -208,7 +206,7 @@ fn recovery_reads_what_lies_beyond_the_recovery_point_and_nothing_else() {
             assert!(read.iter().all(|range| range.start >= durable_bytes), "{read:?}");
             assert_eq!(scanned, end_bytes - durable_bytes);
             let bytes: u64 = read.iter().map(|range| range.end - range.start).sum();
-            let headers = more as u64 * crate::record::HEADER_BYTES as u64;
+            let headers = more as u64 * ottla_record::HEADER_BYTES as u64;
             // Each batch is read with its header before it, and once more to be rewritten.
             assert_eq!(bytes, 2 * scanned + headers);
         }
@@ -220,7 +218,7 @@ fn rule_unclean_every_state_of_the_markers_counts_as_it_should() {
     let running = std::path::Path::new("/data/.ottla_running");
     let clean = std::path::Path::new("/data/.kafka_cleanshutdown");
     let put = |world: &World, path, content: &[u8]| {
-        crate::storage::Disk::write_atomic(&*world.disk, path, content).unwrap();
+        ottla_storage::Disk::write_atomic(&*world.disk, path, content).unwrap();
     };
     // The change to the two files, whether the machine went on, and how the previous run then
     // counts.
@@ -291,7 +289,7 @@ fn kafka_refuses_a_new_directory_and_one_of_an_earlier_release() {
     let version_in_java = |world: &World| {
         let content = world.disk.read(&data.join("meta.properties")).unwrap();
         let text = String::from_utf8(content).unwrap();
-        let lines = crate::types::properties::read(&text).filter(|line| line.key == "version");
+        let lines = ottla_types::properties::read(&text).filter(|line| line.key == "version");
         lines.last().unwrap().value.ok().unwrap()
     };
     drop(world.open());

@@ -7,10 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::world::*;
-use crate::log::{AppendOrigin, Log};
-use crate::record::BatchBuilder;
-use crate::topic_config::TopicConfig;
-use crate::types::{Offset, TimestampMs, TopicId, TopicPartition};
+use crate::{AppendOrigin, Log};
+use ottla_record::BatchBuilder;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Offset, TimestampMs, TopicId, TopicPartition};
 
 const SECOND: i64 = 1_000;
 

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
 
 use super::replacing::replace;
 use super::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
-use crate::storage::{DeviceWait, MemoryCatalog};
-use crate::topic_config::TopicConfig;
-use crate::types::{Clock, Offset, ProducerId};
+use crate::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
+use ottla_storage::{DeviceWait, MemoryCatalog};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Clock, Offset, ProducerId};
 
 /// A log of many segments, and the next sequence number of the one producer that writes to it.
 #[derive(Clone)]

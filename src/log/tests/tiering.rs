@@ -10,16 +10,16 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 
 use super::world::*;
-use crate::log::tiered::start_file::START_FILE;
-use crate::log::to_kafka::Staging;
-use crate::log::{
+use crate::tiered::start_file::START_FILE;
+use crate::to_kafka::Staging;
+use crate::{
     AppendOrigin, Backlog, FoundByTime, Log, LogDirectory, ProducerSnapshot, ReadError, ReadMode,
     RemoteChunk, RemoteReads, RemoteStart, TruncateError,
 };
-use crate::record::{BatchBuilder, BatchHeader, EndTransactionMarker};
-use crate::storage::{Disk, MemoryCatalog};
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use ottla_record::{BatchBuilder, BatchHeader, EndTransactionMarker};
+use ottla_storage::{Disk, MemoryCatalog};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 const HOUR: Duration = Duration::from_secs(3600);
 /// A time at which all records are past local retention, and none is past retention.

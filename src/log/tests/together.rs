@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::world::*;
-use crate::log::{AppendInfo, AppendOrigin, Log, Prepared, Round, Rounds};
-use crate::record::TimestampType;
-use crate::storage::Operation;
-use crate::topic_config::TopicConfig;
-use crate::types::random::SeededRandom;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, Random};
+use crate::{AppendInfo, AppendOrigin, Log, Prepared, Round, Rounds};
+use ottla_record::TimestampType;
+use ottla_storage::Operation;
+use ottla_topic_config::TopicConfig;
+use ottla_types::random::SeededRandom;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, Random};
 
 type AppendResult = Result<AppendInfo, ErrorCode>;
 

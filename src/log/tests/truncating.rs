@@ -4,11 +4,11 @@ use std::io::IoSlice;
 use std::time::Duration;
 
 use super::world::*;
-use crate::log::{AppendOrigin, ReadError};
-use crate::record::{BatchBuilder, EndTransactionMarker};
-use crate::storage::{Disk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::{AppendOrigin, ReadError};
+use ottla_record::{BatchBuilder, EndTransactionMarker};
+use ottla_storage::{Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 #[test]
 fn rule_cuts_truncation_goes_to_the_given_offset_not_the_high_watermark() {
@@ -78,7 +78,7 @@ fn retention_takes_old_segments_but_nothing_uncommitted() {
     for _ in 0..40 {
         log.append_as_leader(batch(3), EPOCH, AppendOrigin::Client).unwrap();
     }
-    let now = |seconds: i64| crate::types::TimestampMs(START.0 + seconds * 1000);
+    let now = |seconds: i64| ottla_types::TimestampMs(START.0 + seconds * 1000);
     assert_eq!(log.delete_old_segments_blocking(now(60)).unwrap(), 0, "not old enough");
     assert_eq!(log.delete_old_segments_blocking(now(61)).unwrap(), 0, "nothing is committed");
     log.set_high_watermark(Offset(60));

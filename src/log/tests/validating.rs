@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 
 use super::world::*;
-use crate::log::batches::validate::validate;
-use crate::log::{AppendOrigin, InvalidBatch};
-use crate::record::{Batch, BatchBuilder, Compression, Header, TimestampType, raw_records};
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
+use crate::batches::validate::validate;
+use crate::{AppendOrigin, InvalidBatch};
+use ottla_record::{Batch, BatchBuilder, Compression, Header, TimestampType, raw_records};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 fn check(records: &Bytes, config: &TopicConfig) -> Result<(), InvalidBatch> {
     validate(records.clone(), AppendOrigin::Client, config, START).map(|_| ())
@@ -135,7 +135,7 @@ fn every_batch_that_passes_validation_can_be_decoded() {
     };
     let good = odd_but_good();
     let mut taken = 0;
-    for at in crate::record::HEADER_BYTES..good.len() {
+    for at in ottla_record::HEADER_BYTES..good.len() {
         for byte in 0..=255 {
             let sent = changed(&good, at, &[byte]);
             let Ok(valid) = validate(sent, AppendOrigin::Client, &config, START) else { continue };
@@ -146,7 +146,7 @@ fn every_batch_that_passes_validation_can_be_decoded() {
             let latest = valid[0].corrected_max_timestamp.unwrap_or(batch.header.max_timestamp);
             let stamps = records.iter().map(|record| record.timestamp);
             assert_eq!(stamps.max().unwrap().max(TimestampMs::NONE), latest, "{what}");
-            let content = &batch.bytes[crate::record::HEADER_BYTES..];
+            let content = &batch.bytes[ottla_record::HEADER_BYTES..];
             assert_eq!(raw_records(content).filter(Result::is_ok).count(), 2, "{what}");
             let mut again = BatchBuilder::new(Offset::ZERO);
             records.iter().for_each(|record| again.push_record(record).unwrap());
@@ -223,10 +223,10 @@ fn compression_type_recompresses_at_its_level_and_changes_nothing_else() {
             let again = log.append_as_leader(sent(source), EPOCH, AppendOrigin::Client).unwrap();
             assert!(again.duplicate, "{case}");
             let stored = log.read(Offset(0), Offset(20), 1 << 20, true).unwrap().records;
-            let stored = crate::record::batches(&stored).next().unwrap().unwrap();
+            let stored = ottla_record::batches(&stored).next().unwrap().unwrap();
             assert_eq!(stored.header.compression().unwrap(), target.unwrap_or(source), "{case}");
             assert_eq!(stored.header.base_sequence, 0, "{case}");
-            let plain = crate::record::batches(&sent(Compression::None)).next().unwrap().unwrap();
+            let plain = ottla_record::batches(&sent(Compression::None)).next().unwrap().unwrap();
             assert_eq!(stored.records().unwrap(), plain.records().unwrap(), "{case}");
         }
     }

@@ -8,12 +8,12 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::world::*;
-use crate::log::segment::file_name;
-use crate::log::{AppendOrigin, Finding, Log, ReadError};
-use crate::record::HEADER_BYTES;
-use crate::storage::{Disk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, LeaderEpoch, Offset};
+use crate::segment::file_name;
+use crate::{AppendOrigin, Finding, Log, ReadError};
+use ottla_record::HEADER_BYTES;
+use ottla_storage::{Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
 fn path(base: Offset) -> PathBuf {
     PathBuf::from("/data/orders-0").join(file_name(base))
@@ -35,7 +35,7 @@ fn verify(log: &Arc<Log>, base: Offset, budget: u64) -> Vec<Finding> {
 }
 
 /// Creates a log of several segments and two leader epochs, with batches of different sizes.
-fn several_segments(world: &World) -> (Arc<crate::log::LogDirectory>, Arc<Log>) {
+fn several_segments(world: &World) -> (Arc<crate::LogDirectory>, Arc<Log>) {
     let (directory, log) = one_log(world);
     log.set_config(TopicConfig { segment_bytes: 1_000, ..TopicConfig::default() });
     for index in 0..12 {
@@ -91,7 +91,7 @@ fn verification_confines_damage_to_its_batch() {
     let mut rest = bytes::Bytes::from(original.clone());
     let mut position = 0;
     while !rest.is_empty() {
-        let header = crate::record::Batch::split_from(&mut rest).unwrap().header;
+        let header = ottla_record::Batch::split_from(&mut rest).unwrap().header;
         let at = position + HEADER_BYTES as u64 + 3;
         overwrite(&world, base, at, &[!original[at as usize]]);
         let [found] = &verify(&log, base, 1 << 20)[..] else { panic!("one finding") };
@@ -143,7 +143,7 @@ fn damaged_batch_length_costs_no_more_than_up_to_the_next_index_mark() {
     let world = World::new();
     let (_directory, log) = one_log(&world);
     let large = || {
-        let mut builder = crate::record::BatchBuilder::new(Offset::ZERO);
+        let mut builder = ottla_record::BatchBuilder::new(Offset::ZERO);
         builder.push(START, None, Some(&[7; 200_000]), &[]).unwrap();
         builder.build().unwrap()
     };

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::log::partition_log::Log;
-use crate::log::tiered::reads::RemoteReads;
-use crate::types::{LeaderEpoch, Offset};
+use crate::partition_log::Log;
+use crate::tiered::reads::RemoteReads;
+use ottla_types::{LeaderEpoch, Offset};
 
 impl Log {
     /// The offset below which remote storage is known to have this log's records; `None` while that is unknown. Local
@@ -27,7 +27,7 @@ impl Log {
     }
 
     /// Does the same for a caller that has seen only the objects below `seen_end`.
-    pub(crate) fn set_tiered_ends(&self, end: Option<Offset>, seen_end: Option<Offset>) {
+    pub fn set_tiered_ends(&self, end: Option<Offset>, seen_end: Option<Offset>) {
         let attached = self.attached.load();
         let mut attached = attached.lock();
         // A cut, or a switch to no tiering, takes this lock after it has changed what is read here.

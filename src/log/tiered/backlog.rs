@@ -1,8 +1,8 @@
 //! Measures the local records from an offset on, which are still to be uploaded.
 
-use crate::log::partition_log::Log;
-use crate::log::segment::Segment;
-use crate::types::Offset;
+use crate::partition_log::Log;
+use crate::segment::Segment;
+use ottla_types::Offset;
 
 /// The local records from some offset on.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub struct Backlog {
 
 impl Log {
     /// The size of the segments that begin at `offset` or later. Unlike the backlog, it has no byte from before it.
-    pub(crate) fn bytes_of_segments_from(&self, offset: Offset) -> u64 {
+    pub fn bytes_of_segments_from(&self, offset: Offset) -> u64 {
         let segments = self.segments.load();
         let later = segments.iter().filter(|segment| segment.base_offset() >= offset);
         later.map(|segment| segment.size_bytes()).sum()

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::log::error::ReadError;
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::partition_log::Log;
-use crate::log::tiered::reads::RemoteChunk;
-use crate::types::Offset;
+use crate::error::ReadError;
+use crate::known::transactions::AbortedTransaction;
+use crate::partition_log::Log;
+use crate::tiered::reads::RemoteChunk;
+use ottla_types::Offset;
 
 impl Log {
     /// The chunk that holds `offset`.

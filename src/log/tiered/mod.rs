@@ -7,9 +7,9 @@
 //! - `start_file`: keeps the log start and the old epochs in case the catalog is lost
 //! - `restore`: begins a follower's log behind the remote records
 
-pub(in crate::log) mod attached;
-pub(in crate::log) mod backlog;
+pub(crate) mod attached;
+pub(crate) mod backlog;
 mod chunks;
-pub(in crate::log) mod reads;
-pub(in crate::log) mod restore;
-pub(in crate::log) mod start_file;
+pub(crate) mod reads;
+pub(crate) mod restore;
+pub(crate) mod start_file;

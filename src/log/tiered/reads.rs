@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
-use crate::log::error::ReadError;
-use crate::log::known::index::FoundByTime;
-use crate::log::known::transactions::AbortedTransaction;
-use crate::log::segment::Segment;
-use crate::types::{Offset, TimestampMs};
+use crate::error::ReadError;
+use crate::known::index::FoundByTime;
+use crate::known::transactions::AbortedTransaction;
+use crate::segment::Segment;
+use ottla_types::{Offset, TimestampMs};
 
 /// Whole batches of a remote object, in a local file.
 #[derive(Debug, Clone)]

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::log::error::{StorageError, TruncateError};
-use crate::log::known::epochs::{EpochHistory, EpochStart};
-use crate::log::known::producers::Producers;
-use crate::log::object::snapshot::ProducerSnapshot;
-use crate::log::partition_log::{Log, Starts};
-use crate::log::trim::anew::Beginning;
-use crate::storage::offload;
-use crate::types::{LeaderEpoch, Offset};
+use crate::error::{StorageError, TruncateError};
+use crate::known::epochs::{EpochHistory, EpochStart};
+use crate::known::producers::Producers;
+use crate::object::snapshot::ProducerSnapshot;
+use crate::partition_log::{Log, Starts};
+use crate::trim::anew::Beginning;
+use ottla_storage::offload;
+use ottla_types::{LeaderEpoch, Offset};
 
 /// The state of a log whose records are all remote.
 #[derive(Debug, Clone, PartialEq, Eq)]

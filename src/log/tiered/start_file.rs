@@ -7,12 +7,12 @@
 use std::io;
 use std::path::Path;
 
-use crate::log::error::StorageError;
-use crate::log::known::epochs::{EpochHistory, EpochStart};
-use crate::log::partition_log::{Log, Starts};
-use crate::log::stored::format::{EpochEntry, RemotePart, from_bytes, to_bytes};
-use crate::storage::Disk;
-use crate::types::{LeaderEpoch, Offset};
+use crate::error::StorageError;
+use crate::known::epochs::{EpochHistory, EpochStart};
+use crate::partition_log::{Log, Starts};
+use crate::stored::format::{EpochEntry, RemotePart, from_bytes, to_bytes};
+use ottla_storage::Disk;
+use ottla_types::{LeaderEpoch, Offset};
 
 /// The file's name in a log's folder.
 pub(crate) const START_FILE: &str = "remote.start";

@@ -4,9 +4,9 @@
 
 use std::path::Path;
 
-use crate::log::directory::meta_properties::META_PROPERTIES;
-use crate::log::error::StorageError;
-use crate::storage::Disk;
+use crate::directory::meta_properties::META_PROPERTIES;
+use crate::error::StorageError;
+use ottla_storage::Disk;
 
 /// How far a node is on its way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use crate::log::error::{ReadError, StorageError};
-use crate::types::{Offset, TopicPartition};
+use crate::error::{ReadError, StorageError};
+use ottla_types::{Offset, TopicPartition};
 
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {

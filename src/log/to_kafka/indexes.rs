@@ -2,14 +2,14 @@
 
 use bytes::BufMut;
 
-use crate::record::BatchHeader;
-use crate::types::{Offset, TimestampMs};
+use ottla_record::BatchHeader;
+use ottla_types::{Offset, TimestampMs};
 
 /// Kafka's default of `index.interval.bytes`.
 const INTERVAL_BYTES: u64 = 4096;
 
 /// The indexes of a segment whose offsets and positions fit into 31 bits.
-pub(in crate::log) struct Indexes {
+pub(crate) struct Indexes {
     base: Offset,
     offsets: Vec<u8>,
     times: Vec<u8>,

@@ -9,7 +9,7 @@
 
 mod barrier;
 mod error;
-pub(in crate::log) mod indexes;
+pub(crate) mod indexes;
 mod partition;
 mod staging;
 mod switch;

@@ -8,19 +8,19 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::log::directory::meta_properties::{PARTITION_METADATA, partition_metadata};
-use crate::log::error::{ReadError, StorageError};
-use crate::log::partition_log::Log;
-use crate::log::segment::scan::Headers;
-use crate::log::segment::{DAMAGED_SUFFIX, ReadMode, Segment, base_offset_of, file_name};
-use crate::log::takeover::formats::{
+use crate::directory::meta_properties::{PARTITION_METADATA, partition_metadata};
+use crate::error::{ReadError, StorageError};
+use crate::partition_log::Log;
+use crate::segment::scan::Headers;
+use crate::segment::{DAMAGED_SUFFIX, ReadMode, Segment, base_offset_of, file_name};
+use crate::takeover::formats::{
     EPOCH_CHECKPOINT, INDEX, SNAPSHOT, TIME_INDEX, TRANSACTION_INDEX, file_beside, write_aborted,
     write_epochs, write_producers,
 };
-use crate::log::to_kafka::error::StageError;
-use crate::log::to_kafka::indexes::Indexes;
-use crate::storage::{Disk, OpenMode};
-use crate::types::{LeaderEpoch, Offset, PartitionId, TopicId};
+use crate::to_kafka::error::StageError;
+use crate::to_kafka::indexes::Indexes;
+use ottla_storage::{Disk, OpenMode};
+use ottla_types::{LeaderEpoch, Offset, PartitionId, TopicId};
 
 /// Where a replica's log ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,21 +6,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::directory::LogDirectory;
-use crate::log::directory::marker::clean_marker;
-use crate::log::directory::meta_properties::{META_PROPERTIES, MetaProperties};
-use crate::log::error::StorageError;
-use crate::log::known::names::{DirectoryName, METADATA_TOPIC, discarded_name, log_name};
-use crate::log::partition_log::Log;
-use crate::log::takeover::formats::{
+use crate::directory::LogDirectory;
+use crate::directory::marker::clean_marker;
+use crate::directory::meta_properties::{META_PROPERTIES, MetaProperties};
+use crate::error::StorageError;
+use crate::known::names::{DirectoryName, METADATA_TOPIC, discarded_name, log_name};
+use crate::partition_log::Log;
+use crate::takeover::formats::{
     CLEAN_SHUTDOWN, CLEANER_CHECKPOINT, HIGH_WATERMARK_CHECKPOINT, LOG_START_CHECKPOINT,
     RECOVERY_POINT_CHECKPOINT, read_offsets, write_offsets,
 };
-use crate::log::to_kafka::barrier::Barrier;
-use crate::log::to_kafka::error::StageError;
-use crate::log::to_kafka::partition::{Folder, KafkasLog, LogEnd, stage_log};
-use crate::storage::{Disk, share_out};
-use crate::types::{BrokerEpoch, Offset, TopicId, TopicPartition};
+use crate::to_kafka::barrier::Barrier;
+use crate::to_kafka::error::StageError;
+use crate::to_kafka::partition::{Folder, KafkasLog, LogEnd, stage_log};
+use ottla_storage::{Disk, share_out};
+use ottla_types::{BrokerEpoch, Offset, TopicId, TopicPartition};
 
 pub(super) const STAGING: &str = "to-kafka";
 /// The first file in the folder, and the last to go. It tells the folder from somebody's of that name.

@@ -9,16 +9,16 @@
 
 use std::path::Path;
 
-use crate::log::directory::free_space::RESERVE;
-use crate::log::directory::marker::Markers;
-use crate::log::directory::meta_properties::{META_PROPERTIES, PARTITION_METADATA};
-use crate::log::directory::opening::CATALOG;
-use crate::log::error::StorageError;
-use crate::log::known::names::{DirectoryName, NEST};
-use crate::log::takeover::formats::EPOCH_CHECKPOINT;
-use crate::log::to_kafka::barrier::Barrier;
-use crate::log::to_kafka::staging::{STAGING, STAGING_MARKER};
-use crate::storage::{DirEntry, Disk};
+use crate::directory::free_space::RESERVE;
+use crate::directory::marker::Markers;
+use crate::directory::meta_properties::{META_PROPERTIES, PARTITION_METADATA};
+use crate::directory::opening::CATALOG;
+use crate::error::StorageError;
+use crate::known::names::{DirectoryName, NEST};
+use crate::takeover::formats::EPOCH_CHECKPOINT;
+use crate::to_kafka::barrier::Barrier;
+use crate::to_kafka::staging::{STAGING, STAGING_MARKER};
+use ottla_storage::{DirEntry, Disk};
 
 const MOVING: &str = "to-kafka.moving";
 

@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::*;
-use crate::log::segment::base_offset_of;
-use crate::log::takeover::formats::{
+use crate::segment::base_offset_of;
+use crate::takeover::formats::{
     file_beside, read_aborted, read_epochs, read_offsets, read_producers,
 };
-use crate::log::tests::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, MetaProperties};
-use crate::record::{BatchBuilder, BatchHeader, EndTransactionMarker};
-use crate::storage::{Disk, MemoryDisk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use crate::testing::world::*;
+use crate::{AppendOrigin, Log, LogDirectory, MetaProperties};
+use ottla_record::{BatchBuilder, BatchHeader, EndTransactionMarker};
+use ottla_storage::{Disk, MemoryDisk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 const DATA: &str = "/data";
 
@@ -42,7 +42,7 @@ fn history(world: &World) -> (Arc<LogDirectory>, Arc<Log>) {
         log.append_as_leader(batch(10), LeaderEpoch(3), AppendOrigin::Client).unwrap();
     }
     log.set_high_watermark(Offset(200));
-    log.publish_starts(crate::log::partition_log::Starts::at(Offset(5)));
+    log.publish_starts(crate::partition_log::Starts::at(Offset(5)));
     (directory, log)
 }
 

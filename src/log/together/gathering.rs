@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::storage::{Offload, OffloadError};
+use ottla_storage::{Offload, OffloadError};
 
 /// Rounds of requests `Q`, each answered with an `A`.
 pub(crate) struct Gathering<Q, A> {
@@ -112,7 +112,7 @@ mod tests {
     use std::sync::mpsc;
 
     use super::*;
-    use crate::storage::{InlineOffload, ThreadOffload};
+    use ottla_storage::{InlineOffload, ThreadOffload};
 
     fn doubled(requests: Vec<u32>) -> Vec<(u32, usize)> {
         let together = requests.len();

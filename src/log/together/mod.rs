@@ -2,5 +2,5 @@
 //! `rounds` the first task to come does the work on its own thread. Nothing here knows what a log
 //! is.
 
-pub(in crate::log) mod gathering;
-pub(in crate::log) mod rounds;
+pub(crate) mod gathering;
+pub(crate) mod rounds;

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::{StorageError, TruncateError};
-use crate::log::known::epochs::EpochHistory;
-use crate::log::known::incidents::IncidentKind;
-use crate::log::known::producers::Producers;
-use crate::log::known::transactions::{AbortedTransaction, Transactions};
-use crate::log::partition_log::{Log, Starts, Trimming, Writer};
-use crate::log::segment::Segment;
-use crate::log::stored;
-use crate::storage::offload;
-use crate::types::Offset;
+use crate::error::{StorageError, TruncateError};
+use crate::known::epochs::EpochHistory;
+use crate::known::incidents::IncidentKind;
+use crate::known::producers::Producers;
+use crate::known::transactions::{AbortedTransaction, Transactions};
+use crate::partition_log::{Log, Starts, Trimming, Writer};
+use crate::segment::Segment;
+use crate::stored;
+use ottla_storage::offload;
+use ottla_types::Offset;
 
 /// The state of a log that was just emptied.
 pub(crate) struct Beginning {
@@ -142,7 +142,7 @@ impl Log {
             end.store(offset.0, Ordering::Release);
         }
         ends.log_end.store(offset.0, Ordering::Release);
-        ends.delays_end.store(offset.0, Ordering::Release);
+        ends.flagged_end.store(offset.0, Ordering::Release);
         self.set_tiered_end(None);
         self.forget_mirrored(writer);
         self.cuts.fetch_add(1, Ordering::AcqRel);

@@ -6,15 +6,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::log::error::{ReadError, StorageError};
-use crate::log::known::producers::{ProducerState, Producers};
-use crate::log::known::transactions::Transactions;
-use crate::log::object::footer::ObjectProducer;
-use crate::log::partition_log::Log;
-use crate::log::stored::format::{from_bytes, to_bytes};
-use crate::log::stored::{producer_entry, producer_state};
-use crate::storage::Disk;
-use crate::types::{Offset, ProducerId};
+use crate::error::{ReadError, StorageError};
+use crate::known::producers::{ProducerState, Producers};
+use crate::known::transactions::Transactions;
+use crate::object::footer::ObjectProducer;
+use crate::partition_log::Log;
+use crate::stored::format::{from_bytes, to_bytes};
+use crate::stored::{producer_entry, producer_state};
+use ottla_storage::Disk;
+use ottla_types::{Offset, ProducerId};
 
 /// The file's name. It must not end with `.snapshot`, by which a folder of Kafka's is recognised.
 const PRODUCERS_FILE: &str = "producers.start";
@@ -24,7 +24,7 @@ const RECENT_OFFSETS: i64 = 100_000;
 
 type ProducerStates = BTreeMap<ProducerId, ProducerState>;
 
-crate::message! {
+ottla_protocol::message! {
     /// The producers that wrote before a log's first segment.
     pub message EarlierProducers (flexible 0) {
         /// The base offset of that segment.

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::{StorageError, TruncateError};
-use crate::log::partition_log::{Log, Starts, Trimming};
-use crate::log::segment::Segment;
-use crate::log::stored;
-use crate::storage::offload;
-use crate::types::Offset;
+use crate::error::{StorageError, TruncateError};
+use crate::partition_log::{Log, Starts, Trimming};
+use crate::segment::Segment;
+use crate::stored;
+use ottla_storage::offload;
+use ottla_types::Offset;
 
 impl Log {
     /// Deletes the records below `offset` and removes the segments that hold nothing else. The high

@@ -5,8 +5,8 @@
 //! - `log_start`: moves the starts forward; `earlier_producers`: keeps the producers of the segments that go
 //! - `retention`: removes old segments, and forgets producers that fell silent
 
-pub(in crate::log) mod anew;
-pub(in crate::log) mod earlier_producers;
-pub(in crate::log) mod log_start;
-pub(in crate::log) mod retention;
-pub(in crate::log) mod truncate;
+pub(crate) mod anew;
+pub(crate) mod earlier_producers;
+pub(crate) mod log_start;
+pub(crate) mod retention;
+pub(crate) mod truncate;

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::log::append::rolling::is_older;
-use crate::log::error::StorageError;
-use crate::log::known::producers::Mirrored;
-use crate::log::partition_log::{Log, Starts, Trimming};
-use crate::log::segment::Segment;
-use crate::storage::offload;
-use crate::topic_config::TopicConfig;
-use crate::types::{Offset, TimestampMs};
+use crate::append::rolling::is_older;
+use crate::error::StorageError;
+use crate::known::producers::Mirrored;
+use crate::partition_log::{Log, Starts, Trimming};
+use crate::segment::Segment;
+use ottla_storage::offload;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{Offset, TimestampMs};
 
 /// What retention keeps of the local segments.
 struct Limits {
@@ -59,7 +59,7 @@ impl Log {
     }
 
     /// Applies local retention alone, which loses no record. Returns the number of removed segments.
-    pub(crate) async fn delete_local_copies(
+    pub async fn delete_local_copies(
         self: &Arc<Self>,
         now: TimestampMs,
     ) -> Result<usize, StorageError> {
@@ -73,7 +73,7 @@ impl Log {
     }
 
     /// The offset up to which local retention would remove records, if all objects below the tiered end were seen.
-    pub(crate) fn local_retention_end(&self, now: TimestampMs) -> Offset {
+    pub fn local_retention_end(&self, now: TimestampMs) -> Offset {
         let (segments, local) = (self.segments.load_full(), self.local_log_start_offset());
         let deletable = self.count_deletable(&segments, &self.local_limits(self.tiered_end()), now);
         segments[..deletable].last().map_or(local, |last| last.next_offset().max(local))

@@ -5,17 +5,17 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::log::error::{ReadError, StorageError, TruncateError};
-use crate::log::known::applied::{note_producer, seen_at};
-use crate::log::known::incidents::IncidentKind;
-use crate::log::known::producers::Producers;
-use crate::log::known::transactions::{AbortedTransaction, Transactions};
-use crate::log::partition_log::{Log, Writer};
-use crate::log::segment::scan::Headers;
-use crate::log::segment::{ReadMode, Segment};
-use crate::log::stored;
-use crate::storage::{CatalogBatch, offload};
-use crate::types::{Offset, ProducerId};
+use crate::error::{ReadError, StorageError, TruncateError};
+use crate::known::applied::{note_producer, seen_at};
+use crate::known::incidents::IncidentKind;
+use crate::known::producers::Producers;
+use crate::known::transactions::{AbortedTransaction, Transactions};
+use crate::partition_log::{Log, Writer};
+use crate::segment::scan::Headers;
+use crate::segment::{ReadMode, Segment};
+use crate::stored;
+use ottla_storage::{CatalogBatch, offload};
+use ottla_types::{Offset, ProducerId};
 
 /// The place of a cut: the number of segments that stay, the size of the last of them, and the new
 /// end of the log.
@@ -129,7 +129,7 @@ impl Log {
         self.cuts.fetch_add(1, Ordering::AcqRel);
         self.epochs.write().truncate_end(cut.log_end);
         ends.compacted.fetch_min(cut.log_end.0, Ordering::AcqRel);
-        ends.delays_end.fetch_min(cut.log_end.0, Ordering::AcqRel);
+        ends.flagged_end.fetch_min(cut.log_end.0, Ordering::AcqRel);
         let mut undone: Vec<AbortedTransaction> =
             self.transactions.lock().aborted().copied().collect();
         self.rewind_producers(writer, cut.log_end)?;

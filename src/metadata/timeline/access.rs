@@ -1,7 +1,7 @@
 //! Changes of who may connect and do what, in words.
 
-use crate::metadata::{Access, AccessRecord};
-use crate::security::quota::Entity;
+use crate::{Access, AccessRecord};
+use ottla_security::quota::Entity;
 
 /// Describes a change that is not yet made to `before`; none if it changes nothing.
 pub(super) fn change(before: &Access, record: &AccessRecord) -> Option<String> {
@@ -33,7 +33,7 @@ pub(super) fn change(before: &Access, record: &AccessRecord) -> Option<String> {
 }
 
 fn named(entity: &Entity) -> String {
-    let part = |(kind, part): (&str, &crate::security::quota::Named)| match part.name() {
+    let part = |(kind, part): (&str, &ottla_security::quota::Named)| match part.name() {
         Some(name) => format!("{kind} {name}"),
         None => format!("every {kind}"),
     };

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::metadata::timeline::Fact;
-use crate::metadata::{Balancing, Cause, Image, Partition, Topic};
-use crate::types::{NodeId, PartitionId, TopicIdPartition, TopicPartition};
+use crate::timeline::Fact;
+use crate::{Balancing, Cause, Image, Partition, Topic};
+use ottla_types::{NodeId, PartitionId, TopicIdPartition, TopicPartition};
 
 /// The steps, and the decisions not to take any. The partitions in `image` are already changed.
 pub(super) fn facts(image: &Image, now: &Balancing) -> Vec<(Option<Cause>, Fact)> {

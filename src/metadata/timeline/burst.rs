@@ -1,8 +1,8 @@
 //! Joins events into bursts: if one client makes thousands of like changes within a short time, the
 //! timeline shows them in one line.
 
-use crate::metadata::timeline::{Event, FEW, Fact, Timeline};
-use crate::types::TimestampMs;
+use crate::timeline::{Event, FEW, Fact, Timeline};
+use ottla_types::TimestampMs;
 
 /// The longest pause between two events of a burst.
 const LONGEST_PAUSE_MS: i64 = 10_000;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::metadata::features::{
+use crate::features::{
     ACCESS_IS_STORED, BALANCE_IS_STORED, FEATURE_EVENTS_ARE_STORED, OLDEST_METADATA_LEVEL,
 };
-use crate::metadata::timeline::{InBurst, voters};
-use crate::metadata::{Cause, ConfigResource};
-use crate::types::{LeaderEpoch, NodeId, PartitionId, TimestampMs, TopicName, TopicPartition};
+use crate::timeline::{InBurst, voters};
+use crate::{Cause, ConfigResource};
+use ottla_types::{LeaderEpoch, NodeId, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 /// Something that happened in the cluster. Its `Display` is a sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -139,7 +139,7 @@ pub enum Fact {
     },
     /// A mirror or its topics changed, or a node has given notice of trouble with them.
     Mirror {
-        /// In words. It begins with [`crate::metadata::timeline::MIRROR_NOTICE`].
+        /// In words. It begins with [`crate::timeline::MIRROR_NOTICE`].
         change: String,
     },
 }

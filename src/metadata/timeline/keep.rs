@@ -6,9 +6,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::metadata::timeline::{Event, Fact, InBurst, Timeline, Touched};
-use crate::metadata::{Cause, ConfigResource};
-use crate::types::{NodeId, TopicName};
+use crate::timeline::{Event, Fact, InBurst, Timeline, Touched};
+use crate::{Cause, ConfigResource};
+use ottla_types::{NodeId, TopicName};
 
 /// The most bytes that the lists of partitions in events may take, about as in a snapshot.
 const ROOM_FOR_TOUCHED: usize = 1 << 20;

@@ -5,7 +5,7 @@
 
 use super::tests::{NOON, World, broker, config, creation, partition, stored_and_read, topic_id};
 use super::*;
-use crate::metadata::{ConfigResource, Image, MetadataRecord};
+use crate::{ConfigResource, Image, MetadataRecord};
 
 const CLIENT: &str = "admin at 10.0.0.5";
 

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::metadata::timeline::FEW;
-use crate::metadata::{Image, Mirror, MirrorRecord, NamePatterns};
-use crate::types::text::first_of;
-use crate::types::{TopicId, TopicName};
+use crate::timeline::FEW;
+use crate::{Image, Mirror, MirrorRecord, NamePatterns};
+use ottla_types::text::first_of;
+use ottla_types::{TopicId, TopicName};
 
 /// The beginning of every sentence about a mirror, also of the nodes' notices.
 pub const MIRROR_NOTICE: &str = "mirror: ";

@@ -40,10 +40,10 @@ pub(super) use observe::Observed;
 pub use query::{Existence, TimelinePage, TimelineQuery};
 pub use voters::{Voters, lost_vote, voter_changes};
 
-use crate::metadata::Cause;
-use crate::types::{NodeId, TimestampMs, TopicName};
+use crate::Cause;
 use keep::Tally;
 use observe::News;
+use ottla_types::{NodeId, TimestampMs, TopicName};
 
 /// Up to this many changes with one cause have an event or a line each. More are summed up.
 const FEW: usize = 10;

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::metadata::features::METADATA_VERSION;
-use crate::metadata::timeline::{
+use crate::features::METADATA_VERSION;
+use crate::timeline::{
     BrokerChange, FEW, Fact, MIRROR_NOTICE, Touched, Whose, access, balance, mirror,
 };
-use crate::metadata::{
+use crate::{
     AccessRecord, BrokerRegistration, Cause, ConfigResource, Image, MetadataRecord, MirrorRecord,
     Partition, Topic, is_sensitive,
 };
-use crate::types::text::printable;
-use crate::types::{LeaderEpoch, NodeId, PartitionId, TopicId, TopicName, TopicPartition};
+use ottla_types::text::printable;
+use ottla_types::{LeaderEpoch, NodeId, PartitionId, TopicId, TopicName, TopicPartition};
 
 /// Up to this many changed partitions of one topic have an event each, even if other topics have
 /// many. People ask about small topics; the large ones are internal.
@@ -37,7 +37,7 @@ pub(super) struct News {
 
 /// The changes found so far in one entry.
 #[derive(Debug, Default)]
-pub(in crate::metadata) struct Observed {
+pub(crate) struct Observed {
     facts: Vec<(Option<Cause>, Fact)>,
     /// The growth of topics that are new or get partitions.
     grown: BTreeMap<TopicId, Growth>,
@@ -68,7 +68,7 @@ struct Moved {
 
 impl Observed {
     /// Adds the changes of a record, which is not yet applied to `image`.
-    pub(in crate::metadata) fn see(&mut self, image: &Image, record: &MetadataRecord) {
+    pub(crate) fn see(&mut self, image: &Image, record: &MetadataRecord) {
         match record {
             MetadataRecord::Broker { registration, cause } => {
                 let before = image.broker(registration.node_id);
@@ -194,7 +194,7 @@ impl Observed {
     }
 
     /// Drops the changes that nodes at that metadata level do not know.
-    pub(in crate::metadata) fn limit_to(&mut self, level: i16) {
+    pub(crate) fn limit_to(&mut self, level: i16) {
         self.facts.retain(|(_, fact)| fact.since_level() <= level);
         self.leaders.retain(|cause, _| cause.since_level() <= level);
         self.isrs.retain(|cause, _| cause.since_level() <= level);

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::metadata::timeline::sentence::Leads;
-use crate::metadata::timeline::{Event, FEW, Fact, InBurst, Timeline, Whose};
-use crate::metadata::{Image, Topic};
-use crate::types::{LeaderEpoch, NodeId, PartitionId};
+use crate::timeline::sentence::Leads;
+use crate::timeline::{Event, FEW, Fact, InBurst, Timeline, Whose};
+use crate::{Image, Topic};
+use ottla_types::{LeaderEpoch, NodeId, PartitionId};
 
 /// A query of the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,14 +7,14 @@ use bytes::Bytes;
 
 use super::tests::{NOON, World, creation, partition, stored_and_read};
 use super::*;
-use crate::metadata::{Image, MetadataRecord};
-use crate::protocol::{Message, Reader, Str};
+use crate::{Image, MetadataRecord};
+use ottla_protocol::{Message, Reader, Str};
 
 /// The metadata in a snapshot of that release, one record a line.
 const SNAPSHOT: &str = include_str!("released.hex");
 
 // The stored forms of that release. Never change them.
-crate::message! {
+ottla_protocol::message! {
     pub message ReleasedHeader (flexible 0) {
         image_version: i64 [0..];
         offset: i64 [0..];

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::metadata::features::level_name;
-use crate::metadata::timeline::{BrokerChange, Burst, Event, Fact, Whose};
-use crate::metadata::{Cause, Topic};
-use crate::types::{NodeId, PartitionId, TimestampMs};
+use crate::features::level_name;
+use crate::timeline::{BrokerChange, Burst, Event, Fact, Whose};
+use crate::{Cause, Topic};
+use ottla_types::{NodeId, PartitionId, TimestampMs};
 
 /// The most ranges of partitions to name.
 const NAMED_RANGES: usize = 10;

@@ -1,12 +1,10 @@
 //! The flat form of events, which snapshots and the protocol share.
 
-use crate::metadata::timeline::{
-    BrokerChange, Burst, Event, Fact, InBurst, MIRROR_NOTICE, Touched, Whose,
-};
-use crate::metadata::{Cause, ConfigResource};
-use crate::protocol::Str;
-use crate::protocol::own::describe_timeline::{TimelineEvent, ToldBurst, TouchedPartition};
-use crate::types::{LeaderEpoch, NodeId, PartitionId, TimestampMs, TopicName, TopicPartition};
+use crate::timeline::{BrokerChange, Burst, Event, Fact, InBurst, MIRROR_NOTICE, Touched, Whose};
+use crate::{Cause, ConfigResource};
+use ottla_protocol::Str;
+use ottla_protocol::own::describe_timeline::{TimelineEvent, ToldBurst, TouchedPartition};
+use ottla_types::{LeaderEpoch, NodeId, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const CONTROLLER: i8 = 1;
 const TOPIC_CREATED: i8 = 8;

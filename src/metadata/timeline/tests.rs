@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::metadata::{
+use crate::{
     BrokerRegistration, ConfigResource, Image, LeaderRecoveryState, MetadataRecord, Partition,
 };
-use crate::types::{
+use ottla_types::{
     BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId,
     TopicPartition,
 };

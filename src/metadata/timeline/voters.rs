@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{DirectoryId, NodeId};
+use ottla_types::{DirectoryId, NodeId};
 
 /// The voters, each with its metadata directory.
 pub type Voters = BTreeMap<NodeId, DirectoryId>;

@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::net::client::{ClientError, ClientOptions, Connection};
-use crate::net::transport::{HostPort, Network};
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Request;
+use crate::client::{ClientError, ClientOptions, Connection};
+use crate::transport::{HostPort, Network};
+use ottla_protocol::ApiKey;
+use ottla_protocol::codec::Request;
 
 /// A connection, and the API whose requests it carries; none while it is one long poll's.
 #[derive(Debug)]

@@ -4,8 +4,8 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::net::transport::HostPort;
-use crate::protocol::ApiKey;
+use crate::transport::HostPort;
+use ottla_protocol::ApiKey;
 
 /// The reason why a request to a broker failed. Errors that the broker reports are in its
 /// responses.

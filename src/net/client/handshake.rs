@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use crate::net::client::{ClientError, Connection};
-use crate::protocol::codec::{DecodeError, Message, Reader, Request};
-use crate::protocol::header::decode_response_header;
-use crate::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-use crate::types::ErrorCode;
+use crate::client::{ClientError, Connection};
+use ottla_protocol::codec::{DecodeError, Message, Reader, Request};
+use ottla_protocol::header::decode_response_header;
+use ottla_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use ottla_types::ErrorCode;
 
-const API: crate::protocol::ApiKey = ApiVersionsRequest::API;
+const API: ottla_protocol::ApiKey = ApiVersionsRequest::API;
 
 /// By this name Ottla's own clients, those of its nodes too, make themselves known.
 pub const SOFTWARE_NAME: &str = "ottla";

@@ -27,10 +27,10 @@ pub use broker_client::BrokerClient;
 pub use error::ClientError;
 pub use handshake::{SOFTWARE_NAME, introduction};
 
-use crate::net::client::task::{Outgoing, Shared, Waiting};
-use crate::net::transport::{BoxStream, HostPort, Network};
-use crate::protocol::codec::{Message, Part, Reader, Request};
-use crate::protocol::header::{decode_response_header, encode_request};
+use crate::client::task::{Outgoing, Shared, Waiting};
+use crate::transport::{BoxStream, HostPort, Network};
+use ottla_protocol::codec::{Message, Part, Reader, Request};
+use ottla_protocol::header::{decode_response_header, encode_request};
 
 /// The settings of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]

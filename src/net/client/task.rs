@@ -9,12 +9,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc, oneshot};
 
-use crate::net::client::error::ClientError;
-use crate::net::frames::{FrameBuffer, Progress};
-use crate::net::output::Output;
-use crate::net::secure::{SessionOver, explained};
-use crate::net::transport::{BoxStream, HostPort};
-use crate::protocol::codec::Part;
+use crate::client::error::ClientError;
+use crate::frames::{FrameBuffer, Progress};
+use crate::output::Output;
+use crate::secure::{SessionOver, explained};
+use crate::transport::{BoxStream, HostPort};
+use ottla_protocol::codec::Part;
 
 /// Requests wait in their queue while this much is unwritten.
 const MAX_UNSENT_BYTES: usize = 1 << 20;

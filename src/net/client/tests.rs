@@ -8,13 +8,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::net::transport::{BoxStream, Listener, TcpNetwork};
-use crate::protocol::header::{decode_request_header, encode_response_header};
-use crate::protocol::messages::api_versions::{
-    ApiVersion, ApiVersionsRequest, ApiVersionsResponse,
-};
-use crate::protocol::{ApiKey, Writer};
-use crate::types::ErrorCode;
+use crate::transport::{BoxStream, Listener, TcpNetwork};
+use ottla_protocol::header::{decode_request_header, encode_response_header};
+use ottla_protocol::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use ottla_protocol::{ApiKey, Writer};
+use ottla_types::ErrorCode;
 
 fn options() -> ClientOptions {
     ClientOptions { connect_timeout: Duration::from_secs(5), ..ClientOptions::default() }

@@ -1,6 +1,6 @@
 //! Follows the frames in a stream by their lengths, without a copy of them.
 
-use crate::net::frames::LENGTH_BYTES;
+use crate::frames::LENGTH_BYTES;
 
 /// The place in a stream of frames up to which bytes have passed.
 #[derive(Debug, Clone, Copy, Default)]

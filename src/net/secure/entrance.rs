@@ -12,19 +12,19 @@ use bytes::{Bytes, BytesMut};
 use rustls::AlertDescription;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::net::connection::Ended;
-use crate::net::frames::{FrameBuffer, FrameError, Progress};
-use crate::net::output::Output;
-use crate::net::rewound::Rewound;
-use crate::net::secure::sessions::{SaslGate, SaslReply, Session};
-use crate::net::secure::tls::ServerTls;
-use crate::net::secure::trust::fault;
-use crate::net::service::{Handled, RequestContext, Service, ServiceResponse};
-use crate::net::transport::BoxStream;
-use crate::protocol::codec::{Part, Reader};
-use crate::protocol::header::{RequestHeader, decode_request_header};
-use crate::protocol::{ApiKey, DecodeError};
-use crate::security::ANONYMOUS;
+use crate::connection::Ended;
+use crate::frames::{FrameBuffer, FrameError, Progress};
+use crate::output::Output;
+use crate::rewound::Rewound;
+use crate::secure::sessions::{SaslGate, SaslReply, Session};
+use crate::secure::tls::ServerTls;
+use crate::secure::trust::fault;
+use crate::service::{Handled, RequestContext, Service, ServiceResponse};
+use crate::transport::BoxStream;
+use ottla_protocol::codec::{Part, Reader};
+use ottla_protocol::header::{RequestHeader, decode_request_header};
+use ottla_protocol::{ApiKey, DecodeError};
+use ottla_security::ANONYMOUS;
 
 /// The longest message of a client that has not signed in, as in Kafka.
 const MAX_MESSAGE_BYTES: usize = 524_288;

@@ -12,16 +12,16 @@ use ring::signature::{
     ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, RSA_PKCS1_SHA256, RsaKeyPair,
 };
 
-use crate::net::fetch::{FetchError, post_form};
-use crate::net::secure::trust::fault;
-use crate::net::transport::Network;
-use crate::security::bearer::{
+use crate::fetch::{FetchError, post_form};
+use crate::secure::trust::fault;
+use crate::transport::Network;
+use ottla_security::bearer::{
     Assertion, AssertionAlgorithm, AssertionSettings, IssuedToken, TokenRequest,
 };
-use crate::security::keystore::{KeyStoreError, read_private_key};
-use crate::storage::read_text;
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, Monotonic, Random};
+use ottla_security::keystore::{KeyStoreError, read_private_key};
+use ottla_storage::read_text;
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, Monotonic, Random};
 
 /// Less than clients wait for a connection, so that they learn who is slow.
 const PATIENCE: Duration = Duration::from_secs(8);

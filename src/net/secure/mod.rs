@@ -2,7 +2,7 @@
 //!
 //! - [`entrance`]: what a client passes before its first request is handled
 //! - [`sessions`]: the server's side of SASL, at the beginning and again later (KIP-368)
-//! - [`network`]: a [`crate::net::Network`] whose connections are secured
+//! - [`network`]: a [`crate::Network`] whose connections are secured
 //! - `sign_in`: the client's side of SASL; `renewing`: a connection that signs in again by itself;
 //!   `boundary`: where its frames end; `issuer`: where it gets bearer tokens
 //! - [`tls`]: the configurations of both sides, from key stores; `trust`: which certificates are

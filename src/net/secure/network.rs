@@ -7,20 +7,20 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 
-use crate::net::secure::issuer::TokenCache;
-use crate::net::secure::renewing::{Renewal, Renewing};
-use crate::net::secure::sign_in::sign_in;
-use crate::net::secure::tls::{ClientTls, TlsError};
-use crate::net::secure::trust::fault;
-use crate::net::transport::{BoxStream, HostPort, Listener, Network};
-use crate::security::jaas::JaasConfig;
-use crate::security::sasl::client::Credential;
-use crate::security::sasl::settings::SignIn;
-use crate::security::tls::TlsSettings;
-use crate::security::{SecurityProtocol, SettingFault, Settings};
-use crate::storage::read_text;
-use crate::types::Random;
-use crate::types::random::SystemRandom;
+use crate::secure::issuer::TokenCache;
+use crate::secure::renewing::{Renewal, Renewing};
+use crate::secure::sign_in::sign_in;
+use crate::secure::tls::{ClientTls, TlsError};
+use crate::secure::trust::fault;
+use crate::transport::{BoxStream, HostPort, Listener, Network};
+use ottla_security::jaas::JaasConfig;
+use ottla_security::sasl::client::Credential;
+use ottla_security::sasl::settings::SignIn;
+use ottla_security::tls::TlsSettings;
+use ottla_security::{SecurityProtocol, SettingFault, Settings};
+use ottla_storage::read_text;
+use ottla_types::Random;
+use ottla_types::random::SystemRandom;
 
 /// How a client makes itself known. The default connects as nobody, without encryption.
 #[derive(Debug, Clone, Default, PartialEq)]

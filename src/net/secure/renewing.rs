@@ -17,11 +17,11 @@ use futures::task::AtomicWaker;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Sleep;
 
-use crate::net::secure::boundary::Boundary;
-use crate::net::secure::sign_in::{Passing, sign_in_again};
-use crate::net::transport::BoxStream;
-use crate::security::sasl::client::Credential;
-use crate::types::Random;
+use crate::secure::boundary::Boundary;
+use crate::secure::sign_in::{Passing, sign_in_again};
+use crate::transport::BoxStream;
+use ottla_security::sasl::client::Credential;
+use ottla_types::Random;
 
 /// The parts of a session, in percent, after which the next sign-in is due. Each time another one is
 /// drawn, so that not all connections sign in at once. The rest is for slow networks.

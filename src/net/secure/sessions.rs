@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::protocol::codec::{Message, Part, Reader, Writer};
-use crate::protocol::header::{RequestHeader, encode_response_header};
-use crate::protocol::messages::sasl_authenticate::{
+use ottla_protocol::codec::{Message, Part, Reader, Writer};
+use ottla_protocol::header::{RequestHeader, encode_response_header};
+use ottla_protocol::messages::sasl_authenticate::{
     SaslAuthenticateRequest, SaslAuthenticateResponse,
 };
-use crate::protocol::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
-use crate::protocol::{ApiKey, Request};
-use crate::security::sasl::server::{Exchange, SaslRefusal, Step};
-use crate::security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
-use crate::types::{Clock, ErrorCode, Monotonic, Random};
+use ottla_protocol::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+use ottla_protocol::{ApiKey, Request};
+use ottla_security::sasl::server::{Exchange, SaslRefusal, Step};
+use ottla_security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
+use ottla_types::{Clock, ErrorCode, Monotonic, Random};
 
 /// What a listener needs to let users sign in.
 pub struct SaslGate {

@@ -9,15 +9,15 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadBuf};
 
-use crate::net::secure::boundary::Boundary;
-use crate::net::transport::BoxStream;
-use crate::protocol::Request;
-use crate::protocol::codec::{Message, Part, Reader};
-use crate::protocol::header::{decode_response_header, encode_request};
-use crate::protocol::messages::sasl_authenticate::SaslAuthenticateRequest;
-use crate::protocol::messages::sasl_handshake::SaslHandshakeRequest;
-use crate::security::sasl::client::{ClientExchange, Credential};
-use crate::types::{ErrorCode, Random};
+use crate::secure::boundary::Boundary;
+use crate::transport::BoxStream;
+use ottla_protocol::Request;
+use ottla_protocol::codec::{Message, Part, Reader};
+use ottla_protocol::header::{decode_response_header, encode_request};
+use ottla_protocol::messages::sasl_authenticate::SaslAuthenticateRequest;
+use ottla_protocol::messages::sasl_handshake::SaslHandshakeRequest;
+use ottla_security::sasl::client::{ClientExchange, Credential};
+use ottla_types::{ErrorCode, Random};
 
 const CLIENT_ID: &str = "ottla";
 /// Both requests are sent in a version that every broker since Kafka 2.2 knows.

@@ -24,25 +24,23 @@ use tokio::task::JoinHandle;
 use super::entrance::EntranceRefusal;
 use super::sign_in::sign_in;
 use super::*;
-use crate::net::client::{ClientOptions, Connection, SOFTWARE_NAME};
-use crate::net::connection::{Ended, context};
-use crate::net::server::{
+use crate::client::{ClientOptions, Connection, SOFTWARE_NAME};
+use crate::connection::{Ended, context};
+use crate::server::{
     Class, Handled, RequestContext, Server, ServerLimits, Service, ServiceResponse,
 };
-use crate::net::service::{Begins, ClientSoftware};
-use crate::net::transport::{BoxStream, HostPort, Listener, Network, TcpNetwork};
-use crate::protocol::codec::{Message, Writer};
-use crate::protocol::header::{RequestHeader, encode_response_header};
-use crate::protocol::messages::api_versions::{
-    ApiVersion, ApiVersionsRequest, ApiVersionsResponse,
-};
-use crate::protocol::{ApiKey, Request};
-use crate::security::sasl::client::Credential;
-use crate::security::sasl::scram::MIN_ITERATIONS;
-use crate::security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
-use crate::security::tls::TlsSettings;
-use crate::types::clock::SystemClock;
-use crate::types::random::SystemRandom;
+use crate::service::{Begins, ClientSoftware};
+use crate::transport::{BoxStream, HostPort, Listener, Network, TcpNetwork};
+use ottla_protocol::codec::{Message, Writer};
+use ottla_protocol::header::{RequestHeader, encode_response_header};
+use ottla_protocol::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use ottla_protocol::{ApiKey, Request};
+use ottla_security::sasl::client::Credential;
+use ottla_security::sasl::scram::MIN_ITERATIONS;
+use ottla_security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
+use ottla_security::tls::TlsSettings;
+use ottla_types::clock::SystemClock;
+use ottla_types::random::SystemRandom;
 
 /// Tells its versions, and the client's principal in place of a client id.
 struct Versions;
@@ -205,7 +203,7 @@ async fn tls_certificates_authenticate_server_and_client() {
         params.not_after = date_time_ymd(2002, 1, 1);
     };
     let ssl = pair("security.protocol", "SSL");
-    let anonymous = Ok(crate::security::ANONYMOUS.len() as i32);
+    let anonymous = Ok(ottla_security::ANONYMOUS.len() as i32);
     let required = pair("ssl.client.auth", "required");
     // What is tested, the server's settings, the client's, and who it is there or what it is told.
     type Case<'a> = (&'a str, Vec<Pairs>, Vec<Pairs>, Result<i32, &'a str>);

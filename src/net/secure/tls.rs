@@ -13,15 +13,15 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::net::secure::trust::{ClientVerifier, ServerVerifier, Trusted};
-use crate::net::secure::version1;
-use crate::net::transport::{BoxStream, HostPort};
-use crate::security::certificate::{self, Validity};
-use crate::security::keystore::{
+use crate::secure::trust::{ClientVerifier, ServerVerifier, Trusted};
+use crate::secure::version1;
+use crate::transport::{BoxStream, HostPort};
+use ottla_security::certificate::{self, Validity};
+use ottla_security::keystore::{
     KeyEntry, KeyStoreError, StoreType, read_key_store, read_trust_store,
 };
-use crate::security::mapping_rules::MappingRules;
-use crate::security::tls::{ClientAuth, Secret, Store, StorePlace, TlsSettings, TlsVersion};
+use ottla_security::mapping_rules::MappingRules;
+use ottla_security::tls::{ClientAuth, Secret, Store, StorePlace, TlsSettings, TlsVersion};
 
 /// How often a node looks at its key stores.
 pub const LOOK: Duration = Duration::from_secs(10);

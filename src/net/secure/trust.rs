@@ -14,8 +14,8 @@ use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-use crate::net::secure::version1::{authorities, readable};
-use crate::security::certificate;
+use crate::secure::version1::{authorities, readable};
+use ottla_security::certificate;
 
 /// The certificates in a trust store.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use rustls::pki_types::{
     AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm,
 };
 
-use crate::security::certificate::{as_version3, signed_as_version1};
+use ottla_security::certificate::{as_version3, signed_as_version1};
 
 /// Returns a certificate as rustls reads it.
 pub fn readable<'a>(certificate: &'a CertificateDer<'_>) -> CertificateDer<'a> {

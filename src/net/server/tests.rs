@@ -12,11 +12,12 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::*;
-use crate::net::transport::{HostPort, Network, TcpNetwork};
-use crate::protocol::ApiKey;
-use crate::protocol::header::RequestHeader;
-use crate::types::TimestampMs;
-use crate::types::clock::{ManualClock, SystemClock};
+use crate::transport::{HostPort, Network, TcpNetwork};
+use ottla_protocol::ApiKey;
+use ottla_protocol::header::RequestHeader;
+use ottla_types::TimestampMs;
+use ottla_types::clock::{ManualClock, SystemClock};
+use ottla_types::testing::Polling;
 
 /// The longest time that anything here may take.
 const SOON: Duration = Duration::from_secs(10);
@@ -156,12 +157,7 @@ impl Fixture {
 }
 
 async fn until(what: &str, condition: impl Fn() -> bool) {
-    let waited = timeout(SOON, async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    });
-    assert!(waited.await.is_ok(), "waited for {what} in vain");
+    Polling::every_ms(1).within(SOON).eventually(what, condition).await;
 }
 
 /// Returns a Heartbeat request of version 0, which has a non-flexible header, with any body.

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::protocol::codec::reader::LengthForm;
-use crate::protocol::codec::{DecodeError, EncodeError, Reader, Records, Str, Writer};
+use crate::codec::reader::LengthForm;
+use crate::codec::{DecodeError, EncodeError, Reader, Records, Str, Writer};
 
 /// The version in which a message is written, and whether it is flexible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -157,6 +157,42 @@ fn write_length(
         }
     }
     Ok(())
+}
+
+/// A structure that `message!` has declared. It may be null.
+pub trait Structure: Field {}
+
+impl<T: Structure> Field for Option<T> {
+    fn min_size(_: Form) -> usize {
+        1
+    }
+
+    fn read(reader: &mut Reader, form: Form) -> Result<Self, DecodeError> {
+        match reader.i8()? {
+            ..0 => Ok(None),
+            // In a tagged field Kafka writes null as a lone zero.
+            0 if reader.remaining() == 0 => Ok(None),
+            _ => Field::read(reader, form).map(Some),
+        }
+    }
+
+    fn write(&self, writer: &mut Writer, form: Form) -> Result<(), EncodeError> {
+        match self {
+            None => writer.put(&[0xff]),
+            Some(value) => {
+                writer.put(&[1]);
+                Field::write(value, writer, form)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn sample(draw: Draw<'_>, form: Form) -> Self {
+        if draw(2) == 0 {
+            return None;
+        }
+        Some(Field::sample(draw, form))
+    }
 }
 
 /// Types with a length in front, which can also say null.

@@ -45,8 +45,8 @@ macro_rules! message {
         => $response:ty { $($body:tt)* } $($rest:tt)*) => {
         $crate::message!(@declare [$(#[$meta])*] $name { $($body)* });
         $crate::message!(@message $name $flexible);
-        impl $crate::protocol::codec::Request for $name {
-            const API: $crate::protocol::ApiKey = $api;
+        impl $crate::codec::Request for $name {
+            const API: $crate::ApiKey = $api;
             const VERSIONS: std::ops::RangeInclusive<i16> = $versions;
             const FLEXIBLE: i16 = $flexible;
             type Response = $response;
@@ -55,33 +55,33 @@ macro_rules! message {
     };
 
     (@message $name:ident $flexible:expr) => {
-        impl $crate::protocol::codec::Message for $name {
+        impl $crate::codec::Message for $name {
             fn encode(
                 &self,
-                writer: &mut $crate::protocol::codec::Writer,
+                writer: &mut $crate::codec::Writer,
                 version: i16,
-            ) -> Result<(), $crate::protocol::codec::EncodeError> {
-                let form = $crate::protocol::codec::Form { version, flexible: version >= $flexible };
-                $crate::protocol::codec::Field::write(self, writer, form)
+            ) -> Result<(), $crate::codec::EncodeError> {
+                let form = $crate::codec::Form { version, flexible: version >= $flexible };
+                $crate::codec::Field::write(self, writer, form)
             }
 
             fn decode(
-                reader: &mut $crate::protocol::codec::Reader,
+                reader: &mut $crate::codec::Reader,
                 version: i16,
-            ) -> Result<Self, $crate::protocol::codec::DecodeError> {
-                let form = $crate::protocol::codec::Form { version, flexible: version >= $flexible };
-                $crate::protocol::codec::Field::read(reader, form)
+            ) -> Result<Self, $crate::codec::DecodeError> {
+                let form = $crate::codec::Form { version, flexible: version >= $flexible };
+                $crate::codec::Field::read(reader, form)
             }
 
             fn failure(code: i16) -> Option<Self> {
                 let mut message = Self::default();
-                let has_code = $crate::protocol::codec::Field::set_error_code(&mut message, code);
+                let has_code = $crate::codec::Field::set_error_code(&mut message, code);
                 has_code.then_some(message)
             }
 
-            fn sample(draw: $crate::protocol::codec::Draw<'_>, version: i16) -> Self {
-                let form = $crate::protocol::codec::Form { version, flexible: version >= $flexible };
-                $crate::protocol::codec::Field::sample(draw, form)
+            fn sample(draw: $crate::codec::Draw<'_>, version: i16) -> Self {
+                let form = $crate::codec::Form { version, flexible: version >= $flexible };
+                $crate::codec::Field::sample(draw, form)
             }
         }
     };
@@ -102,9 +102,9 @@ macro_rules! message {
             }
         }
 
-        impl $crate::protocol::codec::Field for $name {
+        impl $crate::codec::Field for $name {
             #[allow(unused_mut)]
-            fn min_size(form: $crate::protocol::codec::Form) -> usize {
+            fn min_size(form: $crate::codec::Form) -> usize {
                 let mut size = usize::from(form.flexible);
                 $($crate::message!(@min_size size, form, [$versions], $type $(, tag $tag)?);)*
                 size
@@ -112,16 +112,16 @@ macro_rules! message {
 
             #[allow(unused_mut, unused_variables)]
             fn read(
-                reader: &mut $crate::protocol::codec::Reader,
-                form: $crate::protocol::codec::Form,
-            ) -> Result<Self, $crate::protocol::codec::DecodeError> {
+                reader: &mut $crate::codec::Reader,
+                form: $crate::codec::Form,
+            ) -> Result<Self, $crate::codec::DecodeError> {
                 let mut message = Self::default();
                 $($crate::message!(@read message.$field, reader, form, [$versions]
                     $(, tag $tag)? $(, nullable $nullable)?);)*
                 if form.flexible {
-                    $crate::protocol::codec::read_tagged_fields(reader, |tag, reader| {
+                    $crate::codec::read_tagged_fields(reader, |tag, reader| {
                         $($(if tag == $tag && ($versions).contains(&form.version) {
-                            message.$field = $crate::protocol::codec::Field::read(reader, form)?;
+                            message.$field = $crate::codec::Field::read(reader, form)?;
                             return Ok(true);
                         })?)*
                         Ok(false)
@@ -133,10 +133,10 @@ macro_rules! message {
             #[allow(unused_mut, unused_variables)]
             fn write(
                 &self,
-                writer: &mut $crate::protocol::codec::Writer,
-                form: $crate::protocol::codec::Form,
-            ) -> Result<(), $crate::protocol::codec::EncodeError> {
-                let mut tagged = $crate::protocol::codec::TaggedFields::new();
+                writer: &mut $crate::codec::Writer,
+                form: $crate::codec::Form,
+            ) -> Result<(), $crate::codec::EncodeError> {
+                let mut tagged = $crate::codec::TaggedFields::new();
                 $(if ($versions).contains(&form.version) {
                     $crate::message!(@write self.$field, writer, form, tagged,
                         $crate::message!(@default $($default)?), $type
@@ -147,7 +147,7 @@ macro_rules! message {
                         $crate::message!(@default $($default)?), $type $(, $flag)?);
                 })*
                 if form.flexible {
-                    $crate::protocol::codec::write_tagged_fields(writer, tagged)?;
+                    $crate::codec::write_tagged_fields(writer, tagged)?;
                 }
                 Ok(())
             }
@@ -159,8 +159,8 @@ macro_rules! message {
 
             #[allow(unused_variables)]
             fn sample(
-                draw: $crate::protocol::codec::Draw<'_>,
-                form: $crate::protocol::codec::Form,
+                draw: $crate::codec::Draw<'_>,
+                form: $crate::codec::Form,
             ) -> Self {
                 Self {
                     $($field: if ($versions).contains(&form.version) {
@@ -172,46 +172,7 @@ macro_rules! message {
             }
         }
 
-        impl $crate::protocol::codec::Field for Option<$name> {
-            fn min_size(_: $crate::protocol::codec::Form) -> usize {
-                1
-            }
-
-            fn read(
-                reader: &mut $crate::protocol::codec::Reader,
-                form: $crate::protocol::codec::Form,
-            ) -> Result<Self, $crate::protocol::codec::DecodeError> {
-                match reader.i8()? {
-                    ..0 => Ok(None),
-                    // In a tagged field Kafka writes null as a lone zero.
-                    0 if reader.remaining() == 0 => Ok(None),
-                    _ => $crate::protocol::codec::Field::read(reader, form).map(Some),
-                }
-            }
-
-            fn write(
-                &self,
-                writer: &mut $crate::protocol::codec::Writer,
-                form: $crate::protocol::codec::Form,
-            ) -> Result<(), $crate::protocol::codec::EncodeError> {
-                match self {
-                    None => writer.put(&[0xff]),
-                    Some(value) => {
-                        writer.put(&[1]);
-                        $crate::protocol::codec::Field::write(value, writer, form)?;
-                    }
-                }
-                Ok(())
-            }
-
-            fn sample(
-                draw: $crate::protocol::codec::Draw<'_>,
-                form: $crate::protocol::codec::Form,
-            ) -> Self {
-                if draw(2) == 0 { return None }
-                Some($crate::protocol::codec::Field::sample(draw, form))
-            }
-        }
+        impl $crate::codec::Structure for $name {}
     };
 
     (@default) => { Default::default() };
@@ -220,18 +181,18 @@ macro_rules! message {
     (@min_size $size:ident, $form:ident, [$versions:expr], $type:ty, tag $tag:literal) => {};
     (@min_size $size:ident, $form:ident, [$versions:expr], $type:ty) => {
         if ($versions).contains(&$form.version) {
-            $size += <$type as $crate::protocol::codec::Field>::min_size($form);
+            $size += <$type as $crate::codec::Field>::min_size($form);
         }
     };
 
     (@sample $draw:ident, $form:ident, $type:ty) => {
-        <$type as $crate::protocol::codec::Field>::sample($draw, $form)
+        <$type as $crate::codec::Field>::sample($draw, $form)
     };
     (@sample $draw:ident, $form:ident, $type:ty, nullable $nullable:expr) => {
         if ($nullable).contains(&$form.version) {
-            <$type as $crate::protocol::codec::Field>::sample($draw, $form)
+            <$type as $crate::codec::Field>::sample($draw, $form)
         } else {
-            $crate::protocol::codec::sample_present($draw, $form)
+            $crate::codec::sample_present($draw, $form)
         }
     };
 
@@ -239,42 +200,42 @@ macro_rules! message {
     (@read $place:expr, $reader:ident, $form:ident, [$versions:expr], nullable $nullable:expr) => {
         if ($versions).contains(&$form.version) {
             $place = if ($nullable).contains(&$form.version) {
-                $crate::protocol::codec::Field::read($reader, $form)?
+                $crate::codec::Field::read($reader, $form)?
             } else {
-                $crate::protocol::codec::read_present($reader, $form)?
+                $crate::codec::read_present($reader, $form)?
             };
         }
     };
     (@read $place:expr, $reader:ident, $form:ident, [$versions:expr]) => {
         if ($versions).contains(&$form.version) {
-            $place = $crate::protocol::codec::Field::read($reader, $form)?;
+            $place = $crate::codec::Field::read($reader, $form)?;
         }
     };
 
     (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, tag $tag:literal $(; $flag:ident)?) => {{
         let default: $type = $default;
         if $place != default {
-            let mut value = $crate::protocol::codec::Writer::new();
-            $crate::protocol::codec::Field::write(&$place, &mut value, $form)?;
+            let mut value = $crate::codec::Writer::new();
+            $crate::codec::Field::write(&$place, &mut value, $form)?;
             $tagged.push(($tag, value));
         }
     }};
     (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty $(; $flag:ident)?) => {
-        $crate::protocol::codec::Field::write(&$place, $writer, $form)?;
+        $crate::codec::Field::write(&$place, $writer, $form)?;
     };
 
     (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, nullable $nullable:expr; emptied) => {
         if ($nullable).contains(&$form.version) {
-            $crate::protocol::codec::Field::write(&$place, $writer, $form)?;
+            $crate::codec::Field::write(&$place, $writer, $form)?;
         } else {
-            $crate::protocol::codec::write_emptied(&$place, $writer, $form)?;
+            $crate::codec::write_emptied(&$place, $writer, $form)?;
         }
     };
     (@write $place:expr, $writer:ident, $form:ident, $tagged:ident, $default:expr, $type:ty, nullable $nullable:expr $(; $flag:ident)?) => {
         if ($nullable).contains(&$form.version) {
-            $crate::protocol::codec::Field::write(&$place, $writer, $form)?;
+            $crate::codec::Field::write(&$place, $writer, $form)?;
         } else {
-            $crate::protocol::codec::write_present(&$place, $writer, $form, stringify!($place))?;
+            $crate::codec::write_present(&$place, $writer, $form, stringify!($place))?;
         }
     };
 
@@ -297,7 +258,7 @@ macro_rules! message {
     (@dropped $place:expr, $form:ident, $name:expr, $default:expr, $type:ty) => {{
         let default: $type = $default;
         if $place != default {
-            return Err($crate::protocol::codec::EncodeError::NotInVersion {
+            return Err($crate::codec::EncodeError::NotInVersion {
                 field: $name,
                 version: $form.version,
             });

@@ -22,7 +22,7 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 
 pub use field::{
-    Draw, Field, Form, TaggedFields, read_present, read_tagged_fields, sample_present,
+    Draw, Field, Form, Structure, TaggedFields, read_present, read_tagged_fields, sample_present,
     write_emptied, write_present, write_tagged_fields,
 };
 pub use reader::{DecodeError, Reader};
@@ -30,7 +30,7 @@ pub use records::Records;
 pub use text::Str;
 pub use writer::{EncodeError, EncodedElements, Part, Writer};
 
-use crate::protocol::ApiKey;
+use crate::ApiKey;
 
 /// Data with versions, each of which has its own encoding.
 pub trait Message: Sized + Default + Clone + Debug + PartialEq {

@@ -3,7 +3,7 @@
 use bytes::{Buf, Bytes};
 use uuid::Uuid;
 
-use crate::protocol::codec::Str;
+use crate::codec::Str;
 
 /// The reason why bytes cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

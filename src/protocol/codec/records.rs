@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::protocol::codec::Writer;
-use crate::types::Unread;
+use crate::codec::Writer;
+use ottla_types::Unread;
 
 /// Record batches. What was received is held whole.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::ops::Deref;
 
 use bytes::Bytes;
 
-use crate::protocol::codec::DecodeError;
+use crate::codec::DecodeError;
 
 /// UTF-8 text that shares the bytes of its frame. State that outlives the request takes
 /// [`Str::to_owned_copy`] or a `String`, to not keep the whole frame in memory.

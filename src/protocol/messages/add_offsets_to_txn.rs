@@ -1,9 +1,9 @@
 //! AddOffsetsToTxn (key 25), versions 0-4: announces that a transaction will commit offsets of a
 //! group (KIP-98).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Adds the partition with a group's offsets to a transaction.

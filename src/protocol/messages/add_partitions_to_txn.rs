@@ -1,9 +1,9 @@
 //! AddPartitionsToTxn (key 24), versions 0-5: adds partitions to transactions, or asks whether they
 //! are part of them (KIP-98, KIP-890). Clients send versions up to 3, brokers the later ones.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Adds partitions to transactions.

@@ -1,8 +1,8 @@
 //! AlterClientQuotas (key 49), versions 0-1: sets and removes quotas (KIP-546).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The changes.

@@ -1,8 +1,8 @@
 //! AlterConfigs (key 33), versions 0-2 (KIP-133): the whole configuration of each resource.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Replaces configurations.

@@ -1,8 +1,8 @@
 //! AlterPartitionReassignments (key 45), versions 0 and 1: gives partitions other replicas (KIP-455, KIP-860).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The partitions with their new replicas.

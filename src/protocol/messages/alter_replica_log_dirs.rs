@@ -1,8 +1,8 @@
 //! AlterReplicaLogDirs (key 34), versions 1-2 (KIP-113).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks a broker to move replicas to other log directories of its own.

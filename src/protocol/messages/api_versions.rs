@@ -1,8 +1,8 @@
 //! ApiVersions (key 18), versions 0-5 (KIP-35, KIP-511, KIP-584, KIP-1242).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the APIs and versions that a broker supports.

@@ -1,8 +1,8 @@
 //! CreateAcls (key 30), versions 1-3: adds access control rules (KIP-140, KIP-290).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The new rules.

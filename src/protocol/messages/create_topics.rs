@@ -2,9 +2,9 @@
 
 use uuid::Uuid;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Creates topics.

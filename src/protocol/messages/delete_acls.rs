@@ -1,9 +1,9 @@
 //! DeleteAcls (key 31), versions 1-3: removes the access control rules that filters select (KIP-140,
 //! KIP-290).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The filters.

@@ -1,8 +1,8 @@
 //! DeleteGroups (key 42), versions 0-3.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Deletes groups.

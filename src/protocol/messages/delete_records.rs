@@ -1,8 +1,8 @@
 //! DeleteRecords (key 21), versions 0-2 (KIP-107).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Deletes the oldest records of partitions.

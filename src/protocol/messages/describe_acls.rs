@@ -1,8 +1,8 @@
 //! DescribeAcls (key 29), versions 1-3: the access control rules that a filter selects (KIP-140, KIP-290).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Selects rules. Null fields match all.

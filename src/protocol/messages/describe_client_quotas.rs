@@ -1,8 +1,8 @@
 //! DescribeClientQuotas (key 48), versions 0-1: the quotas of users, client ids and addresses (KIP-546).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Selects entities.

@@ -1,8 +1,8 @@
 //! DescribeCluster (key 60), versions 0-2 (KIP-700, KIP-919, KIP-1073).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the nodes of the cluster.

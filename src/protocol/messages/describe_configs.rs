@@ -1,8 +1,8 @@
 //! DescribeConfigs (key 32), versions 1-4 (KIP-133, KIP-226, KIP-569).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for configurations.

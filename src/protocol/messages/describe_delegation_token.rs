@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The owners or renewers whose tokens are asked for; all that the client may see if there is no

@@ -1,8 +1,8 @@
 //! DescribeLogDirs (key 35), versions 1-5 (KIP-113, KIP-784, KIP-827, KIP-1066).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks a broker for its log directories.

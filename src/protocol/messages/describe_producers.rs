@@ -1,9 +1,9 @@
 //! DescribeProducers (key 61), version 0: the producers that a partition's leader remembers
 //! (KIP-664).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the producers of partitions.

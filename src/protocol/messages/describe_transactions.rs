@@ -1,8 +1,8 @@
 //! DescribeTransactions (key 65), version 0: the state of transactional ids (KIP-664).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the state of transactional ids.

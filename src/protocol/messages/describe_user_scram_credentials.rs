@@ -1,9 +1,9 @@
 //! DescribeUserScramCredentials (key 50), version 0: who can sign in with SCRAM, by which mechanism
 //! (KIP-554). Nothing of a password is told.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The users; all if null or empty.

@@ -1,8 +1,8 @@
 //! ElectLeaders (key 43), versions 0-2 (KIP-183, KIP-460).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Elects leaders.

@@ -1,9 +1,9 @@
 //! EndTxn (key 26), versions 0-5: commits or aborts a transaction; from version 5 on the next
 //! transaction has another epoch (KIP-890).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Ends a transaction.

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
+use crate::ApiKey;
 use crate::message;
-use crate::protocol::ApiKey;
 
 message! {
     /// The token's password, and how long it still lasts; below 0 it is removed at once.

@@ -2,9 +2,9 @@
 
 use uuid::Uuid;
 
+use crate::ApiKey;
+use crate::codec::{Records, Str};
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::{Records, Str};
 
 message! {
     /// Reads record batches from partitions.

@@ -1,9 +1,9 @@
 //! FindCoordinator (key 10), versions 0-6: the broker that coordinates a group, a transaction or a
 //! share partition; many keys at once from version 4 (KIP-699).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the coordinators of keys.

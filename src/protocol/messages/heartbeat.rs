@@ -1,8 +1,8 @@
 //! Heartbeat (key 12), versions 0-4: says that a member of a classic group is alive.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Says that a member is alive.

@@ -1,8 +1,8 @@
 //! IncrementalAlterConfigs (key 44), versions 0-1 (KIP-339): single keys of each resource.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Changes configurations.

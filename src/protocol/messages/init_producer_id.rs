@@ -1,8 +1,8 @@
 //! InitProducerId (key 22), versions 0-5: an id for an idempotent producer (KIP-98, KIP-360).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for a producer id.

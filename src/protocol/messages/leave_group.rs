@@ -1,9 +1,9 @@
 //! LeaveGroup (key 13), versions 0-5: removes members from a group; many at once from version 3
 //! (KIP-345).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Removes members.

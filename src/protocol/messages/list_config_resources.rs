@@ -1,9 +1,9 @@
 //! ListConfigResources (key 74), versions 0-1 (KIP-1142). Version 0 was ListClientMetricsResources
 //! and lists only those resources.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the resources that have, or may have, a configuration.

@@ -1,9 +1,9 @@
 //! ListGroups (key 16), versions 0-5: the groups that this broker coordinates; filters by state
 //! (KIP-518) and by type (KIP-848).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for groups.

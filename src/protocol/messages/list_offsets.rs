@@ -1,8 +1,8 @@
 //! ListOffsets (key 2), versions 1-11: offsets by time.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Looks up offsets.

@@ -1,8 +1,8 @@
 //! ListPartitionReassignments (key 46), version 0 (KIP-455).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the partitions whose replicas are being reassigned.

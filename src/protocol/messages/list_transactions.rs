@@ -1,8 +1,8 @@
 //! ListTransactions (key 66), versions 0-2: the transactional ids that a broker coordinates (KIP-664).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for transactional ids. An empty filter matches all.

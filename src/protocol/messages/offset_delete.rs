@@ -1,8 +1,8 @@
 //! OffsetDelete (key 47), version 0: deletes committed offsets (KIP-496).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Deletes committed offsets of a group.

@@ -1,9 +1,9 @@
 //! OffsetForLeaderEpoch (key 23), versions 2-4: the end offsets of leader epochs (KIP-101,
 //! KIP-320).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the end offsets of leader epochs.

@@ -4,11 +4,11 @@
 use bytes::Bytes;
 use uuid::Uuid;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
-use crate::types::Offset;
-use crate::types::share::{DeliveryState, StateBatch};
+use ottla_types::Offset;
+use ottla_types::share::{DeliveryState, StateBatch};
 
 message! {
     /// Asks for the whole state of share partitions.

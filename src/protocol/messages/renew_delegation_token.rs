@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
+use crate::ApiKey;
 use crate::message;
-use crate::protocol::ApiKey;
 
 message! {
     /// The token's password, and how long it is to last from now on; -1 for the brokers' default.

@@ -1,9 +1,9 @@
 //! SaslHandshake (key 17), versions 0-1: the client chooses a SASL mechanism. After version 0 its messages
 //! follow without headers, after version 1 in SaslAuthenticate requests (KIP-152).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for a mechanism.

@@ -4,9 +4,9 @@
 use uuid::Uuid;
 
 use super::share_acknowledge::{AcknowledgementBatch, ShareLeader, ShareNodeEndpoint};
+use crate::ApiKey;
+use crate::codec::{Records, Str};
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::{Records, Str};
 
 message! {
     /// Acknowledges records, and acquires more from the partitions of the share session.

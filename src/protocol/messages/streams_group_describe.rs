@@ -1,13 +1,13 @@
 //! StreamsGroupDescribe (key 89), versions 0-1: streams groups, their topologies and their members
 //! (KIP-1071).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::messages::streams_group_heartbeat::{
     StreamsEndpoint, StreamsKeyValue, StreamsTaskIds, StreamsTaskOffset, StreamsTopicInfo,
 };
-use crate::protocol::messages::streams_group_topology_description_update::TopologyDescription;
+use crate::messages::streams_group_topology_description_update::TopologyDescription;
 
 message! {
     /// Asks for groups.

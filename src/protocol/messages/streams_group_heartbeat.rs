@@ -1,9 +1,9 @@
 //! StreamsGroupHeartbeat (key 88), versions 0-1: the request by which the threads of a Kafka Streams
 //! application join, stay, leave and get their tasks (KIP-1071).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Says that a member is alive. A null field has not changed since the last heartbeat.

@@ -1,9 +1,9 @@
 //! StreamsGroupTopologyDescriptionUpdate (key 93), version 0: a member sends the processors and stores
 //! of its topology, for tools to show (KIP-1331).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Sent when a heartbeat's response requires it.

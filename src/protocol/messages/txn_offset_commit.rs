@@ -3,9 +3,9 @@
 
 use uuid::Uuid;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Commits offsets with a transaction.

@@ -1,8 +1,8 @@
 //! UnregisterBroker (key 64), version 0: removes a broker from the cluster for good.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The broker, which has to be stopped.

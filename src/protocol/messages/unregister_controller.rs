@@ -1,9 +1,9 @@
 //! UnregisterController (key 94), version 0 (KIP-1312): the cluster forgets a controller that does not run
 //! any more.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// The controller, which has to be stopped.

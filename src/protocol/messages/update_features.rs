@@ -1,8 +1,8 @@
 //! UpdateFeatures (key 57), versions 0-2 (KIP-584, KIP-778).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Changes the levels of features.

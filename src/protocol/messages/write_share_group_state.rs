@@ -5,9 +5,9 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::read_share_group_state::ShareStateBatch;
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Stores the ranges of offsets whose state has changed.

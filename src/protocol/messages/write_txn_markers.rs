@@ -1,9 +1,9 @@
 //! WriteTxnMarkers (key 27), versions 1-2: a transaction's coordinator tells the leaders how it
 //! ended (KIP-98).
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Writes the markers of ended transactions.

@@ -3,9 +3,9 @@
 
 use bytes::Bytes;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 /// Starts a mirror, or gives one a new connection and more patterns.
 pub const START: i8 = 0;

@@ -1,8 +1,8 @@
 //! AlterSleepers (key 10011), version 0: wakes or cancels records that wait for a time, in a share group.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 /// Those that are not due yet become due now.
 pub const WAKE: i8 = 0;

@@ -1,9 +1,9 @@
 //! DescribeActivity (key 10003), version 0: a broker's recent throughput, for the console. Each
 //! broker knows only its own part.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for a broker's recent activity.

@@ -1,9 +1,9 @@
 //! DescribeMirrors (key 10006), version 0: the mirrors as one broker sees them. Each broker knows only
 //! the partitions that it leads, and only the driver knows the groups.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for the mirrors.

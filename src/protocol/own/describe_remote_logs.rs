@@ -3,11 +3,11 @@
 
 use uuid::Uuid;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
-use crate::types::remote::{RemoteSegment, RemoteSegmentId, RemoteSegmentState};
-use crate::types::{LeaderEpoch, NodeId, Offset, TimestampMs};
+use ottla_types::remote::{RemoteSegment, RemoteSegmentId, RemoteSegmentState};
+use ottla_types::{LeaderEpoch, NodeId, Offset, TimestampMs};
 
 /// The most partitions in a request. Each may be named once.
 pub const MAX_PARTITIONS: usize = 1000;
@@ -190,7 +190,7 @@ impl DescribedRemoteSegment {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::remote::tests::segment;
+    use ottla_types::testing::segment;
 
     #[test]
     fn described_segment_converts_back_to_the_same_segment() {

@@ -1,8 +1,8 @@
 //! DescribeSleepers (key 10010), version 0: which records of a partition wait for a time, in a share group.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 /// The most offsets that a request about sleepers may name.
 pub const MAX_OFFSETS: usize = 10_000;

@@ -2,9 +2,9 @@
 //! Every broker answers from its own copy of the metadata; all copies have the same events. Tagged
 //! fields were added later: clients that do not know them skip them.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Asks for a part of the timeline.

@@ -3,12 +3,12 @@
 
 use uuid::Uuid;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
-use crate::protocol::own::describe_remote_logs::DescribedRemoteSegment;
-use crate::types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId, RemoteSegmentState};
-use crate::types::{PartitionId, TopicId, TopicIdPartition};
+use crate::own::describe_remote_logs::DescribedRemoteSegment;
+use ottla_types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId, RemoteSegmentState};
+use ottla_types::{PartitionId, TopicId, TopicIdPartition};
 
 /// Fences the older leader epochs, and reads a page of segments.
 pub const CLAIM: i8 = 0;
@@ -135,7 +135,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::protocol::Message;
+    use crate::Message;
 
     #[test]
     fn remote_log_metadata_v0_matches_bytes_written_by_hand() {

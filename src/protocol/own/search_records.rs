@@ -3,9 +3,9 @@
 
 use bytes::Bytes;
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Searches a partition from an offset on.

@@ -1,9 +1,9 @@
 //! VerifyLogs (key 10001), version 0: has a broker verify the segments of its logs against their
 //! checksums, and returns the progress.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Starts a verification, or asks for the progress of one.

@@ -1,9 +1,9 @@
 //! VerifyMirror (key 10008), version 0: has the leader of a mirrored partition compare a stretch of it
 //! with the source, record by record.
 
+use crate::ApiKey;
+use crate::codec::Str;
 use crate::message;
-use crate::protocol::ApiKey;
-use crate::protocol::codec::Str;
 
 message! {
     /// Compares the next stretch of a partition.

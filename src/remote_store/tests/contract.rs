@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::{folder_at, open_with, put, s3_at};
-use crate::remote_store::paging::PAGE_ENTRIES;
-use crate::remote_store::{ListedObject, Listing, MemoryStore, ObjectStore, StoreError};
-use crate::types::random::{Random, SystemRandom};
+use crate::paging::PAGE_ENTRIES;
+use crate::{ListedObject, Listing, MemoryStore, ObjectStore, StoreError};
+use ottla_types::random::{Random, SystemRandom};
 
 #[tokio::test]
 async fn twin_keeps_the_contract() {

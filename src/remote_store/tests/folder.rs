@@ -8,8 +8,8 @@ use std::time::SystemTime;
 use bytes::Bytes;
 
 use super::{folder_at, put};
-use crate::remote_store::folder::store_error;
-use crate::remote_store::{Listing, StoreError};
+use crate::folder::store_error;
+use crate::{Listing, StoreError};
 
 #[tokio::test]
 async fn vanished_mount_is_neither_written_to_nor_taken_for_empty() {

@@ -8,13 +8,14 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::remote_store::{
+use crate::{
     Bucket, MemoryStore, ObjectStore, StoreCall, StoreCondition, StoreCounts, StoreError,
     StoreEvent, StoreFault, StoreFaults, StoreUrl,
 };
-use crate::types::random::SeededRandom;
-use crate::types::remote::{ObjectKey, tests::segment};
-use crate::types::{PartitionId, TopicId, TopicIdPartition};
+use ottla_types::random::SeededRandom;
+use ottla_types::remote::ObjectKey;
+use ottla_types::testing::segment;
+use ottla_types::{PartitionId, TopicId, TopicIdPartition};
 
 fn bucket_in(store: &MemoryStore, cluster_id: &str) -> Bucket {
     let url = StoreUrl::parse("s3://bucket").unwrap();

@@ -6,7 +6,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 
 use super::scripted::Scripted;
 use super::{open_with, s3_at};
-use crate::remote_store::{ObjectStore, StoreError, StoreSettings};
+use crate::{ObjectStore, StoreError, StoreSettings};
 
 const KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", "ID"), ("AWS_SECRET_ACCESS_KEY", "hush")];
 

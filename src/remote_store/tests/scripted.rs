@@ -8,8 +8,8 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
-use crate::net::BoxStream;
-use crate::remote_store::threads::OwnedTask;
+use crate::threads::OwnedTask;
+use ottla_net::BoxStream;
 
 pub struct Scripted {
     pub endpoint: String,

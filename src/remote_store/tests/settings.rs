@@ -1,8 +1,8 @@
 //! URLs, endpoints and the sources of keys. Nothing here sends a request.
 
 use super::{open_with, s3_at};
-use crate::remote_store::s3_settings::endpoint;
-use crate::remote_store::{StoreSettings, StoreUrl};
+use crate::s3_settings::endpoint;
+use crate::{StoreSettings, StoreUrl};
 
 #[test]
 fn url_is_read_or_refused_with_the_way_to_write_it() {

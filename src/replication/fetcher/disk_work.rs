@@ -11,10 +11,10 @@ use futures::stream::{FuturesUnordered, StreamExt};
 
 use super::Peers;
 use super::request::PartitionFetch;
-use crate::replication::follower::Cut;
-use crate::replication::partition::{Followed, FollowedRecords, Partition};
-use crate::storage::{offload, offload_bulk};
-use crate::types::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
+use crate::follower::Cut;
+use crate::partition::{Followed, FollowedRecords, Partition};
+use ottla_storage::{offload, offload_bulk};
+use ottla_types::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
 
 /// Replicas that catch up fetch nothing while so many responses wait to be appended.
 const CATCH_UP_APPENDS: usize = 2;

@@ -10,10 +10,10 @@ use super::request::{
     Limits, OLDEST_FETCH, PartitionFetch, Portion, bounds_requests, fetch_request, listed_offset,
 };
 use super::session::SessionFields;
-use crate::net::client::{ClientError, ClientOptions, Connection};
-use crate::net::when_woken::WhenWoken;
-use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
-use crate::types::{ErrorCode, Monotonic, NodeId, Offset};
+use ottla_net::client::{ClientError, ClientOptions, Connection};
+use ottla_net::when_woken::WhenWoken;
+use ottla_protocol::messages::fetch::{FetchRequest, FetchResponse};
+use ottla_types::{ErrorCode, Monotonic, NodeId, Offset};
 
 /// Keeps the factor from overflowing. `replica.socket.timeout.ms` ends a fetch long before.
 const MOST_DOUBLINGS: u32 = 20;
@@ -237,7 +237,7 @@ async fn fetch(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::HostPort;
+    use ottla_net::HostPort;
 
     #[test]
     fn fetch_lost_by_sign_out_does_not_make_leader_suspect() {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::net::client::{ClientError, ClientOptions, Connection};
-use crate::net::watched::WatchedNetwork;
-use crate::net::{HostPort, Network};
+use ottla_net::client::{ClientError, ClientOptions, Connection};
+use ottla_net::watched::WatchedNetwork;
+use ottla_net::{HostPort, Network};
 
 /// While an attempt to connect takes longer than this, others are made beside it, each for as long.
 const ATTEMPT: Duration = Duration::from_secs(2);

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::replication::partition::Partition;
-use crate::types::Monotonic;
+use crate::partition::Partition;
+use ottla_types::Monotonic;
 
 pub(super) struct Member {
     pub(super) partition: Arc<Partition>,

@@ -34,11 +34,11 @@ use self::target::Target;
 use super::context::NodeContext;
 use super::partition::Partition;
 use super::restores::Restores;
-use crate::log::LogDirectory;
-use crate::metadata::{Image, MetadataSource};
-use crate::net::{HostPort, Network};
-use crate::storage::Offload;
-use crate::types::NodeId;
+use ottla_log::LogDirectory;
+use ottla_metadata::{Image, MetadataSource};
+use ottla_net::{HostPort, Network};
+use ottla_storage::Offload;
+use ottla_types::NodeId;
 
 /// After a failover or a round of retention, thousands of logs may be trimmed. The other threads for blocking work stay
 /// free.

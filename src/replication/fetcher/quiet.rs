@@ -11,9 +11,9 @@ use super::lane::{CompletedFetch, Lane};
 use super::member::Member;
 use super::request::PartitionFetch;
 use super::session::Session;
-use crate::protocol::messages::fetch::FetchResponse;
-use crate::replication::partition::Partition;
-use crate::types::{ErrorCode, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName};
+use crate::partition::Partition;
+use ottla_protocol::messages::fetch::FetchResponse;
+use ottla_types::{ErrorCode, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName};
 
 /// While partitions that have become quiet are in other lanes, this one waits only for so long, so that they can join.
 const JOINING_WAIT: Duration = Duration::from_millis(20);

@@ -6,19 +6,19 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::session::SessionFields;
-use crate::protocol::codec::Str;
-use crate::protocol::messages::fetch::{
+use crate::context::NodeContext;
+use crate::epochs::{EpochEnd, is_defined};
+use crate::follower::{FetchParams, FollowerFetchResponse};
+use crate::options::ReplicaOptions;
+use crate::partition::{FollowedRecords, ListOffset, Partition};
+use ottla_protocol::codec::Str;
+use ottla_protocol::messages::fetch::{
     self, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, PartitionData, ReplicaState,
 };
-use crate::protocol::messages::list_offsets::{
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
-use crate::replication::context::NodeContext;
-use crate::replication::epochs::{EpochEnd, is_defined};
-use crate::replication::follower::{FetchParams, FollowerFetchResponse};
-use crate::replication::options::ReplicaOptions;
-use crate::replication::partition::{FollowedRecords, ListOffset, Partition};
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId, TopicPartition};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId, TopicPartition};
 
 /// One partition of a fetch under way.
 #[derive(Clone)]
@@ -196,7 +196,7 @@ fn is_response_to(
     same_topic && data.partition_index == name.partition.0
 }
 
-pub(in crate::replication) fn followed_records(data: PartitionData) -> FollowedRecords {
+pub(crate) fn followed_records(data: PartitionData) -> FollowedRecords {
     let diverging = EpochEnd {
         epoch: LeaderEpoch(data.diverging_epoch.epoch),
         end_offset: Offset(data.diverging_epoch.end_offset),

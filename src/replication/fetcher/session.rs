@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::replication::follower::FetchParams;
-use crate::types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
+use crate::follower::FetchParams;
+use ottla_types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 /// The epoch of a fetch that asks for a new session and names everything.
 const INITIAL_EPOCH: i32 = 0;
@@ -104,8 +104,8 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::replication::epochs::FetchPosition;
-    use crate::types::{LeaderEpoch, Offset, PartitionId};
+    use crate::epochs::FetchPosition;
+    use ottla_types::{LeaderEpoch, Offset, PartitionId};
 
     const TOPIC: TopicId = TopicId(Uuid::from_u128(7));
 

@@ -14,8 +14,8 @@ use super::lane::{CompletedFetch, FetchError, Lane};
 use super::member::Member;
 use super::quiet::QuietLane;
 use super::request::{Matched, PartitionFetch, match_response};
-use crate::replication::partition::{Followed, Partition};
-use crate::types::{Clock, ErrorCode, Monotonic, NodeId, TopicPartition};
+use crate::partition::{Followed, Partition};
+use ottla_types::{Clock, ErrorCode, ExponentialBackoff, Monotonic, NodeId, TopicPartition};
 
 /// Partitions with new records use whichever of these lanes is free. Those without share the long poll of a
 /// [`QuietLane`], so that their number does not slow down a busy one.
@@ -42,8 +42,7 @@ const QUIET_AFTER: Duration = Duration::from_secs(1);
 /// have just come to this leader and find no lane free.
 const PARKED_AFTER: Duration = Duration::from_millis(10);
 /// The pause after the leader could not be reached, doubled each time.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_millis(1_000);
+const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(20, 1_000);
 /// After appending this much at once, the task lets others on its worker run.
 const YIELD_AFTER_BYTES: usize = 256 * 1024;
 /// A replica that is not in sync catches up while it gets as much at a time.
@@ -345,12 +344,11 @@ impl Fetching {
             // A cut has hit the other connections too. Each would take as long to find that out.
             self.lanes.iter_mut().chain([&mut self.quiet.lane]).for_each(Lane::close_if_idle);
         }
-        let pause = PAUSE_MIN.saturating_mul(1 << self.failures.min(10)).min(PAUSE_MAX);
         if self.failures == 0 {
             tracing::warn!(leader = %self.target.leader, %error, "cannot fetch from the leader");
         }
         self.failures += 1;
-        self.not_before = Some(self.now().plus(pause));
+        self.not_before = Some(self.now().plus(BACKOFF.pause_after(self.failures)));
     }
 
     fn suspect(&self) {

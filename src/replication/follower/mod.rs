@@ -4,15 +4,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::time::Duration;
-
 use super::epochs::{EpochEnd, FetchPosition, truncation_point};
-use crate::types::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset};
+use ottla_types::{ErrorCode, ExponentialBackoff, LeaderEpoch, Monotonic, NodeId, Offset};
 
-/// The pause after the first failure; doubled with each further one, up to [`PAUSE_MAX`]. Short,
-/// since a follower often learns of a new leader before that leader does.
-const PAUSE_MIN: Duration = Duration::from_millis(5);
-const PAUSE_MAX: Duration = Duration::from_millis(1_000);
+/// The first pause is short, since a follower often learns of a new leader before that leader does.
+const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(5, 1_000);
 
 /// The phase of a follower.
 ///
@@ -320,9 +316,8 @@ impl FollowerState {
     }
 
     fn pause(&mut self, now: Monotonic) {
-        let doublings = self.failures.min(10);
         self.failures += 1;
-        self.not_before = now.plus(PAUSE_MIN.saturating_mul(1 << doublings).min(PAUSE_MAX));
+        self.not_before = now.plus(BACKOFF.pause_after(self.failures));
     }
 
     /// The next high watermark: the leader's, as far as our log goes. It never goes back, since

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
+use ottla_types::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
 
 /// The ISR. An unconfirmed change is a variant, never a flag.
 ///

@@ -14,9 +14,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::types::{
-    BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch,
-};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch};
 
 pub use isr::{IsrConfirmed, IsrMember, IsrProposal, IsrState, ProposalId};
 pub use progress::FollowerProgress;

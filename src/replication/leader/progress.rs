@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::types::{BrokerEpoch, Monotonic, Offset};
+use ottla_types::{BrokerEpoch, Monotonic, Offset};
 
 /// A follower that waits for records fetches several times a second. One that is silent for this
 /// long has stopped, as a follower does when its disk is full.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::super::leader::{Assignment, BrokerStanding, IsrConfirmed, IsrProposal, Standings};
-use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch};
 
 #[derive(Debug, Clone)]
 pub(super) struct View {

@@ -2,7 +2,7 @@
 
 use super::super::epochs::EpochEnd;
 use super::super::follower::LogView;
-use crate::types::{LeaderEpoch, Offset};
+use ottla_types::{LeaderEpoch, Offset};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Entry {

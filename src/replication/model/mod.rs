@@ -26,7 +26,7 @@ use super::leader::{
     Circumstances, FollowerFetch, IsrConfirmed, IsrProposal, LeaderState, LeadershipStart,
     ProposalId,
 };
-use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset};
 
 const MIN_ISR: usize = 2;
 

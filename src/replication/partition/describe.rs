@@ -1,7 +1,7 @@
 //! Describes a replica for tools.
 
 use super::{Partition, Role};
-use crate::types::{BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch};
+use ottla_types::{BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch};
 
 /// A replica as tools show it.
 #[derive(Debug, Clone, PartialEq, Eq)]

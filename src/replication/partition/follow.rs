@@ -8,27 +8,25 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::{Partition, Role};
-use crate::log::{AppendError, TruncateError};
-use crate::meters::Flow;
-use crate::replication::follower::{
-    Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step,
-};
-use crate::replication::throttle::Side;
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState, LogView, Step};
+use crate::throttle::Side;
+use ottla_log::{AppendError, TruncateError};
+use ottla_meters::Flow;
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 /// The interval at which a replica with a full disk checks for room.
 const LOOK_FOR_ROOM: Duration = Duration::from_millis(500);
 
 /// Records from a leader, with the rest of its answer.
 #[derive(Debug)]
-pub(in crate::replication) struct FollowedRecords {
-    pub(in crate::replication) response: FollowerFetchResponse,
-    pub(in crate::replication) records: Bytes,
+pub(crate) struct FollowedRecords {
+    pub(crate) response: FollowerFetchResponse,
+    pub(crate) records: Bytes,
 }
 
 /// The fetcher's next step after an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::replication) enum Followed {
+pub(crate) enum Followed {
     /// Nothing; `appended` is true if there were records.
     Done { appended: bool },
     /// Truncate with [`Partition::cut`], off the async workers.
@@ -45,7 +43,7 @@ pub(in crate::replication) enum Followed {
 
 impl Partition {
     /// The leader that this replica follows, if it does.
-    pub(in crate::replication) fn followed_leader(&self) -> Option<NodeId> {
+    pub(crate) fn followed_leader(&self) -> Option<NodeId> {
         match &self.role.read().role {
             Role::Follower(state) => state.lock().leader(),
             Role::Waiting | Role::Elected | Role::Leader(_) | Role::Offline | Role::Closed => None,
@@ -54,12 +52,12 @@ impl Partition {
 
     /// True if there is no room for a leader's records. Then nothing is fetched: a fetch would tell
     /// the leader that this replica keeps up.
-    pub(in crate::replication) fn lacks_room(&self) -> bool {
+    pub(crate) fn lacks_room(&self) -> bool {
         self.log().lacks_room()
     }
 
     /// The next fetch from `leader`, if it may be sent now.
-    pub(in crate::replication) fn next_fetch(&self, leader: NodeId) -> Option<FetchParams> {
+    pub(crate) fn next_fetch(&self, leader: NodeId) -> Option<FetchParams> {
         if self.lacks_room() {
             return None;
         }
@@ -71,33 +69,33 @@ impl Partition {
     }
 
     /// True if this replica is in the ISR.
-    pub(in crate::replication) fn is_in_sync(&self) -> bool {
+    pub(crate) fn is_in_sync(&self) -> bool {
         self.in_isr.load(Ordering::Acquire)
     }
 
     /// The time for which this replica gets nothing, as it is throttled and behind.
-    pub(in crate::replication) fn catch_up_throttle_time(&self) -> Option<Duration> {
+    pub(crate) fn catch_up_throttle_time(&self) -> Option<Duration> {
         (!self.is_in_sync()).then(|| self.throttle_time(Side::GETTING)).flatten()
     }
 
     /// True if the replica could fetch now.
-    pub(in crate::replication) fn may_fetch(&self) -> bool {
+    pub(crate) fn may_fetch(&self) -> bool {
         let now = self.node.clock.monotonic();
         !self.lacks_room() && self.with_follower(|state, _| state.may_fetch(now)) == Some(true)
     }
 
     /// True if a fetch is under way.
-    pub(in crate::replication) fn is_fetching(&self) -> bool {
+    pub(crate) fn is_fetching(&self) -> bool {
         self.with_follower(|state, _| state.is_in_flight()) == Some(true)
     }
 
     /// True if a fetch is under way that asks for just what the next one would ask for.
-    pub(in crate::replication) fn waits_for(&self, params: &FetchParams) -> bool {
+    pub(crate) fn waits_for(&self, params: &FetchParams) -> bool {
         self.with_follower(|state, log| state.waits_for(params, log)) == Some(true)
     }
 
     /// The rest of the pause after a failure, or the time until the next check for room.
-    pub(in crate::replication) fn pause_left(&self) -> Option<Duration> {
+    pub(crate) fn pause_left(&self) -> Option<Duration> {
         if self.lacks_room() {
             return Some(LOOK_FOR_ROOM);
         }
@@ -108,7 +106,7 @@ impl Partition {
 
     /// True if a fetch may report the log's end to the leader, which relies on it. If nothing may
     /// be acknowledged unsynced, nothing unsynced is reported.
-    pub(in crate::replication) fn is_synced_to_report(&self) -> bool {
+    pub(crate) fn is_synced_to_report(&self) -> bool {
         !self.flushes_before_ack() || self.log().flushed_offset() >= self.log().log_end_offset()
     }
 
@@ -131,7 +129,7 @@ impl Partition {
     }
 
     /// Handles a fetch that will not be answered. `pause` is false if that is nobody's fault.
-    pub(in crate::replication) fn fetch_lost(&self, params: &FetchParams, pause: bool) {
+    pub(crate) fn fetch_lost(&self, params: &FetchParams, pause: bool) {
         let now = self.node.clock.monotonic();
         let lost = self.with_follower(|state, _| {
             if pause { state.lost(params, now) } else { state.withdraw(params) }
@@ -141,11 +139,7 @@ impl Partition {
 
     /// Handles the leader's answer. The records are appended here, while the role is held, so that
     /// a replica that has become leader appends nothing from another leader.
-    pub(in crate::replication) fn followed(
-        &self,
-        params: &FetchParams,
-        followed: FollowedRecords,
-    ) -> Followed {
+    pub(crate) fn followed(&self, params: &FetchParams, followed: FollowedRecords) -> Followed {
         let standing = self.role.read();
         let Role::Follower(state) = &standing.role else {
             return Followed::Done { appended: false };
@@ -173,7 +167,7 @@ impl Partition {
 
     /// Does the same as [`Partition::followed`] on a thread that may wait for the disk. A change of the role waits for its
     /// turn meanwhile, and not for the role's lock, which would hold up an async worker.
-    pub(in crate::replication) fn followed_blocking(
+    pub(crate) fn followed_blocking(
         &self,
         params: &FetchParams,
         followed: FollowedRecords,
@@ -241,11 +235,7 @@ impl Partition {
     }
 
     /// Begins an empty log with a batch that spans its start.
-    pub(in crate::replication) async fn begin_with(
-        self: &Arc<Self>,
-        records: Bytes,
-        leader_epoch: LeaderEpoch,
-    ) {
+    pub(crate) async fn begin_with(self: &Arc<Self>, records: Bytes, leader_epoch: LeaderEpoch) {
         let _changing = self.changing.lock().await;
         let follows = |state: &mut FollowerState, _| state.leader_epoch() == leader_epoch;
         if self.with_follower(follows) != Some(true) {
@@ -260,7 +250,7 @@ impl Partition {
     }
 
     /// Truncates the log, if that is still wanted.
-    pub(in crate::replication) async fn cut(self: &Arc<Self>, cut: Cut) {
+    pub(crate) async fn cut(self: &Arc<Self>, cut: Cut) {
         let _changing = self.changing.lock().await;
         if self.with_follower(|state, _| state.is_to_make(cut)) != Some(true) {
             return;
@@ -295,7 +285,7 @@ impl Partition {
     }
 
     /// Handles the bounds of the leader's log.
-    pub(in crate::replication) fn located(
+    pub(crate) fn located(
         &self,
         leader_epoch: LeaderEpoch,
         bounds: Result<(Offset, Offset), ErrorCode>,
@@ -313,7 +303,7 @@ impl Partition {
 
     /// Does the same as [`Self::follow_log_start`] for a replica that has not fetched for a while.
     /// The leader's log may begin beyond the high watermark that is known here.
-    pub(in crate::replication) async fn follow_far_log_start(self: &Arc<Self>, log_start: Offset) {
+    pub(crate) async fn follow_far_log_start(self: &Arc<Self>, log_start: Offset) {
         let log_start = log_start.min(self.log().high_watermark());
         if log_start > self.log().log_start_offset() {
             self.follow_log_start(log_start).await;
@@ -321,10 +311,7 @@ impl Partition {
     }
 
     /// Drops the oldest records, as the leader has. Returns false if that fails.
-    pub(in crate::replication) async fn follow_log_start(
-        self: &Arc<Self>,
-        log_start: Offset,
-    ) -> bool {
+    pub(crate) async fn follow_log_start(self: &Arc<Self>, log_start: Offset) -> bool {
         let moved = self.log().advance_log_start(log_start).await;
         if let Err(error) = &moved {
             tracing::warn!(partition = %self.topic_partition, %error, "cannot move the log start");

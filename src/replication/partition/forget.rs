@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::Partition;
-use crate::log::StorageError;
-use crate::replication::waiters::Interest;
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, Offset, TimestampMs};
+use crate::waiters::Interest;
+use ottla_log::StorageError;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, Offset, TimestampMs};
 
 /// Stands for the high watermark in a request.
 const HIGH_WATERMARK: Offset = Offset(-1);

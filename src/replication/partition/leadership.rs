@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use super::Partition;
-use crate::replication::waiters::{Interest, Waiter, WaiterKey};
-use crate::types::{ErrorCode, LeaderEpoch, Offset};
+use crate::waiters::{Interest, Waiter, WaiterKey};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset};
 
 impl Partition {
     /// The leader epoch in which this node leads the partition, even if its session with the

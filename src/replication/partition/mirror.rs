@@ -5,13 +5,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Partition, Phase, Standing};
-use crate::log::{
+use crate::waiters::Interest;
+use ottla_log::{
     AppendError, Log, MirrorAppendError, Mirrored, SourceRecords, TruncateError, UnfitBatch,
 };
-use crate::metadata::{MirrorPhase, Mirrors};
-use crate::meters::Flow;
-use crate::replication::waiters::Interest;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerId};
+use ottla_metadata::{MirrorPhase, Mirrors};
+use ottla_meters::Flow;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 
 /// The most that a leader fetches ahead of its high watermark. More would only push its followers out of the ISR.
 const UNCOMMITTED_BYTES: usize = 16 << 20;
@@ -110,7 +110,7 @@ impl Intake {
 impl Partition {
     /// Applies what the metadata says about the topic's mirror. The log learns it first: no producer may write while the
     /// log knows the source's producers.
-    pub(in crate::replication) async fn follow_mirror(&self, mirrors: &Mirrors) {
+    pub(crate) async fn follow_mirror(&self, mirrors: &Mirrors) {
         let Some(phase) = mirrors.phase(self.topic_id) else { return };
         let (phase, mirrored) = match *phase {
             MirrorPhase::Mirroring => (Phase::Mirroring, Some(Mirrored::All)),
@@ -232,7 +232,7 @@ impl Partition {
     }
 
     /// Has a leader that lacks the last mirrored records go on behind `end`, so that readers need not wait for a producer.
-    pub(in crate::replication) async fn reach_mirrored_end(&self, end: Offset) {
+    pub(crate) async fn reach_mirrored_end(&self, end: Offset) {
         if self.leadership_epoch().is_none() || self.log().log_end_offset() >= end {
             return;
         }

@@ -43,10 +43,10 @@ use super::follower::FollowerState;
 use super::leader::{Circumstances, IsrProposal, LeaderState};
 use super::throttle::{Side, ThrottledReplicas};
 use super::waiters::Waiters;
-use crate::log::Log;
-use crate::meters::{Flow, PartitionTraffic};
-use crate::topic_config::TopicConfig;
-use crate::types::{
+use ottla_log::Log;
+use ottla_meters::{Flow, PartitionTraffic};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{
     ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicId, TopicPartition,
 };
 
@@ -108,7 +108,7 @@ struct Standing {
     phase: Phase,
 }
 
-/// Who may write to the partition. It follows [`crate::metadata::MirrorPhase`].
+/// Who may write to the partition. It follows [`ottla_metadata::MirrorPhase`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
     /// Producers: the topic was never mirrored, or is promoted.
@@ -243,7 +243,7 @@ impl Partition {
     }
 
     /// True if the replica leads or follows, and so may be read from.
-    pub(in crate::replication) fn is_in_service(&self) -> bool {
+    pub(crate) fn is_in_service(&self) -> bool {
         matches!(self.role.read().role, Role::Leader(_) | Role::Follower(_))
     }
 

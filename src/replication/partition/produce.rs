@@ -9,10 +9,10 @@ use parking_lot::RwLockReadGuard;
 use smallvec::smallvec;
 
 use super::{Partition, Phase, Standing};
-use crate::log::{AppendError, AppendInfo, AppendOrigin, Prepared, Round, Rounds, Unserved};
-use crate::meters::Flow;
-use crate::replication::waiters::Interest;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use crate::waiters::Interest;
+use ottla_log::{AppendError, AppendInfo, AppendOrigin, Prepared, Round, Rounds, Unserved};
+use ottla_meters::Flow;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 /// The largest records that share a write with others. Larger ones gain nothing by it.
 const TOGETHER_BYTES: usize = 16 << 10;

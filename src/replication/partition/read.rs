@@ -8,12 +8,12 @@ use parking_lot::RwLockReadGuard;
 
 use super::records::{Batches, ReadLimits, Records};
 use super::{Partition, Role, Standing};
-use crate::log::{AbortedTransaction, FoundByTime, ReadError, ReadMode};
-use crate::replication::epochs::{EpochEnd, FetchPosition, check_leader_epoch, divergence};
-use crate::replication::leader::{FollowerFetch, FollowerProgress, LeaderState};
-use crate::replication::throttle::Side;
-use crate::replication::waiters::Interest;
-use crate::types::{
+use crate::epochs::{EpochEnd, FetchPosition, check_leader_epoch, divergence};
+use crate::leader::{FollowerFetch, FollowerProgress, LeaderState};
+use crate::throttle::Side;
+use crate::waiters::Interest;
+use ottla_log::{AbortedTransaction, FoundByTime, ReadError, ReadMode};
+use ottla_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TimestampMs, TopicId,
     TopicPartition, Unread,
 };
@@ -117,7 +117,7 @@ impl FetchedPartition {
     }
 
     /// True if the answer should not wait for more records.
-    pub(in crate::replication) fn is_urgent(&self) -> bool {
+    pub(crate) fn is_urgent(&self) -> bool {
         !self.error.is_none()
             || self.diverging_epoch.is_some()
             || self.preferred_read_replica.is_some()
@@ -126,7 +126,7 @@ impl FetchedPartition {
 
 /// The reader of a partition.
 #[derive(Debug, Clone)]
-pub(in crate::replication) enum Reader {
+pub(crate) enum Reader {
     /// A replica reads to the log's end, and only from the leader. Its fetches show its progress.
     Follower { node: NodeId, broker_epoch: BrokerEpoch, since: Monotonic },
     /// A consumer reads what is committed. It may read from a follower if it sends a rack, even an
@@ -218,7 +218,7 @@ impl ListedOffset {
 impl Partition {
     /// Reads one partition for a fetch. A follower's fetch counts as its progress. Returns none if `mode` does not allow
     /// the read.
-    pub(in crate::replication) fn read(
+    pub(crate) fn read(
         self: &Arc<Self>,
         mode: ReadMode,
         wanted: &FetchPartition,
@@ -298,12 +298,12 @@ impl Partition {
     }
 
     /// True if this node leads, and that replica is not in the ISR.
-    pub(in crate::replication) fn is_behind(&self, node: NodeId) -> bool {
+    pub(crate) fn is_behind(&self, node: NodeId) -> bool {
         self.with_leader(|leader, _| leader.isr().committed().contains(&node)) == Ok(false)
     }
 
     /// Counts bytes that a throttled leader has sent to a replica that is behind.
-    pub(in crate::replication) fn pace_sending(&self, node: NodeId, bytes: usize) {
+    pub(crate) fn pace_sending(&self, node: NodeId, bytes: usize) {
         if Side::SENDING.into_iter().any(|side| self.is_throttled(side)) && self.is_behind(node) {
             self.pace(Side::SENDING, bytes);
         }
@@ -319,7 +319,7 @@ impl Partition {
 
     /// Reports damage that a reader has met. It is mended if another replica has the missing
     /// records, so the reader gets an error that makes it ask again.
-    pub(in crate::replication) fn unreadable(&self, error: &ReadError) -> ErrorCode {
+    pub(crate) fn unreadable(&self, error: &ReadError) -> ErrorCode {
         self.log().suspect(error);
         match error {
             ReadError::Corrupt { .. } => ErrorCode::KafkaStorageError,
@@ -506,7 +506,7 @@ impl Partition {
     /// Finds an offset by time, or one of the special ones. After an election the end of the
     /// readable log is not returned until it is known (rule `reading`, KIP-207). Blocks if it
     /// [reads records](ListOffset::reads_records). Fails with OFFSET_NOT_AVAILABLE if the answer takes remote storage:
-    /// [`Replicas::list_offset`](crate::replication::Replicas::list_offset) asks that too.
+    /// [`Replicas::list_offset`](crate::Replicas::list_offset) asks that too.
     pub fn list_offset(&self, wanted: ListOffset) -> Result<ListedOffset, ErrorCode> {
         match self.look_up(wanted)? {
             Lookup::Listed(listed) => Ok(listed),
@@ -515,7 +515,7 @@ impl Partition {
     }
 
     /// Answers as far as this node's disk can.
-    pub(in crate::replication) fn look_up(&self, wanted: ListOffset) -> Result<Lookup, ErrorCode> {
+    pub(crate) fn look_up(&self, wanted: ListOffset) -> Result<Lookup, ErrorCode> {
         let (settled, leader_epoch) = match wanted.caller {
             ListOffsetCaller::Consumer(_) | ListOffsetCaller::Replica => {
                 self.check_leads(wanted.current_leader_epoch)?;
@@ -570,7 +570,7 @@ impl Partition {
 
 /// What this node's disk says to a ListOffsets request.
 #[derive(Debug)]
-pub(in crate::replication) enum Lookup {
+pub(crate) enum Lookup {
     Listed(ListedOffset),
     /// The leader does not know yet what remote storage has.
     Unclaimed,
@@ -580,7 +580,7 @@ pub(in crate::replication) enum Lookup {
 
 /// The record that was found by time, and how far the caller may see.
 #[derive(Debug)]
-pub(in crate::replication) struct Candidate {
+pub(crate) struct Candidate {
     pub(super) found: Option<FoundByTime>,
     limit: Offset,
     end_is_known: bool,

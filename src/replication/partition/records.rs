@@ -5,17 +5,17 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::log::{AbortedTransaction, Log, ReadError, ReadMode, Slice};
-use crate::record::HEADER_BYTES;
-use crate::types::{Offset, Unread};
+use ottla_log::{AbortedTransaction, Log, ReadError, ReadMode, Slice};
+use ottla_record::HEADER_BYTES;
+use ottla_types::{Offset, Unread};
 
 /// The limits of one read.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::replication) struct ReadLimits {
-    pub(in crate::replication) max_bytes: usize,
-    pub(in crate::replication) at_least_one: bool,
+pub(crate) struct ReadLimits {
+    pub(crate) max_bytes: usize,
+    pub(crate) at_least_one: bool,
     /// The most that is held in memory; none to hold everything.
-    pub(in crate::replication) held_bytes: Option<usize>,
+    pub(crate) held_bytes: Option<usize>,
 }
 
 /// The purpose of a read.

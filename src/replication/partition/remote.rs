@@ -10,10 +10,10 @@ use tokio::time::{sleep, timeout};
 
 use super::Partition;
 use super::read::{Candidate, ListOffset, ListedOffset, Lookup};
-use crate::log::{FoundByTime, Log, RemoteStart, StorageError};
-use crate::replication::follower::FollowerState;
-use crate::replication::waiters::Interest;
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use crate::follower::FollowerState;
+use crate::waiters::Interest;
+use ottla_log::{FoundByTime, Log, RemoteStart, StorageError};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 /// The pause of a reader that has nothing to wait for, and may yet find its records missing again.
 const SHORTEST_WAIT: Duration = Duration::from_millis(1);
@@ -54,7 +54,7 @@ impl Partition {
         self.waiters.wake(Interest::HighWatermark);
     }
 
-    /// Waits until it is worth reading `offset` again after [`ReadError::Loading`](crate::log::ReadError::Loading), for
+    /// Waits until it is worth reading `offset` again after [`ReadError::Loading`](ottla_log::ReadError::Loading), for
     /// `remote.fetch.max.wait.ms` at most.
     pub async fn until_loaded(self: &Arc<Self>, offset: Offset) {
         let movements = self.movements();
@@ -69,7 +69,7 @@ impl Partition {
     }
 
     /// Waits until the leader knows what remote storage has, or leads no more.
-    pub(in crate::replication) async fn until_claimed(self: &Arc<Self>) {
+    pub(crate) async fn until_claimed(self: &Arc<Self>) {
         let movements = self.movements();
         let is_unknown =
             |log: Arc<Log>| log.config().remote.is_enabled && log.tiered_end().is_none();
@@ -79,7 +79,7 @@ impl Partition {
     }
 
     /// Completes a lookup with what remote storage has. Fails with OFFSET_NOT_AVAILABLE before the leader knows that.
-    pub(in crate::replication) async fn look_up_remote(
+    pub(crate) async fn look_up_remote(
         &self,
         wanted: ListOffset,
         lookup: Lookup,
@@ -142,7 +142,7 @@ impl Partition {
     }
 
     /// Does the same, but local retention stops at `seen_end`.
-    pub(crate) async fn follow_tiered_ends(
+    pub async fn follow_tiered_ends(
         &self,
         compared: &FollowedLog,
         end: Option<Offset>,
@@ -159,7 +159,7 @@ impl Partition {
     }
 
     /// The local records that local retention removes, once their objects are seen in this broker's store.
-    pub(crate) fn past_local_retention(&self) -> Range<Offset> {
+    pub fn past_local_retention(&self) -> Range<Offset> {
         let log = self.log();
         log.local_log_start_offset()..log.local_retention_end(self.node.clock.wall())
     }
@@ -179,7 +179,7 @@ impl Partition {
     }
 
     /// Applies local retention, and not that of the whole log: that waits for `log.initial.task.delay.ms`.
-    pub(crate) async fn delete_local_copies(&self) -> Result<(), StorageError> {
+    pub async fn delete_local_copies(&self) -> Result<(), StorageError> {
         if self.log().delete_local_copies(self.node.clock.wall()).await? > 0 {
             self.log_start_moved();
         }
@@ -187,10 +187,7 @@ impl Partition {
     }
 
     /// Returns once the log no longer has to begin anew for the leader of that epoch.
-    pub(in crate::replication) async fn until_restore_is_obsolete(
-        self: &Arc<Self>,
-        leader_epoch: LeaderEpoch,
-    ) {
+    pub(crate) async fn until_restore_is_obsolete(self: &Arc<Self>, leader_epoch: LeaderEpoch) {
         let movements = self.movements();
         while self.is_to_restore(leader_epoch) {
             movements.next().await;
@@ -203,7 +200,7 @@ impl Partition {
 
     /// Empties the log and begins it at `start`, if that is still wanted. Without a start it asks the leader again, after
     /// a pause.
-    pub(in crate::replication) async fn restore(
+    pub(crate) async fn restore(
         self: &Arc<Self>,
         leader_epoch: LeaderEpoch,
         start: Option<RemoteStart>,

@@ -7,23 +7,23 @@ use std::sync::atomic::Ordering;
 use parking_lot::Mutex;
 
 use super::{Partition, Role};
-use crate::metadata::{self, Image};
-use crate::replication::follower::FollowerState;
-use crate::replication::leader::{
+use crate::follower::FollowerState;
+use crate::leader::{
     Assignment, IsrConfirmed, IsrProposal, LeaderState, LeadershipStart, ProposalOutcome,
 };
-use crate::replication::waiters::Interest;
-use crate::types::{ErrorCode, NodeId};
+use crate::waiters::Interest;
+use ottla_metadata::{self as metadata, Image};
+use ottla_types::{ErrorCode, NodeId};
 
 /// A partition's registration in the metadata.
 #[derive(Debug, Clone)]
-pub(in crate::replication) struct Registration {
+pub(crate) struct Registration {
     assignment: Assignment,
     leader: Option<NodeId>,
 }
 
 impl Registration {
-    pub(in crate::replication) fn of(image: &Image, partition: &metadata::Partition) -> Self {
+    pub(crate) fn of(image: &Image, partition: &metadata::Partition) -> Self {
         Self {
             assignment: Assignment {
                 replicas: partition.replicas.iter().copied().collect(),
@@ -41,7 +41,7 @@ impl Registration {
 
 impl Partition {
     /// Applies a newer registration. Registrations of one partition are applied one after another.
-    pub(in crate::replication) async fn apply(self: &Arc<Self>, registration: Registration) {
+    pub(crate) async fn apply(self: &Arc<Self>, registration: Registration) {
         let _changing = self.changing.lock().await;
         let leads = registration.leader == Some(self.node.node);
         let in_isr = registration.assignment.isr.contains(&self.node.node);
@@ -139,13 +139,13 @@ impl Partition {
 
     /// Takes the replica offline, as its log has failed. It answers KAFKA_STORAGE_ERROR from now
     /// on.
-    pub(in crate::replication) fn fail(&self, reason: &str) {
+    pub(crate) fn fail(&self, reason: &str) {
         tracing::error!(partition = %self.topic_partition, reason, "the replica is offline");
         self.leave(Role::Offline);
     }
 
     /// Closes the replica, which is no longer on this node.
-    pub(in crate::replication) fn close(&self) {
+    pub(crate) fn close(&self) {
         self.leave(Role::Closed);
     }
 
@@ -161,14 +161,14 @@ impl Partition {
 
     /// Updates the watermarks after brokers have changed: an ineligible replica no longer holds
     /// them back.
-    pub(in crate::replication) fn reconsider(&self) {
+    pub(crate) fn reconsider(&self) {
         self.with_leader(|leader, around| leader.advance(around)).ok();
         self.waiters.wake(Interest::LowWatermark);
     }
 
     /// Sets the replicas whose data directories are offline, after some have failed or come back.
     /// An offline replica no longer holds the high watermark back.
-    pub(in crate::replication) fn set_offline_replicas(&self, offline: BTreeSet<NodeId>) {
+    pub(crate) fn set_offline_replicas(&self, offline: BTreeSet<NodeId>) {
         self.with_leader(|leader, around| {
             leader.set_offline(offline);
             leader.advance(around);
@@ -177,13 +177,13 @@ impl Partition {
     }
 
     /// Proposes to drop lagging members from the ISR.
-    pub(in crate::replication) fn shrink_isr(self: &Arc<Self>) {
+    pub(crate) fn shrink_isr(self: &Arc<Self>) {
         let proposal = self.with_leader(|leader, around| leader.shrink(around));
         self.propose(proposal.ok().flatten());
     }
 
     /// Handles the controller's answer to a proposal. Returns true if it must be sent again.
-    pub(in crate::replication) fn on_isr_response(
+    pub(crate) fn on_isr_response(
         self: &Arc<Self>,
         proposal: &IsrProposal,
         response: Result<IsrConfirmed, ErrorCode>,

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use super::{Partition, Role};
-use crate::log::{Log, LogDirectory, PromoteError, StorageError};
-use crate::storage::{Offload, OffloadError, offload};
+use ottla_log::{Log, LogDirectory, PromoteError, StorageError};
+use ottla_storage::{Offload, OffloadError, offload};
 
 /// The reason why the replica has not moved.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::replication) enum SwitchError {
+pub(crate) enum SwitchError {
     /// The replica is offline, or no longer on this node.
     #[error("the replica is not served any more")]
     Gone,
@@ -27,7 +27,7 @@ pub(in crate::replication) enum SwitchError {
 impl Partition {
     /// Replaces the log by `future`, which lies in `to` and has nearly everything. Returns the old
     /// log, which is closed to writes and must be removed.
-    pub(in crate::replication) async fn switch_log(
+    pub(crate) async fn switch_log(
         self: &Arc<Self>,
         to: &Arc<LogDirectory>,
         future: &Arc<Log>,
@@ -40,11 +40,7 @@ impl Partition {
 
     /// Takes back the segments that were set aside behind missing ones, before this replica begins to lead.
     /// If that fails it goes offline, as its empty log would give out their offsets again.
-    pub(in crate::replication) async fn salvage(
-        &self,
-        directory: &Arc<LogDirectory>,
-        is_tiered: bool,
-    ) {
+    pub(crate) async fn salvage(&self, directory: &Arc<LogDirectory>, is_tiered: bool) {
         let _changing = self.changing.lock().await;
         {
             let mut standing = self.role.write();

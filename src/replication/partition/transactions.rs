@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::{Partition, ProduceError, Produced};
-use crate::log::{AppendOrigin, VerificationGuard};
-use crate::record::TransactionEnd;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, ProducerIdAndEpoch, TimestampMs};
+use ottla_log::{AppendOrigin, VerificationGuard};
+use ottla_record::TransactionEnd;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerIdAndEpoch, TimestampMs};
 
 impl Partition {
     /// Returns what a producer must have to write its first records of a transaction: see
-    /// [`crate::log::Log::begin_verification`].
+    /// [`ottla_log::Log::begin_verification`].
     ///
     /// # Errors
     /// This broker does not lead the partition.

@@ -2,13 +2,13 @@
 //! is deleted, and so the whole segment would stay. Here it learns what has become of those records.
 
 use super::Partition;
-use crate::replication::epochs::{FetchPosition, truncation_point};
-use crate::replication::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState};
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use crate::epochs::{FetchPosition, truncation_point};
+use crate::follower::{Cut, FetchParams, FollowerFetchResponse, FollowerState};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 impl Partition {
     /// The end of the log, to be compared with that of `leader`, if its last records are not known to be committed.
-    pub(in crate::replication) fn unconfirmed_end(&self, leader: NodeId) -> Option<FetchParams> {
+    pub(crate) fn unconfirmed_end(&self, leader: NodeId) -> Option<FetchParams> {
         let found = self.with_follower(|state, log| {
             let position =
                 FetchPosition { fetch_offset: log.end, last_fetched_epoch: log.latest_epoch };
@@ -23,7 +23,7 @@ impl Partition {
     /// Does with the leader's response what a follower would, but appends nothing. `leaders_start` is that of its log.
     ///
     /// The fetcher may go on meanwhile. But where this truncates, so must the fetcher before it appends, and that waits here.
-    pub(in crate::replication) async fn confirm_end(
+    pub(crate) async fn confirm_end(
         &self,
         leader: NodeId,
         params: FetchParams,

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use super::fetcher::Peers;
 use super::partition::Partition;
-use crate::types::{NodeId, Offset};
+use ottla_types::{NodeId, Offset};
 
 pub use outcome::{MendOutcome, SegmentMend};
 

@@ -1,6 +1,6 @@
 //! The results of mending segments.
 
-use crate::types::{Offset, TopicPartition};
+use ottla_types::{Offset, TopicPartition};
 
 /// The result for a segment that was suspected to be damaged.
 #[derive(Debug, Clone, PartialEq, Eq)]

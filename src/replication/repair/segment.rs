@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::outcome::MendOutcome;
 use super::source::Source;
 use super::{Repairer, Trusted, range};
-use crate::log::{MendError, MendStep, Mending, SegmentCheck};
-use crate::record::batches;
-use crate::replication::partition::Partition;
-use crate::storage::{OffloadError, offload};
-use crate::types::{NodeId, Offset};
+use crate::partition::Partition;
+use ottla_log::{MendError, MendStep, Mending, SegmentCheck};
+use ottla_record::batches;
+use ottla_storage::{OffloadError, offload};
+use ottla_types::{NodeId, Offset};
 
 /// The number of bytes to read or copy before others get the thread.
 const SLICE_BYTES: u64 = 4 << 20;

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::net::client::{ClientError, ClientOptions, Connection};
-use crate::protocol::Str;
-use crate::protocol::messages::fetch::{self, FetchRequest, FetchTopic};
-use crate::replication::fetcher::Peers;
-use crate::replication::partition::Partition;
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use crate::fetcher::Peers;
+use crate::partition::Partition;
+use ottla_net::client::{ClientError, ClientOptions, Connection};
+use ottla_protocol::Str;
+use ottla_protocol::messages::fetch::{self, FetchRequest, FetchTopic};
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 /// The first version in which a follower answers.
 const OLDEST_FETCH: i16 = 12;

@@ -13,32 +13,33 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::held_offload::HeldOffload;
-use super::seen::Seen;
+use ottla_metadata::testing::Seen;
 use super::service::{Fetches, ReplicaService};
-use crate::log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, settle_moves};
-use crate::metadata::timeline::Occasion;
-use crate::metadata::{
-    BrokerRegistration, Cause, ConfigResource, Endpoint, Image, LeaderRecoveryState,
-    MetadataRecord, Partition as Registered, SecurityProtocol, Topic, election,
-};
-use crate::net::server::{Class, Server, ServerLimits};
-use crate::net::{HostPort, Network, TcpNetwork};
-use crate::record::{BatchBuilder, Record, batches};
-use crate::replication::leader::IsrConfirmed;
-use crate::replication::{
+use crate::leader::IsrConfirmed;
+use crate::{
     AlterIsr, IsrChange, Partition, PlacedReplica, ReplicaHost, ReplicaOptions, Replicas,
     ReplicasParts, Side,
 };
-use crate::storage::{Catalog, MemoryCatalog, MemoryDisk};
-use crate::topic_config::TopicConfig;
-use crate::types::clock::SystemClock;
-use crate::types::random::SeededRandom;
-use crate::types::{
+use ottla_log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, settle_moves};
+use ottla_metadata::timeline::Occasion;
+use ottla_metadata::{
+    BrokerRegistration, Cause, ConfigResource, Endpoint, Image, LeaderRecoveryState,
+    MetadataRecord, Partition as Registered, SecurityProtocol, Topic, election,
+};
+use ottla_net::server::{Class, Server, ServerLimits};
+use ottla_net::{HostPort, Network, TcpNetwork};
+use ottla_record::{BatchBuilder, Record, batches};
+use ottla_storage::{Catalog, MemoryCatalog, MemoryDisk};
+use ottla_topic_config::TopicConfig;
+use ottla_types::clock::SystemClock;
+use ottla_types::random::SeededRandom;
+use ottla_types::testing::Polling;
+use ottla_types::{
     BrokerEpoch, Clock, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, NodeId, Offset,
     PartitionEpoch, PartitionId, ProducerEpoch, ProducerId, TimestampMs, TopicId, TopicPartition,
 };
 
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const POLLING: Polling = Polling::every_ms(2).within(Duration::from_secs(20));
 
 /// The controller's part, shared by all nodes.
 pub(super) struct Controller {
@@ -666,14 +667,8 @@ impl Cluster {
 }
 
 /// Waits until `done` returns true, and fails if that takes too long.
-pub(super) async fn eventually(what: &str, mut done: impl FnMut() -> bool) {
-    let waited = async {
-        while !done() {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    let in_time = tokio::time::timeout(PATIENCE, waited).await;
-    assert!(in_time.is_ok(), "waited {PATIENCE:?} for {what}");
+pub(super) async fn eventually(what: &str, done: impl FnMut() -> bool) {
+    POLLING.eventually(what, done).await;
 }
 
 pub(super) fn batch(count: usize) -> Bytes {

@@ -9,10 +9,10 @@ use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::cluster::{Cluster, eventually, settings};
-use crate::net::transport::{BoxStream, Listener};
-use crate::net::{HostPort, Network, TcpNetwork};
-use crate::replication::ReplicaOptions;
-use crate::types::Offset;
+use crate::ReplicaOptions;
+use ottla_net::transport::{BoxStream, Listener};
+use ottla_net::{HostPort, Network, TcpNetwork};
+use ottla_types::Offset;
 
 /// The way from followers to leaders.
 #[derive(Debug, Default)]

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
-use crate::replication::ReplicaOptions;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::ReplicaOptions;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -192,11 +192,11 @@ async fn retention_on_leader_advances_log_start_of_followers() {
         cluster.produce(1, 5, -1).await.unwrap();
     }
     let log = cluster.log_on(1);
-    log.set_config(crate::topic_config::TopicConfig {
+    log.set_config(ottla_topic_config::TopicConfig {
         retention_bytes: Some(log.size_bytes() / 2),
         ..(*log.config()).clone()
     });
-    let now = crate::types::Clock::wall(&crate::types::clock::SystemClock::new());
+    let now = ottla_types::Clock::wall(&ottla_types::clock::SystemClock::new());
     assert!(cluster.orders_on(1).apply_retention(now).await.unwrap() > 0);
     let start = log.log_start_offset().0;
     assert!(start > 0);

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::cluster::{Cluster, batch, eventually, orders, records, settings};
-use crate::storage::Disk;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use ottla_storage::Disk;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 const DATA: &str = "/data";
 const MORE: &str = "/more";
@@ -42,7 +42,7 @@ async fn replicas_move_between_log_dirs_while_they_serve() {
             old.append_as_leader(
                 batch(1),
                 old.latest_epoch().unwrap(),
-                crate::log::AppendOrigin::Client
+                ottla_log::AppendOrigin::Client
             )
             .is_err()
         );
@@ -119,7 +119,7 @@ async fn log_dir_move_resumes_after_restart_and_ends_with_its_topic() {
     cluster.produce(1, 20, -1).await.unwrap();
     let second = cluster.node(1).second.clone().unwrap();
     let log = cluster.log_on(1);
-    let config = crate::topic_config::TopicConfig::clone(&log.config());
+    let config = ottla_topic_config::TopicConfig::clone(&log.config());
     second.create_future_blocking(&orders(), topic, config, Offset(0)).unwrap();
     second.checkpoint().await.unwrap();
     cluster.kill(1).await;
@@ -209,7 +209,7 @@ async fn old_log_in_returning_log_dir_does_not_replace_the_current_one() {
     cluster.record_directories();
     cluster.produce(1, 5, -1).await.unwrap();
     let second = cluster.node(1).second.clone().unwrap();
-    let config = crate::topic_config::TopicConfig::default();
+    let config = ottla_topic_config::TopicConfig::default();
     let old = second.create(&orders(), topic, config).unwrap();
     old.set_owner(cluster.log_on(1).owner().unwrap()).unwrap();
     second.checkpoint().await.unwrap();

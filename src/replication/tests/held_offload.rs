@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 
-use crate::storage::Offload;
+use ottla_storage::Offload;
 
 type Job = Box<dyn FnOnce() + Send>;
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::cluster::{Cluster, batch, eventually, orders, settings};
-use crate::log::{AppendOrigin, LogOwner};
-use crate::storage::Disk;
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
+use ottla_log::{AppendOrigin, LogOwner};
+use ottla_storage::Disk;
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicId, TopicPartition};
 
 #[tokio::test]
 async fn recreated_topic_begins_empty() {

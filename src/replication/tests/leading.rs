@@ -8,9 +8,9 @@ use std::time::Duration;
 use futures::FutureExt;
 
 use super::cluster::{Cluster, batch, eventually, orders, records, settings};
-use crate::log::AppendOrigin;
-use crate::replication::Service;
-use crate::types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use crate::Service;
+use ottla_log::AppendOrigin;
+use ottla_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 #[tokio::test]
 async fn rule_reigns_leader_epoch_without_writes_is_in_the_history() {

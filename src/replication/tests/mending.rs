@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{Cluster, eventually, orders, records, settings};
-use crate::log::{Log, MendStep, Mending, ReplacementFile};
-use crate::record::{HEADER_BYTES, batches};
-use crate::replication::{FetchPartition, FetchSpec, FetchedPartition, Isolation, MendOutcome};
-use crate::storage::{Disk, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicId};
+use crate::{FetchPartition, FetchSpec, FetchedPartition, Isolation, MendOutcome};
+use ottla_log::{Log, MendStep, Mending, ReplacementFile};
+use ottla_record::{HEADER_BYTES, batches};
+use ottla_storage::{Disk, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicId};
 
 fn small_segments(min_isr: usize) -> TopicConfig {
     TopicConfig { segment_bytes: 1_000, ..settings(min_isr) }

@@ -2,15 +2,14 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
-use crate::metadata::{MirrorPhase, MirroredTopic};
-use crate::record::{BatchBuilder, EndTransactionMarker, TransactionEnd, assign};
-use crate::replication::{MirrorError, MirrorPosition, Sealing, SourceRecords};
-use crate::types::{
+use super::cluster::{Cluster, POLLING, batch, eventually, idempotent, orders, settings};
+use crate::{MirrorError, MirrorPosition, Sealing, SourceRecords};
+use ottla_metadata::{MirrorPhase, MirroredTopic};
+use ottla_record::{BatchBuilder, EndTransactionMarker, TransactionEnd, assign};
+use ottla_types::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs,
 };
 
@@ -75,24 +74,10 @@ async fn mirror(
     partition.append_mirrored(partition.current_leader().leader_epoch, fetched).await
 }
 
-/// Asks again and again, as the mirror's fetcher does.
-async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    let polling = async {
-        loop {
-            match ask().await {
-                Some(answer) => return answer,
-                None => tokio::time::sleep(Duration::from_millis(2)).await,
-            }
-        }
-    };
-    let in_time = tokio::time::timeout(Duration::from_secs(20), polling).await;
-    in_time.unwrap_or_else(|_| panic!("waited 20 s for {what}"))
-}
-
 async fn sealed(cluster: &Cluster, node: i32) -> Sealing {
     let partition = cluster.orders_on(node);
     let ask = async || partition.seal().await.ok().filter(|it| *it != Sealing::Replicating);
-    until("the sealing", ask).await
+    POLLING.until("the sealing", ask).await
 }
 
 fn transactional(id: i64) -> Bytes {
@@ -149,7 +134,7 @@ async fn rule_mirrors_every_replica_follows_the_sources_log_start() {
         let start = fetched.log_start;
         let ask =
             async || mirror(&cluster, 1, &fetched).await.ok().filter(|it| it.log_start == start);
-        until("the leader's start to move", ask).await;
+        POLLING.until("the leader's start to move", ask).await;
         let has_followed = |node| {
             let Ok(partition) = cluster.node(node).replicas.partition(&orders()) else {
                 return false;

@@ -13,7 +13,6 @@
 //! - `mending`: bit rot, found and mended
 //! - `mirroring`: partitions that a source writes to, until they are promoted
 //! - `tiering`: logs whose older records are in remote storage
-//! - `seen`: the metadata that a test gives to a node
 //! - `directories`: several data directories: one fails, a replica moves
 //! - `hosting`: topics that are deleted and created again, directories that fail, syncs before
 //!   acknowledgements
@@ -30,7 +29,6 @@ mod mending;
 mod mirroring;
 mod reading;
 mod replicating;
-pub(crate) mod seen;
 mod service;
 mod slow_disk;
 mod tiering;

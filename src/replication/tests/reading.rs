@@ -7,12 +7,12 @@ use std::time::Duration;
 use futures::FutureExt;
 
 use super::cluster::{Cluster, FUTURE, batch, eventually, orders, settings};
-use crate::record::{BatchHeader, HEADER_BYTES, emptied};
-use crate::replication::{
+use crate::{
     FetchPartition, FetchSpec, FetchedPartition, IdleWatch, Isolation, ListOffset,
     ListOffsetCaller, ReplicaOptions,
 };
-use crate::types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId};
+use ottla_record::{BatchHeader, HEADER_BYTES, emptied};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId};
 
 pub(super) fn wanted(offset: i64) -> FetchPartition {
     FetchPartition {
@@ -251,7 +251,7 @@ async fn invalid_fetches_get_their_error_codes() {
         |epoch| FetchPartition { current_leader_epoch: LeaderEpoch(epoch), ..wanted(0) };
     let other_topic = TopicId(uuid::Uuid::from_u128(77));
     let other_partition = FetchPartition {
-        topic_partition: crate::types::TopicPartition::new("orders", 9),
+        topic_partition: ottla_types::TopicPartition::new("orders", 9),
         ..wanted(0)
     };
     let table = [

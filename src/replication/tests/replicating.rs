@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::cluster::{Cluster, batch, eventually, idempotent, orders, settings};
-use crate::replication::ReplicaOptions;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::ReplicaOptions;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 const SOON: Duration = Duration::from_secs(20);
 

@@ -7,24 +7,22 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::net::server::{Begins, Handled, RequestContext, Service, ServiceResponse};
-use crate::protocol::ApiKey;
-use crate::protocol::codec::{Message, Reader, Request, Writer};
-use crate::protocol::header::{RequestHeader, encode_response_header};
-use crate::protocol::messages::api_versions::{
-    ApiVersion, ApiVersionsRequest, ApiVersionsResponse,
-};
-use crate::protocol::messages::fetch::{
-    EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
-};
-use crate::protocol::messages::list_offsets::{
-    ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
-};
-use crate::replication::{
+use crate::{
     FetchPartition, FetchSpec, FetchedPartition, Isolation, ListOffset, ListOffsetCaller,
     ListedOffset, Replicas,
 };
-use crate::types::{
+use ottla_net::server::{Begins, Handled, RequestContext, Service, ServiceResponse};
+use ottla_protocol::ApiKey;
+use ottla_protocol::codec::{Message, Reader, Request, Writer};
+use ottla_protocol::header::{RequestHeader, encode_response_header};
+use ottla_protocol::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use ottla_protocol::messages::fetch::{
+    EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
+};
+use ottla_protocol::messages::list_offsets::{
+    ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
+};
+use ottla_types::{
     BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs, TopicId, TopicPartition,
 };
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::cluster::{Cluster, batch, eventually, orders};
 use super::held_offload::Held;
 use super::reading::{consumer, wanted};
-use crate::replication::{FetchPartition, FetchSpec, Isolation, ListOffset, ListOffsetCaller};
-use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use crate::{FetchPartition, FetchSpec, Isolation, ListOffset, ListOffsetCaller};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 async fn commits_go_on(cluster: &Cluster) {
     for _ in 0..5 {

@@ -9,12 +9,10 @@ use futures::future::{BoxFuture, pending};
 
 use super::cluster::{Cluster, FUTURE, eventually, orders, settings};
 use super::reading::{consumer, wanted};
-use crate::log::{FoundByTime, ReadError, RemoteChunk, RemoteReads, RemoteStart};
-use crate::replication::{
-    FetchSpec, Isolation, ListOffset, ListOffsetCaller, ReplicaOptions, Restore,
-};
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs};
+use crate::{FetchSpec, Isolation, ListOffset, ListOffsetCaller, ReplicaOptions, Restore};
+use ottla_log::{FoundByTime, ReadError, RemoteChunk, RemoteReads, RemoteStart};
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, NodeId, Offset, TimestampMs};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::cluster::{Cluster, eventually, orders};
-use crate::replication::{FetchPartition, FetchSpec, Isolation};
-use crate::storage::Disk;
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TopicId};
+use crate::{FetchPartition, FetchSpec, Isolation};
+use ottla_storage::Disk;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TopicId};
 
 /// Fills the node's disk, or makes room on it.
 fn set_full(cluster: &Cluster, node: i32, is_full: bool) {

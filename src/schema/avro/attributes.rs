@@ -3,8 +3,8 @@
 
 use super::path::excerpt;
 use super::types::Properties;
-use crate::schema::Invalid;
-use crate::schema::document::Document;
+use crate::Invalid;
+use crate::document::Document;
 
 /// Attributes that mean something on some type. On all others Avro drops them.
 pub const TYPE_ATTRIBUTES: [&str; 10] =

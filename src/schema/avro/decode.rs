@@ -6,7 +6,7 @@ use std::fmt::Write;
 use super::binary::Input;
 use super::path::{Path, Step};
 use super::types::{Kind, Primitive, TypeId, Types};
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// How deep the JSON may be nested. Readers of JSON go no deeper.
 const MAX_DEPTH: usize = 127;

@@ -2,8 +2,8 @@
 
 use super::path::excerpt;
 use super::types::{Kind, Primitive, TypeId, Types};
-use crate::schema::Invalid;
-use crate::schema::document::Document;
+use crate::Invalid;
+use crate::document::Document;
 
 /// The values that are compared with a type before a schema is refused. Unions of records that
 /// contain each other can otherwise make a short text last for hours.

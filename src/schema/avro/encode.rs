@@ -6,8 +6,8 @@ use super::binary::{put_bytes, put_count, put_long};
 use super::path::{Path, Step, excerpt, shorten};
 use super::shape;
 use super::types::{Kind, Primitive, Record, TypeId, Types};
-use crate::schema::Invalid;
-use crate::schema::document::Document;
+use crate::Invalid;
+use crate::document::Document;
 
 /// The values that are written or compared before a record is refused. Defaults can contain
 /// defaults.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::path::excerpt;
-use crate::schema::{Invalid, Rules};
+use crate::{Invalid, Rules};
 
 /// Words of the language. A type may have such a name, but then its namespace is always written.
 const TYPE_NAMES: [&str; 14] = [

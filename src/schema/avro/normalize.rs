@@ -2,7 +2,7 @@
 
 use super::shape;
 use super::types::{Kind, Primitive, Properties, TypeId, Types};
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// A logical type and its parameters come first, then everything else by name.
 pub fn properties(properties: &Properties) -> Properties {

@@ -11,8 +11,8 @@ use super::types::{
     Field, Fixed, Kind, Named, Primitive, Properties, Record, Symbols, TypeId, Types,
 };
 use super::write;
-use crate::schema::document::Document;
-use crate::schema::{Invalid, Referenced, Rules};
+use crate::document::Document;
+use crate::{Invalid, Referenced, Rules};
 
 /// A schema's types.
 #[derive(Debug)]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// The way from the whole to one part.
 #[derive(Debug, Default)]

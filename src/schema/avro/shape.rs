@@ -3,7 +3,7 @@
 //! depth.
 
 use super::types::{Kind, Primitive, TypeId, Types};
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// True if the value can belong to the type.
 pub fn fits(types: &Types, id: TypeId, value: &Document) -> bool {

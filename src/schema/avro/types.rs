@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::name::Name;
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// The place of a type in the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::name::Name;
 use super::normalize;
 use super::types::{Field, Kind, Named, Properties, Record, TypeId, Types};
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// How much of the author's writing is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use jsonschema::{Retrieve, Uri};
 use serde_json::Value;
 
 use super::dialect;
-use crate::schema::{Invalid, Referenced};
+use crate::{Invalid, Referenced};
 
 /// What stands before a relative reference in a schema without an absolute `$id`.
 const NO_BASE: &str = "json-schema:///";

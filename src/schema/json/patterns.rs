@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::schema::Invalid;
+use crate::Invalid;
 
 const MOST_STEPS: usize = 50_000;
 

@@ -7,7 +7,7 @@ use super::given::Given;
 use super::shape::{self, Memory, Shapes};
 use super::text::excerpt;
 use super::{dialect, patterns};
-use crate::schema::{Invalid, Referenced};
+use crate::{Invalid, Referenced};
 
 /// How many faults of a record are told.
 const MOST_FAULTS: usize = 20;

@@ -3,7 +3,7 @@
 use prost_reflect::prost_types::UninterpretedOption;
 
 use super::text_format;
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// A value of an option.
 #[derive(Debug, Clone, PartialEq)]

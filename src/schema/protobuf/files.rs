@@ -10,7 +10,7 @@ use prost_reflect::{DescriptorPool, FileDescriptor};
 
 use super::print::{self, Places};
 use super::{known, limits, missing, names, settle};
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// The name of the file that is no reference. Clients of other registries know it by this name.
 pub(super) const OWN: &str = "default";

@@ -11,7 +11,7 @@ use prost_reflect::prost_types::{
 
 use super::constant::Constant;
 use super::options::Optioned;
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// A full name is written out wherever it is used.
 const NAME_LENGTH: usize = 512;

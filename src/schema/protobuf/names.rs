@@ -3,7 +3,7 @@
 use prost_reflect::DescriptorError;
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
 
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// A fault with the name of the thing that has it.
 pub(super) fn fault(file: &FileDescriptorProto, error: &DescriptorError) -> Invalid {

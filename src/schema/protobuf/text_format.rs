@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::constant::Constant;
-use crate::schema::Invalid;
+use crate::Invalid;
 
 const DEPTH: usize = 20;
 

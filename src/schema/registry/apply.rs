@@ -10,8 +10,8 @@ use super::record::{Key, Record, VersionKey, integer, parse};
 use super::reference::Reference;
 use super::subject::Subject;
 use super::versions::Stored;
-use crate::schema::document::Document;
-use crate::schema::{Invalid, SchemaType};
+use crate::document::Document;
+use crate::{Invalid, SchemaType};
 
 impl Registry {
     /// Folds the next record of the topic in.

@@ -11,7 +11,7 @@ use super::record::VersionKey;
 use super::subject::Subject;
 use super::terms::Version;
 use super::versions::Entry;
-use crate::schema::{Difference, Parsed, Roles, Rules};
+use crate::{Difference, Parsed, Roles, Rules};
 
 /// How many reasons an answer gives.
 const MOST_REASONS: usize = 100;

@@ -6,7 +6,7 @@ use super::error::RegistryError;
 use super::level::CompatibilityLevel;
 use super::metadata::{check_metadata, members};
 use super::rules::check_rules;
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// The level's name where the registry stores and shows it, and where clients set it.
 const LEVEL: &str = "compatibilityLevel";

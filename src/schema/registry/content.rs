@@ -7,8 +7,8 @@ use uuid::Uuid;
 
 use super::fingerprint::fingerprint;
 use super::reference::Reference;
-use crate::schema::SchemaType;
-use crate::schema::document::Document;
+use crate::SchemaType;
+use crate::document::Document;
 
 /// A version of a subject. It is serialised as the API shows it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

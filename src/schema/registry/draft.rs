@@ -7,8 +7,8 @@ use super::metadata::{check_metadata, merge, with_version};
 use super::rules::check_rules;
 use super::subject::Subject;
 use super::versions::Entry;
-use crate::schema::document::Document;
-use crate::schema::{Parsed, Referenced, Rules, SchemaType};
+use crate::document::Document;
+use crate::{Parsed, Referenced, Rules, SchemaType};
 
 /// How long a schema may be.
 const LONGEST_TEXT: usize = 1 << 20;

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::subject::Subject;
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// Why the registry refuses something. It is serialised as the API sends it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]

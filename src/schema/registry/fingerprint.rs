@@ -7,7 +7,7 @@ use md5::Context;
 use uuid::Uuid;
 
 use super::reference::Reference;
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// Begins metadata and rule sets, so that an empty one differs from none.
 const PRESENT: [u8; 1] = [1];

@@ -3,7 +3,7 @@
 
 use super::content::Content;
 use super::error::RegistryError;
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// The property that holds the version which the schema had when it was registered.
 pub(super) const VERSION_PROPERTY: &str = "confluent:version";

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::subject::Subject;
-use crate::schema::Invalid;
-use crate::schema::document::Document;
+use crate::Invalid;
+use crate::document::Document;
 
 /// The only tenant of a registry that serves one organisation.
 const TENANT: &str = "default";

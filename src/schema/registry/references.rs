@@ -8,7 +8,7 @@ use super::error::RegistryError;
 use super::record::VersionKey;
 use super::reference::Reference;
 use super::subject::Subject;
-use crate::schema::Referenced;
+use crate::Referenced;
 
 /// How many schemas one may need, directly or not.
 const MOST_NEEDED: usize = 1_000;

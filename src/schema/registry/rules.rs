@@ -2,7 +2,7 @@
 
 use super::error::RegistryError;
 use super::metadata::members;
-use crate::schema::document::Document;
+use crate::document::Document;
 
 const LONGEST_NAME: usize = 256;
 /// The lists of a rule set, with the modes that rules in them may have.

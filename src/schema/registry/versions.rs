@@ -8,8 +8,8 @@ use uuid::Uuid;
 use super::content::{Content, SchemaVersion};
 use super::record::VersionKey;
 use super::subject::Subject;
-use crate::schema::SchemaType;
-use crate::schema::document::Document;
+use crate::SchemaType;
+use crate::document::Document;
 
 /// A version, without its key.
 #[derive(Debug, Clone, PartialEq)]

@@ -6,8 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Map, Value};
 
-use crate::security::tls::Secret;
-use crate::security::{SettingFault, Settings};
+use crate::tls::Secret;
+use crate::{SettingFault, Settings};
 
 const KEY_FILE: &str = "assertion.private.key.file";
 const ALGORITHM: &str = "assertion.algorithm";

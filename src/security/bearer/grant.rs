@@ -10,10 +10,10 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use super::assertion::{AssertionSettings, oauth_key, oauth_setting};
-use crate::security::jaas::JaasConfig;
-use crate::security::tls::{Secret, TlsSettings};
-use crate::security::{SettingFault, Settings};
-use crate::types::text::printable;
+use crate::jaas::JaasConfig;
+use crate::tls::{Secret, TlsSettings};
+use crate::{SettingFault, Settings};
+use ottla_types::text::printable;
 
 const CLIENT_ID: &str = "client.credentials.client.id";
 const CLIENT_SECRET: &str = "client.credentials.client.secret";

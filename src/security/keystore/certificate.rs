@@ -1,8 +1,8 @@
 //! Which key a certificate belongs to, and who signed it.
 
 use super::KeyStoreError;
-use crate::security::certificate::{Fields, fields};
-use crate::security::der;
+use crate::certificate::{Fields, fields};
+use crate::der;
 
 /// The public key: the content of the bit string.
 pub(super) fn public_key(certificate: &[u8]) -> Result<&[u8], KeyStoreError> {

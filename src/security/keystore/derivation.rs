@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use ring::digest::{self, Algorithm};
 
 use super::KeyStoreError;
-use crate::security::der::Reader;
+use crate::der::Reader;
 
 /// More rounds would keep the broker busy for many seconds. Tools write about ten thousand.
 const MAX_ITERATIONS: u64 = 5_000_000;

@@ -8,7 +8,7 @@ use ring::pbkdf2;
 
 use super::KeyStoreError;
 use super::derivation::{self, Derivation, Purpose};
-use crate::security::der::{self, Reader};
+use crate::der::{self, Reader};
 
 /// Decrypts what an `AlgorithmIdentifier` (here its content) describes.
 pub(super) fn decrypt(

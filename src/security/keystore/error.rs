@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 use super::StoreType;
-use crate::security::der::DerError;
+use crate::der::DerError;
 
 /// Why a store cannot be read. No message holds a password or a part of a key.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

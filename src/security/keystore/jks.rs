@@ -3,7 +3,7 @@
 use ring::digest::{self, SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN};
 
 use super::{KeyEntry, KeyStoreError, private_key};
-use crate::security::der::{self, Reader};
+use crate::der::{self, Reader};
 
 /// The first bytes of each JKS store.
 pub(super) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];

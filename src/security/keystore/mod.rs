@@ -15,8 +15,8 @@ mod private_key;
 #[cfg(test)]
 mod tests;
 
-use crate::security::certificate::facts;
-use crate::security::der;
+use crate::certificate::facts;
+use crate::der;
 use std::fmt;
 
 pub use error::KeyStoreError;

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
 
 use super::{KeyEntry, KeyStoreError, certificate, private_key};
-use crate::types::text;
+use ottla_types::text;
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";

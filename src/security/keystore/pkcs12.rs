@@ -4,7 +4,7 @@ use ring::{digest, hmac};
 
 use super::derivation::{self, Derivation, Purpose};
 use super::{KeyEntry, KeyStoreError, certificate, encryption, private_key};
-use crate::security::der::{self, Reader};
+use crate::der::{self, Reader};
 
 const DATA: &str = "1.2.840.113549.1.7.1";
 const ENCRYPTED_DATA: &str = "1.2.840.113549.1.7.6";

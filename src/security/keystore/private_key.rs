@@ -3,7 +3,7 @@
 use ring::signature::{Ed25519KeyPair, KeyPair};
 
 use super::{KeyStoreError, certificate, encryption};
-use crate::security::der::{self, Reader};
+use crate::der::{self, Reader};
 
 const RSA: &str = "1.2.840.113549.1.1.1";
 const ELLIPTIC_CURVE: &str = "1.2.840.10045.2.1";

@@ -11,7 +11,7 @@ use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, RsaKeyPair};
 
 use super::StoreType::{Jks, Pem, Pkcs12};
 use super::*;
-use crate::security::der::Reader;
+use crate::der::Reader;
 
 const STORE: Option<&str> = Some("store-secret");
 const KEY: Option<&str> = Some("key-secret");

@@ -1,6 +1,6 @@
 //! Whom a server lets in.
 
-use crate::security::sasl::{Mechanism, ScramCredential};
+use crate::sasl::{Mechanism, ScramCredential};
 
 /// A user who has signed in.
 #[derive(Debug, Clone, PartialEq, Eq)]

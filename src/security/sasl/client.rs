@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::security::bearer;
-use crate::security::sasl::scram::ScramClient;
-use crate::security::sasl::{Mechanism, plain};
+use crate::bearer;
+use crate::sasl::scram::ScramClient;
+use crate::sasl::{Mechanism, plain};
 
 /// What a client signs in with.
 #[derive(Clone, PartialEq, Eq)]

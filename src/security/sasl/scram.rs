@@ -12,7 +12,7 @@ use ring::{digest, hmac, pbkdf2};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
-use crate::security::sasl::{Accounts, Identity, Mechanism};
+use crate::sasl::{Accounts, Identity, Mechanism};
 
 /// The fewest rounds of hashing that Kafka accepts, and what it takes by default.
 pub const MIN_ITERATIONS: u32 = 4_096;
@@ -349,7 +349,7 @@ impl ScramClient {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::security::sasl::Identity;
+    use crate::sasl::Identity;
 
     /// Knows one user.
     struct One(&'static str, ScramCredential);

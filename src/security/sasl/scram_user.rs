@@ -8,8 +8,8 @@ use std::fmt;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use crate::security::sasl::Mechanism;
-use crate::security::sasl::scram::{MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential};
+use crate::sasl::Mechanism;
+use crate::sasl::scram::{MAX_ITERATIONS, MIN_ITERATIONS, ScramCredential};
 
 const FORM: &str =
     "write SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";
@@ -162,7 +162,7 @@ fn ends_value(rest: &str) -> bool {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::security::sasl::scram::salted;
+    use crate::sasl::scram::salted;
 
     #[test]
     fn passwords_are_read_with_and_without_quotes() {

@@ -1,9 +1,9 @@
 //! The server's side of one sign-in: messages in, answers out.
 
-use crate::security::bearer;
-use crate::security::sasl::plain::PlainMessage;
-use crate::security::sasl::scram::ScramServer;
-use crate::security::sasl::{Accounts, Identity, Mechanism, ScramCredential};
+use crate::bearer;
+use crate::sasl::plain::PlainMessage;
+use crate::sasl::scram::ScramServer;
+use crate::sasl::{Accounts, Identity, Mechanism, ScramCredential};
 
 /// A sign-in under way.
 pub struct Exchange {
@@ -152,7 +152,7 @@ fn token(message: &[u8], accounts: &dyn Accounts) -> Result<Identity, String> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::security::sasl::client::{ClientExchange, Credential};
+    use crate::sasl::client::{ClientExchange, Credential};
 
     /// Ada's password is `right`, and her token `good`.
     struct Ada;

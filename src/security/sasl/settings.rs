@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use crate::security::bearer::TokenRequest;
-use crate::security::jaas::JaasConfig;
-use crate::security::sasl::Mechanism;
-use crate::security::sasl::client::Credential;
-use crate::security::{SettingFault, Settings};
+use crate::bearer::TokenRequest;
+use crate::jaas::JaasConfig;
+use crate::sasl::Mechanism;
+use crate::sasl::client::Credential;
+use crate::{SettingFault, Settings};
 
 const MECHANISM: &str = "sasl.mechanism";
 const JAAS: &str = "sasl.jaas.config";

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::Files;
-use crate::storage::disk::{DiskFile, OpenMode};
+use crate::disk::{DiskFile, OpenMode};
 
 /// The initial count of changes. It differs from the initial `synced`, so the first sync reaches
 /// the device even if nothing was written.

@@ -26,10 +26,10 @@ use std::sync::Arc;
 use parking_lot::RwLockWriteGuard;
 
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space, is_short_of_files};
-use crate::types::TimestampMs;
 use file::{BoundedFile, FileSlot};
 use names::Names;
 use open_files::OpenFiles;
+use ottla_types::TimestampMs;
 
 /// The maximum number of attempts if the process has too many open files.
 const ATTEMPTS: usize = 8;

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::*;
-use crate::storage::{MemoryDisk, Operation};
-use crate::types::random::next_mixed;
+use crate::{MemoryDisk, Operation};
+use ottla_types::random::next_mixed;
 
 fn bounded(memory: &MemoryDisk, most_open: usize) -> BoundedDisk {
     BoundedDisk::new(Arc::new(memory.clone()), most_open)
@@ -136,7 +136,7 @@ fn running_out_of_file_descriptors_is_a_recognisable_error() {
 fn concurrent_handles_stay_on_their_files_across_renames() {
     const FILES: usize = 24;
     let root = tempfile::tempdir().unwrap();
-    let disk = BoundedDisk::new(Arc::new(crate::storage::FileDisk), 5);
+    let disk = BoundedDisk::new(Arc::new(crate::FileDisk), 5);
     let name = |turn: u64, index: usize| root.path().join(format!("{index}-{}", turn % 3));
     std::thread::scope(|scope| {
         for thread in 0..4_u64 {

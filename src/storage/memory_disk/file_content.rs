@@ -1,7 +1,7 @@
 //! The content of one file: the current one, and the one after a power failure.
 
 use super::seeded::Seeded;
-use crate::types::TimestampMs;
+use ottla_types::TimestampMs;
 
 /// The size of a sector, which a device writes completely or not at all.
 const SECTOR_BYTES: u64 = 512;

@@ -18,8 +18,8 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::countdown::falls_due;
 use super::disk::{DirEntry, DirLock, Disk, DiskFile, OpenMode, Origin, Space};
-use crate::types::TimestampMs;
 use file_content::FileContent;
+use ottla_types::TimestampMs;
 pub(super) use seeded::Seeded;
 use tree::{Node, NodeId, Tree};
 

@@ -1,6 +1,6 @@
 //! Random choices from a seed: each crash has its own sequence instead of a shared generator.
 
-use crate::types::random::next_mixed;
+use ottla_types::random::next_mixed;
 
 /// The splitmix64 sequence of a seed.
 #[derive(Debug, Clone)]

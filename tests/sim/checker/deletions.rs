@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla::types::Offset;
+use ottla_types::Offset;
 
 use super::history::{Action, History, Log, Outcome};
 use super::report::{Anomaly, Report};

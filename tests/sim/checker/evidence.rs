@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla::types::Offset;
+use ottla_types::Offset;
 
 use super::history::{Acks, Action, History, Log, Operation, Send, TransactionId, Value};
 use super::report::Allowed;

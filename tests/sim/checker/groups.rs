@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla::types::Offset;
+use ottla_types::Offset;
 
 use super::history::{Action, Group, History, Log, Outcome, Process};
 use super::report::{Anomaly, Report};

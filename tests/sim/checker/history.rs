@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use ottla::types::{Offset, ProducerId};
+use ottla_types::{Offset, ProducerId};
 
 /// One client. It does one thing after the other, except that several sends may be under way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla::types::Offset;
+use ottla_types::Offset;
 
 use super::evidence::Evidence;
 use super::history::{Action, History, Log, Polled, Process};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla::types::Offset;
+use ottla_types::Offset;
 
 use super::evidence::{Evidence, Fate, Strength, Witness};
 use super::history::{Acks, History, Key, Log, Outcome, Send, Value};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla::types::{Offset, ProducerId};
+use ottla_types::{Offset, ProducerId};
 
 use super::evidence::{Evidence, Strength};
 use super::history::{Acks, History, Log, Send, TransactionId};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::types::Random;
+use ottla_types::Random;
 
 use crate::workload::Surroundings;
 use crate::world::machine::Machine;

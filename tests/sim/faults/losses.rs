@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ottla::types::NodeId;
+use ottla_types::NodeId;
 
 use crate::world::machine::Machine;
 

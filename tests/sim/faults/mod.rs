@@ -14,9 +14,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::storage::Operation;
-use ottla::types::random::{SeededRandom, mix};
-use ottla::types::{Random, TopicPartition};
+use ottla_storage::Operation;
+use ottla_types::random::{SeededRandom, mix};
+use ottla_types::{Random, TopicPartition};
 use turmoil::Sim;
 
 use crate::ending;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use ottla::metadata::Image;
-use ottla::types::NodeId;
+use ottla_metadata::Image;
+use ottla_types::NodeId;
 
 /// The brokers that have been in service.
 #[derive(Debug, Default)]

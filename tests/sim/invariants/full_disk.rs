@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::metadata::{Image, Partition};
-use ottla::types::{NodeId, PartitionId, TopicId};
+use ottla_metadata::{Image, Partition};
+use ottla_types::{NodeId, PartitionId, TopicId};
 
 use super::PartitionKey;
 use crate::world::machine::Machine;

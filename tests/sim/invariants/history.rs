@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use ottla::broker::Server;
-use ottla::log::Log;
-use ottla::metadata::Image;
-use ottla::record::batches;
-use ottla::replication::{Isolation, ListOffset, ListOffsetCaller, Partition};
-use ottla::types::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use ottla_broker::Server;
+use ottla_log::Log;
+use ottla_metadata::Image;
+use ottla_record::batches;
+use ottla_replication::{Isolation, ListOffset, ListOffsetCaller, Partition};
+use ottla_types::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
 use super::responses::ClientResponse;
 use super::writers::{Writers, Written};

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla::controller::machine::balancing::MOVES_AT_A_TIME;
-use ottla::metadata::{Image, LeaderRecoveryState, Partition};
-use ottla::types::{BrokerEpoch, IncarnationId, NodeId, Offset};
+use ottla_controller::machine::balancing::MOVES_AT_A_TIME;
+use ottla_metadata::{Image, LeaderRecoveryState, Partition};
+use ottla_types::{BrokerEpoch, IncarnationId, NodeId, Offset};
 
 /// The number of images that are remembered.
 const REMEMBERED: usize = 2_000;
@@ -107,7 +107,7 @@ fn follows(before: &Image, after: &Image, unclean_topic: Option<&str>) -> Result
     }
     for (node, new) in &after.brokers {
         let went_back = |old: &Arc<_>| -> bool {
-            let old: &ottla::metadata::BrokerRegistration = old;
+            let old: &ottla_metadata::BrokerRegistration = old;
             old.broker_epoch > new.broker_epoch
         };
         if before.broker(*node).is_some_and(went_back) {

@@ -24,9 +24,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::broker::Server;
-use ottla::metadata::Image;
-use ottla::types::{BrokerEpoch, NodeId, PartitionId, TopicId};
+use ottla_broker::Server;
+use ottla_metadata::Image;
+use ottla_types::{BrokerEpoch, NodeId, PartitionId, TopicId};
 
 use crate::run::Options;
 use crate::workload::TOPIC;

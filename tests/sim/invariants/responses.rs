@@ -1,6 +1,6 @@
 //! Statements to clients, recorded as soon as they arrive.
 
-use ottla::types::{Offset, PartitionId, TopicId};
+use ottla_types::{Offset, PartitionId, TopicId};
 use parking_lot::Mutex;
 use uuid::Uuid;
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::types::NodeId;
+use ottla_types::NodeId;
 
 use crate::world::machine::Machine;
 

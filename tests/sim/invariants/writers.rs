@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use ottla::log::Log;
-use ottla::record::BatchHeader;
-use ottla::types::{Offset, ProducerEpoch, ProducerId};
+use ottla_log::Log;
+use ottla_record::BatchHeader;
+use ottla_types::{Offset, ProducerEpoch, ProducerId};
 
 /// The part of a batch that concerns its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

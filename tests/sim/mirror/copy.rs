@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla::types::Offset;
+use ottla_types::Offset;
 
 use super::source::SourcePartition;
 use super::source::log::{Entry, Fate, SourceLog};
@@ -167,8 +167,8 @@ fn find<'a>(log: &'a SourceLog, batch: &CommittedBatch) -> Option<&'a Entry> {
 
 #[cfg(test)]
 mod tests {
-    use ottla::record::Compression;
-    use ottla::types::TimestampMs;
+    use ottla_record::Compression;
+    use ottla_types::TimestampMs;
 
     use super::super::source::log::{Author, Remainder};
     use super::*;

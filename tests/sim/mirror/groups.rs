@@ -4,18 +4,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::protocol::consumer_protocol::{ConsumerProtocolSubscription, encode_versioned};
-use ottla::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use ottla::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use ottla::protocol::messages::offset_commit::{
+use ottla_net::HostPort;
+use ottla_protocol::consumer_protocol::{ConsumerProtocolSubscription, encode_versioned};
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use ottla::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchResponsePartition, OffsetFetchResponseTopic,
 };
-use ottla::protocol::messages::sync_group::SyncGroupRequest;
-use ottla::types::Offset;
+use ottla_protocol::messages::sync_group::SyncGroupRequest;
+use ottla_types::Offset;
 
 use super::scene::Scene;
 use super::source::activity::{COMMITTING_GROUP, GROUPS, JOINED_GROUP, MOVED_GROUPS};

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use ottla::types::Random;
+use ottla_types::Random;
 use parking_lot::Mutex;
 use turmoil::Sim;
 

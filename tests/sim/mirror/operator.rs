@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::client::mirrors::{MirrorStart, Promotion, PromotionProgress};
-use ottla::client::{ClientFailure, Cluster, ClusterOptions};
-use ottla::protocol::own::verify_mirror::VerifyMirrorRequest;
-use ottla::types::{Offset, Random};
+use ottla_client::mirrors::{MirrorStart, Promotion, PromotionProgress};
+use ottla_client::{ClientFailure, Cluster, ClusterOptions};
+use ottla_protocol::own::verify_mirror::VerifyMirrorRequest;
+use ottla_types::{Offset, Random};
 
 use super::scene::Scene;
 use super::source::{self, BROKERS, PartitionName};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ottla::types::Random;
-use ottla::types::random::{SeededRandom, mix};
+use ottla_types::Random;
+use ottla_types::random::{SeededRandom, mix};
 
 /// Topics and partitions appear at the source before this time, and promotions are asked for after it.
 pub const COMPLETE: Duration = Duration::from_secs(3);

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla::metadata::{MirrorPhase, Topic};
-use ottla::types::{Offset, PartitionId, Random};
+use ottla_metadata::{MirrorPhase, Topic};
+use ottla_types::{Offset, PartitionId, Random};
 
 use super::copy::PartitionCopy;
 use super::plan::{COMPLETE, Divergence, MirrorPlan, pick};

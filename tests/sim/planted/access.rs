@@ -16,7 +16,7 @@ pub const BUGS: &[Bug] = &[
         name: "keeps-to-old-rules",
         breaks: "a broker goes on with the rules that it has arranged once",
         edits: &[(
-            "src/broker/security/authority.rs",
+            "src/node/security/authority.rs",
             "        let rules = match present.source.acls == access.acls {",
             "        let rules = match PLANTED && !present.source.acls.is_empty()
             || present.source.acls == access.acls
@@ -36,7 +36,7 @@ pub const BUGS: &[Bug] = &[
         name: "acknowledges-rules-that-it-does-not-know",
         breaks: "a broker acknowledges a rule before it has applied it",
         edits: &[(
-            "src/broker/handlers/access/create_acls.rs",
+            "src/handlers/access/create_acls.rs",
             "                self.link.await_image(CONTROLLER_TIMEOUT, all).await;",
             "                if !PLANTED {
                     self.link.await_image(CONTROLLER_TIMEOUT, all).await;

@@ -7,7 +7,7 @@ pub const BUGS: &[Bug] = &[
         name: "stays-in-sync-without-room",
         breaks: "a broker whose disk is full leaves no ISR and leads on",
         edits: &[(
-            "src/broker/background/full_directories.rs",
+            "src/node/background/full_directories.rs",
             "            if let Some(broker_epoch) = dispensable {",
             "            if let Some(broker_epoch) = dispensable.filter(|_| !PLANTED) {",
         )],
@@ -129,7 +129,7 @@ pub const BUGS: &[Bug] = &[
         breaks: "an answer within a fetch session leaves out a partition whose high watermark has \
                  moved (KIP-227)",
         edits: &[(
-            "src/broker/handlers/records/fetch/mod.rs",
+            "src/handlers/records/fetch/mod.rs",
             "            high_watermark: fetched.high_watermark,
             log_start_offset: fetched.log_start_offset,",
             "            high_watermark: if PLANTED { Offset::ZERO } else { fetched.high_watermark },

@@ -8,7 +8,7 @@ pub const BUGS: &[Bug] = &[
         breaks: "rule mirrors: a new leader appends the batch that it has fetched to compare",
         edits: &[
             (
-                "src/broker/mirror/fetcher/led.rs",
+                "src/mirror/fetcher/led.rs",
                 "            Step::Compare => self.compare(&fetched, round).await,",
                 "            Step::Compare => {
                 self.compare(&fetched, round).await;
@@ -41,7 +41,7 @@ pub const BUGS: &[Bug] = &[
         name: "follows-a-truncated-source",
         breaks: "rule mirrors: the mirror goes on, although the source has other records at its end",
         edits: &[(
-            "src/broker/mirror/fetcher/led.rs",
+            "src/mirror/fetcher/led.rs",
             "            Ok(Err(difference)) => {",
             "            Ok(Err(_)) if PLANTED => progress.copy_from(end, self.led.now()),
             Ok(Err(difference)) => {",

@@ -1,4 +1,4 @@
-//! Makes a copy of this package in which every bug can be chosen by `OTTLA_PLANTED`.
+//! Makes a copy of this workspace in which every bug can be chosen by `OTTLA_PLANTED`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,9 +25,8 @@ pub fn is(name: &str) -> bool {
 }
 ";
 
-/// Returns the folder of this package.
-fn package() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+fn workspace() -> &'static Path {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }
 
 /// Returns the files that bugs change, with all bugs in them. Fails if an edit cannot be applied.
@@ -39,7 +38,7 @@ pub fn changed_files() -> Result<BTreeMap<&'static str, String>, String> {
             let text = match texts.entry(file) {
                 std::collections::btree_map::Entry::Occupied(known) => known.into_mut(),
                 std::collections::btree_map::Entry::Vacant(place) => {
-                    let text = fs::read_to_string(package().join(file));
+                    let text = fs::read_to_string(workspace().join(file));
                     place.insert(text.map_err(|error| format!("{}: {file}: {error}", bug.name))?)
                 }
             };
@@ -48,7 +47,7 @@ pub fn changed_files() -> Result<BTreeMap<&'static str, String>, String> {
                 let count = text.matches(old).count();
                 return Err(format!("{}: {file} has {count} times:\n{old}", bug.name));
             };
-            let choice = format!("crate::planted::is(\"{}\")", bug.name);
+            let choice = format!("ottla_types::planted::is(\"{}\")", bug.name);
             places.entry(file).or_default().push((at, old, new.replace(PLANTED, &choice)));
         }
     }
@@ -72,20 +71,32 @@ pub fn changed_files() -> Result<BTreeMap<&'static str, String>, String> {
 
 /// Not a test: `scripts/planted.sh` runs it to write the copy to `OTTLA_PLANTED_COPY`.
 #[test]
-#[ignore = "writes a copy of the package"]
+#[ignore = "writes a copy of the workspace"]
 fn write_the_copy() {
     let to = std::env::var("OTTLA_PLANTED_COPY").expect("OTTLA_PLANTED_COPY says where to");
     let to = Path::new(&to);
     let mut changed = changed_files().unwrap_or_else(|error| panic!("{error}"));
-    let root = fs::read_to_string(package().join("src/lib.rs")).unwrap();
-    let root = root.replacen("pub mod broker;", "pub mod broker;\npub mod planted;", 1);
-    changed.insert("src/lib.rs", root);
-    changed.insert("src/planted.rs", CHOICE.to_owned());
-    changed.insert("Cargo.toml", manifest());
-    let locked = fs::read_to_string(package().join("Cargo.lock")).unwrap();
-    let locked = locked.replacen("name = \"ottla\"\n", "name = \"ottla-planted\"\n", 1);
-    changed.insert("Cargo.lock", locked);
-    for part in ["src", "tests/sim"] {
+    let read = |file| fs::read_to_string(workspace().join(file)).unwrap();
+    changed.insert(
+        "src/types/lib.rs",
+        read("src/types/lib.rs")
+            + "pub mod planted;
+",
+    );
+    changed.insert("src/types/planted.rs", CHOICE.to_owned());
+    // With a version of its own, Cargo shares only the dependencies between the copy and this workspace.
+    let version = concat!(
+        "
+version = \"",
+        env!("CARGO_PKG_VERSION")
+    );
+    for file in ["Cargo.toml", "Cargo.lock"] {
+        changed.insert(
+            file,
+            read(file).replace(&format!("{version}\""), &format!("{version}+planted\"")),
+        );
+    }
+    for part in ["src", "tests/features", "tests/sim", "tests/tidy", "benches/micro"] {
         copy(part, to, &changed).unwrap_or_else(|error| panic!("{part}: {error}"));
     }
     for (file, text) in &changed {
@@ -96,25 +107,9 @@ fn write_the_copy() {
     write(&to.join("bugs.tsv"), list.as_bytes()).unwrap();
 }
 
-/// Returns a manifest for the library and the simulation, without the rest of the package. The copy
-/// has a name of its own: cargo would otherwise take what it has built of this package for the
-/// copy's.
-fn manifest() -> String {
-    let text = fs::read_to_string(package().join("Cargo.toml")).unwrap();
-    let is_needless = |section: &&str| {
-        ["[bin]]", "[bench]]"].iter().any(|needless| section.starts_with(needless))
-    };
-    let kept: Vec<&str> = text.split("\n[").filter(|section| !is_needless(section)).collect();
-    kept.join("\n[")
-        .replace("default-run = \"ottla\"", "autobins = false\nautobenches = false")
-        .replace("[profile.dev]", "[profile.dev]\nopt-level = 1")
-        .replacen("name = \"ottla\"", "name = \"ottla-planted\"", 1)
-        .replace("[lib]", "[lib]\nname = \"ottla\"")
-}
-
 /// Copies the files that are not among `changed`, and removes those that no longer exist here.
 fn copy(part: &str, to: &Path, changed: &BTreeMap<&str, String>) -> io::Result<()> {
-    let (from, there) = (package().join(part), to.join(part));
+    let (from, there) = (workspace().join(part), to.join(part));
     if from.is_file() {
         return match changed.contains_key(part) {
             true => Ok(()),

@@ -8,27 +8,27 @@ pub const BUGS: &[Bug] = &[
         breaks: "a write and a fetch take two locks in opposite orders (KAFKA-20505)",
         edits: &[
             (
-                "src/broker/shares/partition.rs",
+                "src/shares/partition.rs",
                 "    pub(super) wake_expiry: Notify,",
                 "    pub(super) wake_expiry: Notify,
     pub(super) writing: tokio::sync::Mutex<()>,
     pub(super) fetching: tokio::sync::Mutex<()>,",
             ),
             (
-                "src/broker/shares/partition.rs",
+                "src/shares/partition.rs",
                 "            wake_expiry: Notify::new(),",
                 "            wake_expiry: Notify::new(),
             writing: Default::default(),
             fetching: Default::default(),",
             ),
             (
-                "src/broker/shares/task.rs",
+                "src/shares/task.rs",
                 "            if let Some(write) = write {",
                 "            let _writing = if PLANTED { Some(partition.writing.lock().await) } else { None };
             if let Some(write) = write {",
             ),
             (
-                "src/broker/shares/task.rs",
+                "src/shares/task.rs",
                 "            if let Some(read) = read {",
                 "            if PLANTED {
                 drop(partition.fetching.lock().await);
@@ -37,7 +37,7 @@ pub const BUGS: &[Bug] = &[
             if let Some(read) = read {",
             ),
             (
-                "src/broker/shares/acquire.rs",
+                "src/shares/acquire.rs",
                 "        let max_records = limits.max_records.min(rules.max_record_locks);",
                 "        let _fetching = if PLANTED { Some(partition.fetching.lock().await) } else { None };
         if PLANTED {
@@ -51,7 +51,7 @@ pub const BUGS: &[Bug] = &[
         name: "session-misses-a-change-of-leader",
         breaks: "a session keeps the share partition of a leader epoch that is over (KAFKA-20736)",
         edits: &[(
-            "src/broker/shares/fetch.rs",
+            "src/shares/fetch.rs",
             "                Some(None) => continue,",
             "                Some(None) => continue,
                 Some(Some(Closed::Outdated)) if PLANTED => {
@@ -85,7 +85,7 @@ pub const BUGS: &[Bug] = &[
         name: "window-outlives-a-reset",
         breaks: "after a reset a leader goes on from the start offset that it had",
         edits: &[(
-            "src/broker/shares/task.rs",
+            "src/shares/task.rs",
             "                if Durable::of(&self.read().await?) != durable {",
             "                if !PLANTED && Durable::of(&self.read().await?) != durable {",
         )],
@@ -94,7 +94,7 @@ pub const BUGS: &[Bug] = &[
         name: "acknowledgement-waits-behind-a-fetch",
         breaks: "a waiting fetch is not answered when its session's next request comes (franz-go 922)",
         edits: &[(
-            "src/broker/shares/fetch.rs",
+            "src/shares/fetch.rs",
             "self.session.state.lock().requests != self.request;",
             "(!PLANTED && self.session.state.lock().requests != self.request);",
         )],
@@ -114,7 +114,7 @@ pub const BUGS: &[Bug] = &[
         name: "confirms-before-the-state-is-stored",
         breaks: "an acknowledgement is confirmed before the share coordinator has it",
         edits: &[(
-            "src/broker/shares/partition.rs",
+            "src/shares/partition.rs",
             "        state.unconfirmed.push(confirm);",
             "        if PLANTED {
             _ = confirm.send(Ok(()));
@@ -136,7 +136,7 @@ pub const BUGS: &[Bug] = &[
         name: "hands-out-a-held-record",
         breaks: "the end of one session frees the records of all members, so others get them too",
         edits: &[(
-            "src/replication/share/acknowledge.rs",
+            "src/shares/in_flight/acknowledge.rs",
             "|holder, _| holder == member",
             "|holder, _| PLANTED || holder == member",
         )],
@@ -145,7 +145,7 @@ pub const BUGS: &[Bug] = &[
         name: "renewal-renews-nothing",
         breaks: "a lock that was renewed expires at its first time",
         edits: &[(
-            "src/replication/share/acknowledge.rs",
+            "src/shares/in_flight/acknowledge.rs",
             "                *expires_at = until;",
             "                *expires_at = if PLANTED { *expires_at } else { until };",
         )],
@@ -154,7 +154,7 @@ pub const BUGS: &[Bug] = &[
         name: "skips-a-dead-letter",
         breaks: "a record is archived although its dead letter could not be written",
         edits: &[(
-            "src/broker/shares/dead_letters.rs",
+            "src/shares/dead_letters.rs",
             "                _ if code.is_none() => return Ok(()),",
             "                _ if PLANTED || code.is_none() => return Ok(()),",
         )],
@@ -163,7 +163,7 @@ pub const BUGS: &[Bug] = &[
         name: "delivers-aborted-records",
         breaks: "a group that reads what is committed acquires aborted records",
         edits: &[(
-            "src/broker/shares/acquire.rs",
+            "src/shares/acquire.rs",
             "!is_aborted(header)",
             "(PLANTED || !is_aborted(header))",
         )],

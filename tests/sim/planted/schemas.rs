@@ -7,7 +7,7 @@ pub const BUGS: &[Bug] = &[
         name: "decides-on-an-old-registry",
         breaks: "a new leader gives ids before it has read what the one before has given",
         edits: &[(
-            "src/broker/schemas/decider.rs",
+            "src/node/schemas/decider.rs",
             "            if !self.schemas.reached(end).await {",
             "            if !PLANTED && !self.schemas.reached(end).await {",
         )],
@@ -16,7 +16,7 @@ pub const BUGS: &[Bug] = &[
         name: "acknowledges-schemas-that-only-it-has",
         breaks: "a schema is acknowledged before the replicas in sync have it",
         edits: &[(
-            "src/broker/schemas/decider.rs",
+            "src/node/schemas/decider.rs",
             "                    self.committed(partition, produced).await?;",
             "                    if !PLANTED {
                         self.committed(partition, produced).await?;

@@ -7,7 +7,7 @@ pub const BUGS: &[Bug] = &[
         name: "uploads-above-the-stable-offset",
         breaks: "rule tiering: an object has records of a transaction that is still open",
         edits: &[(
-            "src/broker/tiering/copy.rs",
+            "src/tiering/copy.rs",
             "    let limit = log.last_stable_offset();",
             "    let limit = if PLANTED { log.high_watermark() } else { log.last_stable_offset() };",
         )],
@@ -16,7 +16,7 @@ pub const BUGS: &[Bug] = &[
         name: "deletes-an-object-before-the-commit",
         breaks: "rule tiering: an object is deleted while the cluster still counts on it",
         edits: &[(
-            "src/broker/tiering/expiry.rs",
+            "src/tiering/expiry.rs",
             "        claim.commit(&starts).await?;",
             "        for segment in doomed.iter().filter(|_| PLANTED) {
             let key = segment.key(claim.view.partition());
@@ -29,7 +29,7 @@ pub const BUGS: &[Bug] = &[
         name: "takes-a-stale-leaders-object",
         breaks: "rule tiering: a leader counts on objects with records that an unclean election has dropped",
         edits: &[(
-            "src/broker/tiering/inventory.rs",
+            "src/tiering/inventory.rs",
             "                    finished.push(Readable {",
             "                    let until = if PLANTED { segment.next_offset } else { until };
                     finished.push(Readable {",
@@ -39,7 +39,7 @@ pub const BUGS: &[Bug] = &[
         name: "ignores-the-epochs-of-objects",
         breaks: "rule tiering: a later leader, whose log has grown past such objects, reads them",
         edits: &[(
-            "src/broker/tiering/inventory.rs",
+            "src/tiering/inventory.rs",
             "        for segment in log.segments {",
             "        let epochs = if PLANTED { &[] } else { epochs };
         for segment in log.segments {",
@@ -58,7 +58,7 @@ pub const BUGS: &[Bug] = &[
         name: "restores-a-follower-without-producers",
         breaks: "rule tiering: a follower that begins behind an object knows no earlier producer",
         edits: &[(
-            "src/broker/tiering/follower/restore.rs",
+            "src/tiering/follower/restore.rs",
             "segment.next_offset, Some(producers))",
             "segment.next_offset, Some(producers).filter(|_| !PLANTED))",
         )],
@@ -67,7 +67,7 @@ pub const BUGS: &[Bug] = &[
         name: "restores-a-follower-without-epochs",
         breaks: "rule tiering: such a follower takes all earlier records for those of the first leader",
         edits: &[(
-            "src/broker/tiering/follower/restore.rs",
+            "src/tiering/follower/restore.rs",
             "    epochs.retain(|(_, start)| *start < next_offset);",
             "    epochs.retain(|(_, start)| *start < next_offset);
     if PLANTED {
@@ -79,7 +79,7 @@ pub const BUGS: &[Bug] = &[
         name: "restores-a-follower-without-the-log-start",
         breaks: "rule tiering: such a follower's log starts where its files do, and it empties the bucket when it leads",
         edits: &[(
-            "src/broker/tiering/follower/restore.rs",
+            "src/tiering/follower/restore.rs",
             "log_start: Offset(described.log_start_offset),",
             "log_start: if PLANTED { next_offset } else { Offset(described.log_start_offset) },",
         )],
@@ -97,7 +97,7 @@ pub const BUGS: &[Bug] = &[
         name: "forgets-an-earlier-leaders-upload",
         breaks: "rule tiering: what a crash has left in the bucket stays there",
         edits: &[(
-            "src/broker/tiering/inventory.rs",
+            "src/tiering/inventory.rs",
             "                // The claim has fenced whoever began the copy.",
             "                RemoteSegmentState::CopyStarted if PLANTED => {}",
         )],

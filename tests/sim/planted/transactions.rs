@@ -11,7 +11,7 @@ pub const BUGS: &[Bug] = &[
             "        if !is_open && !writer.verifications.holds(producer, epoch, guard) {",
             "        if !PLANTED && !is_open && !writer.verifications.holds(producer, epoch, guard) {",
         ), (
-            "src/broker/transactions/enrolment.rs",
+            "src/node/transactions/enrolment.rs",
             "        let requested = partitions.clone();
         let results = match",
             "        if PLANTED {
@@ -108,7 +108,7 @@ pub const BUGS: &[Bug] = &[
         name: "commits-some-of-the-partitions",
         breaks: "some partitions are told that the transaction was aborted",
         edits: &[(
-            "src/broker/transactions/marker_sender.rs",
+            "src/node/transactions/marker_sender.rs",
             "        transaction_result: marking.committed,",
             "        transaction_result: marking.committed
             && !(PLANTED && partitions.iter().all(|place| place.partition.0 > 0)),",

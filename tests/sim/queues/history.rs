@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use crate::checker::history::{Outcome, Value};
 use crate::world::clock::EPOCH_MS;

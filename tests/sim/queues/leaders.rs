@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::metadata::Image;
-use ottla::types::Offset;
+use ottla_metadata::Image;
+use ottla_types::Offset;
 
 use super::history::{Ahead, Reign};
 use crate::workload::TOPIC;

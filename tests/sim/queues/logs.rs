@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use ottla::log::Log;
-use ottla::record::{Header, Record, batches};
-use ottla::types::{Offset, TimestampMs};
+use ottla_log::Log;
+use ottla_record::{Header, Record, batches};
+use ottla_types::{Offset, TimestampMs};
 
 use super::history::{Contents, DeadLetter, RecordId};
 use super::plan::{DEAD_LETTERS, GROUP};

@@ -25,8 +25,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{try_join_all, try_join4};
-use ottla::metadata::share_settings::ShareDefaults;
-use ottla::types::Offset;
+use ottla_metadata::share_settings::ShareDefaults;
+use ottla_types::Offset;
 use turmoil::Sim;
 
 use crate::invariants::Invariants;

@@ -5,23 +5,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::protocol::messages::alter_share_group_offsets::{
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
     AlterShareGroupOffsetsRequestTopic,
 };
-use ottla::protocol::messages::create_partitions::{
-    CreatePartitionsRequest, CreatePartitionsTopic,
-};
-use ottla::protocol::messages::create_topics::{
+use ottla_protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
+use ottla_protocol::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use ottla::protocol::messages::describe_share_group_offsets::{
+use ottla_protocol::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
 };
-use ottla::protocol::messages::read_share_group_state_summary::{
+use ottla_protocol::messages::read_share_group_state_summary::{
     ReadShareGroupStateSummaryRequest, ReadStateSummaryPartition, ReadStateSummaryTopic,
 };
-use ottla::types::{ErrorCode, Offset, Random, TopicId};
+use ottla_types::{ErrorCode, Offset, Random, TopicId};
 
 use super::history::Reset;
 use super::plan::{DEAD_LETTERS, GROUP};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ottla::types::Random;
-use ottla::types::random::{SeededRandom, mix};
+use ottla_types::Random;
+use ottla_types::random::{SeededRandom, mix};
 
 use super::history::Settings;
 use crate::mirror::plan::pick;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::types::Offset;
+use ottla_types::Offset;
 use parking_lot::Mutex;
 
 use super::history::{Exchange, History, Reply, Request};

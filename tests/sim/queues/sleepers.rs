@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::protocol::own::alter_sleepers::{AlterSleepersRequest, CANCEL, WAKE};
-use ottla::protocol::own::describe_sleepers::{DescribeSleepersRequest, MAX_SLEEPERS};
-use ottla::types::{ErrorCode, Offset, Random};
+use ottla_net::HostPort;
+use ottla_protocol::own::alter_sleepers::{AlterSleepersRequest, CANCEL, WAKE};
+use ottla_protocol::own::describe_sleepers::{DescribeSleepersRequest, MAX_SLEEPERS};
+use ottla_types::{ErrorCode, Offset, Random};
 
 use super::history::{Alteration, Change, Chosen};
 use super::plan::GROUP;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use ottla::storage::{Disk, MemoryDisk};
+use ottla_storage::{Disk, MemoryDisk};
 
 /// The log directory of every node.
 pub const DATA: &str = "/data";

@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::metadata::Image;
-use ottla::metadata::features::NEWEST_METADATA_LEVEL;
-use ottla::types::{NodeId, Random, TopicPartition};
+use ottla_metadata::Image;
+use ottla_metadata::features::NEWEST_METADATA_LEVEL;
+use ottla_types::{NodeId, Random, TopicPartition};
 use turmoil::Sim;
 
 use crate::ending;

@@ -4,8 +4,11 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
-use ottla::broker::{BrokerConfig, Seams, takeover, to_kafka};
-use ottla::types::Random;
+use ottla_broker::to_kafka;
+use ottla_config::BrokerConfig;
+use ottla_node::seams::Seams;
+use ottla_takeover as takeover;
+use ottla_types::Random;
 
 use super::files::Files;
 use super::kafka::{self, Failure};

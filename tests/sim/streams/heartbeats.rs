@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla::protocol::messages::streams_group_heartbeat::{
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsEndpointPartitions, StreamsGroupHeartbeatRequest, StreamsTaskOffset,
 };
 

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use ottla::coordinator::group::decode_record;
-use ottla::coordinator::group::record::{GroupRecord, StreamsRecord};
-use ottla::coordinator::group::stored::OffsetCommitValue;
-use ottla::coordinator::group::stored_streams::StoredTaskIds;
-use ottla::log::Log;
-use ottla::record::batches;
-use ottla::types::Offset;
+use ottla_coordinator::group::decode_record;
+use ottla_coordinator::group::record::{GroupRecord, StreamsRecord};
+use ottla_coordinator::group::stored::OffsetCommitValue;
+use ottla_coordinator::group::stored_streams::StoredTaskIds;
+use ottla_log::Log;
+use ottla_record::batches;
+use ottla_types::Offset;
 
 use super::plan::GROUP;
 use super::topology::{self, Role, Task, Tasks};

@@ -24,12 +24,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{try_join, try_join_all};
-use ottla::coordinator::group::record::GroupRecord;
-use ottla::coordinator::shards::partition_of;
-use ottla::log::Log;
-use ottla::metadata::Image;
-use ottla::metadata::topic_name::CONSUMER_OFFSETS;
-use ottla::types::{Offset, TopicPartition};
+use ottla_coordinator::group::record::GroupRecord;
+use ottla_coordinator::shards::partition_of;
+use ottla_log::Log;
+use ottla_metadata::Image;
+use ottla_metadata::topic_name::CONSUMER_OFFSETS;
+use ottla_types::{Offset, TopicPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
 

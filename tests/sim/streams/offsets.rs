@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use ottla::net::HostPort;
-use ottla::protocol::messages::offset_commit::{
+use ottla_net::HostPort;
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use ottla::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
-use ottla::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 use super::plan::GROUP;
 use super::topology::Task;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::metadata::topic_name::CONSUMER_OFFSETS;
-use ottla::protocol::messages::alter_partition_reassignments::{
+use ottla_metadata::topic_name::CONSUMER_OFFSETS;
+use ottla_protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
-use ottla::protocol::messages::elect_leaders::ElectLeadersRequest;
-use ottla::protocol::messages::streams_group_describe::StreamsGroupDescribeRequest;
-use ottla::types::Random;
+use ottla_protocol::messages::elect_leaders::ElectLeadersRequest;
+use ottla_protocol::messages::streams_group_describe::StreamsGroupDescribeRequest;
+use ottla_types::Random;
 use parking_lot::Mutex;
 
 use super::plan::{ACCEPTABLE_LAG, GROUP, INSTANCES, StreamsPlan};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use ottla::types::LeaderEpoch;
+use ottla_types::LeaderEpoch;
 use parking_lot::Mutex;
 
 use super::ledger::Ledger;

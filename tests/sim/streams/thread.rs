@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::protocol::messages::streams_group_heartbeat::{
+use ottla_net::HostPort;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsEndpoint, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
 };
-use ottla::types::{ErrorCode, Random};
+use ottla_types::{ErrorCode, Random};
 use parking_lot::Mutex;
 
 use super::heartbeats::{self, Offsets, Report, Sent, UNKNOWN_END};

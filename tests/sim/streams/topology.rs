@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use ottla::protocol::messages::streams_group_heartbeat::{
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsKeyValue, StreamsSubtopology, StreamsTaskIds, StreamsTopicInfo, StreamsTopology,
 };
 

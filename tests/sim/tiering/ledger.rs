@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla::log::Log;
-use ottla::record::{BatchHeader, batches};
-use ottla::types::{LeaderEpoch, Offset};
+use ottla_log::Log;
+use ottla_record::{BatchHeader, batches};
+use ottla_types::{LeaderEpoch, Offset};
 
 /// Leader epochs, each with its first offset. Oldest first.
 pub type Epochs = Vec<(LeaderEpoch, Offset)>;

@@ -24,11 +24,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join;
-use ottla::metadata::Image;
-use ottla::metadata::topic_name::REMOTE_LOG_METADATA;
-use ottla::replication::Partition;
-use ottla::types::remote::RemoteSegmentState;
-use ottla::types::{TimestampMs, TopicIdPartition};
+use ottla_metadata::Image;
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla_replication::Partition;
+use ottla_types::remote::RemoteSegmentState;
+use ottla_types::{TimestampMs, TopicIdPartition};
 use parking_lot::Mutex;
 use turmoil::Sim;
 

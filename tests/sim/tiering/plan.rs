@@ -1,7 +1,7 @@
 //! The tiered topic of a run, drawn from its seed.
 
-use ottla::types::Random;
-use ottla::types::random::{SeededRandom, mix};
+use ottla_types::Random;
+use ottla_types::random::{SeededRandom, mix};
 
 use crate::mirror::plan::pick;
 

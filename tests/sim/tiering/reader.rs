@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
-use ottla::protocol::messages::list_offsets::{
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
-use ottla::record::RecordError;
-use ottla::types::{Offset, ProducerId, Random, TimestampMs, TopicIdPartition};
+use ottla_record::RecordError;
+use ottla_types::{Offset, ProducerId, Random, TimestampMs, TopicIdPartition};
 use parking_lot::Mutex;
 
 use super::scene::{Leader, Observed, Scene};

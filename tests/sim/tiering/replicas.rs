@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use ottla::log::Log;
-use ottla::record::BatchHeader;
-use ottla::replication::Partition;
-use ottla::types::{Offset, ProducerId, TimestampMs};
+use ottla_log::Log;
+use ottla_record::BatchHeader;
+use ottla_replication::Partition;
+use ottla_types::{Offset, ProducerId, TimestampMs};
 
 use super::ledger::Ledger;
 use super::plan::Retention;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use ottla::net::HostPort;
-use ottla::types::{LeaderEpoch, Offset, TimestampMs, TopicIdPartition, TopicName};
+use ottla_net::HostPort;
+use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicIdPartition, TopicName};
 
 use crate::checker::history::FinalRead;
 

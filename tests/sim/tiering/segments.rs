@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use ottla::coordinator::remote::decode_record;
-use ottla::coordinator::remote::record::RemoteRecord;
-use ottla::log::Log;
-use ottla::record::{Record, batches};
-use ottla::types::remote::{RemoteSegment, RemoteSegmentId, RemoteSegmentState};
-use ottla::types::{Offset, PartitionId, TopicIdPartition};
+use ottla_coordinator::remote::decode_record;
+use ottla_coordinator::remote::record::RemoteRecord;
+use ottla_log::Log;
+use ottla_record::{Record, batches};
+use ottla_types::remote::{RemoteSegment, RemoteSegmentId, RemoteSegmentState};
+use ottla_types::{Offset, PartitionId, TopicIdPartition};
 
 pub type Placed = (TopicIdPartition, RemoteSegment);
 

@@ -6,11 +6,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla::remote_store::{
+use ottla_remote_store::{
     Bucket, Listing, MemoryStore, ObjectStore, StoreCondition, StoreFault, StoreFaults, StoreFuture,
 };
-use ottla::types::Random;
-use ottla::types::remote::ObjectKey;
+use ottla_types::Random;
+use ottla_types::remote::ObjectKey;
 use parking_lot::Mutex;
 
 use crate::mirror::plan::pick;

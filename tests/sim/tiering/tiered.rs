@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla::record::BatchHeader;
-use ottla::replication::Partition;
-use ottla::types::remote::{RemoteSegment, RemoteSegmentId};
-use ottla::types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use ottla_record::BatchHeader;
+use ottla_replication::Partition;
+use ottla_types::remote::{RemoteSegment, RemoteSegmentId};
+use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 use super::ledger::{self, Epochs, Ledger};
 use super::plan::TieringPlan;

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use ottla::protocol::messages::create_topics::{
+use ottla_protocol::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
-use ottla::protocol::messages::incremental_alter_configs::{
+use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use ottla::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 use super::{Surroundings, TOPIC};
 use crate::client::{Client, all_well};

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla::net::HostPort;
-use ottla::protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
-use ottla::protocol::messages::list_offsets::{
+use ottla_net::HostPort;
+use ottla_protocol::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
-use ottla::record::{RecordError, batches};
-use ottla::types::{ErrorCode, Offset, ProducerId};
+use ottla_record::{RecordError, batches};
+use ottla_types::{ErrorCode, Offset, ProducerId};
 use uuid::Uuid;
 
 use super::recorder::read;

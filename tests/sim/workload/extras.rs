@@ -1,9 +1,9 @@
 //! The keys and delays of records, in runs with a queue. They follow from a record's value.
 
 use bytes::Bytes;
-use ottla::record::Header;
-use ottla::types::TimestampMs;
-use ottla::types::random::mix;
+use ottla_record::Header;
+use ottla_types::TimestampMs;
+use ottla_types::random::mix;
 
 use crate::checker::history::Value;
 

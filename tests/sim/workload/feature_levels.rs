@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use ottla::metadata::features::{METADATA_VERSION, NEWEST_METADATA_LEVEL, OLDEST_METADATA_LEVEL};
-use ottla::protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
+use ottla_metadata::features::{METADATA_VERSION, NEWEST_METADATA_LEVEL, OLDEST_METADATA_LEVEL};
+use ottla_protocol::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 use super::Surroundings;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ottla::protocol::messages::elect_leaders::ElectLeadersRequest;
+use ottla_protocol::messages::elect_leaders::ElectLeadersRequest;
 
 use super::Surroundings;
 

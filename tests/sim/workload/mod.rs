@@ -34,8 +34,8 @@ pub mod voters;
 
 use std::sync::Arc;
 
-use ottla::types::random::{SeededRandom, mix};
-use ottla::types::{Random, TimestampMs};
+use ottla_types::random::{SeededRandom, mix};
+use ottla_types::{Random, TimestampMs};
 
 use plan::Plan;
 use recorder::Recorder;

@@ -1,7 +1,7 @@
 //! The work of the clients in a run, drawn from its seed.
 
-use ottla::types::Random;
-use ottla::types::random::{SeededRandom, mix};
+use ottla_types::Random;
+use ottla_types::random::{SeededRandom, mix};
 
 use super::extras::Extras;
 use super::member::Protocol;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use ottla::protocol::messages::produce::{
+use ottla_protocol::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
-use ottla::record::{BatchBuilder, RecordError};
-use ottla::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Random};
+use ottla_record::{BatchBuilder, RecordError};
+use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Random};
 use uuid::Uuid;
 
 use super::recorder::{OperationIndex, written};

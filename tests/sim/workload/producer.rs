@@ -8,10 +8,10 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use ottla::net::HostPort;
-use ottla::net::client::ClientError;
-use ottla::protocol::messages::produce::ProduceResponse;
-use ottla::types::{Offset, Random};
+use ottla_net::HostPort;
+use ottla_net::client::ClientError;
+use ottla_protocol::messages::produce::ProduceResponse;
+use ottla_types::{Offset, Random};
 use uuid::Uuid;
 
 use super::produce::{self, Author, Batch};

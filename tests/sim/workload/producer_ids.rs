@@ -4,8 +4,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use ottla::protocol::messages::init_producer_id::InitProducerIdRequest;
-use ottla::types::ErrorCode;
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_types::ErrorCode;
 use parking_lot::Mutex;
 
 use super::Surroundings;

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use ottla::protocol::messages::alter_partition_reassignments::{
+use ottla_protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
-use ottla::types::{ErrorCode, Random};
+use ottla_types::{ErrorCode, Random};
 
 use super::{Surroundings, TOPIC};
 use crate::client::Client;

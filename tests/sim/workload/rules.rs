@@ -3,15 +3,13 @@
 
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
-use ottla::protocol::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
-use ottla::protocol::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use ottla::security::ANONYMOUS;
-use ottla::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use ottla::types::ErrorCode;
+use ottla_net::HostPort;
+use ottla_protocol::messages::create_acls::{AclCreation, CreateAclsRequest};
+use ottla_protocol::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
+use ottla_protocol::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
+use ottla_security::ANONYMOUS;
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_types::ErrorCode;
 
 use super::Surroundings;
 use crate::client::Client;

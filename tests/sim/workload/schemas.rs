@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla::protocol::own::SCHEMAS;
-use ottla::protocol::own::alter_schemas::AlterSchemasRequest;
-use ottla::schema::registry::{Change, ChangeResponse, NewSchema, RegistryError};
-use ottla::types::Random;
+use ottla_protocol::own::SCHEMAS;
+use ottla_protocol::own::alter_schemas::AlterSchemasRequest;
+use ottla_schema::registry::{Change, ChangeResponse, NewSchema, RegistryError};
+use ottla_types::Random;
 use parking_lot::Mutex;
 
 use super::Surroundings;

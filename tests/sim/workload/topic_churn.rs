@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
-use ottla::protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
-use ottla::protocol::messages::metadata::MetadataRequest;
-use ottla::types::{ErrorCode, Offset, Random};
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use ottla_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use ottla_protocol::messages::metadata::MetadataRequest;
+use ottla_types::{ErrorCode, Offset, Random};
 
 use super::Surroundings;
 use super::admin::configs;

@@ -6,22 +6,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::protocol::Request;
-use ottla::protocol::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
-use ottla::protocol::messages::add_partitions_to_txn::{
+use ottla_net::HostPort;
+use ottla_protocol::Request;
+use ottla_protocol::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
+use ottla_protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
 };
-use ottla::protocol::messages::end_txn::EndTxnRequest;
-use ottla::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use ottla::protocol::messages::init_producer_id::InitProducerIdRequest;
-use ottla::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::end_txn::EndTxnRequest;
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
-use ottla::protocol::messages::txn_offset_commit::{
+use ottla_protocol::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use ottla::types::{ErrorCode, Offset, ProducerIdAndEpoch, Random};
+use ottla_types::{ErrorCode, Offset, ProducerIdAndEpoch, Random};
 use std::sync::Arc;
 use uuid::Uuid;
 

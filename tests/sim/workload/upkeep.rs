@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::protocol::messages::delete_records::{
+use ottla_protocol::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
-use ottla::protocol::messages::incremental_alter_configs::{
+use ottla_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
-use ottla::types::{ErrorCode, Offset, Random};
+use ottla_types::{ErrorCode, Offset, Random};
 
 use super::consumer::{LATEST, end_of_log};
 use super::{Surroundings, TOPIC};

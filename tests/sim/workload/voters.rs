@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use ottla::protocol::messages::add_raft_voter::AddRaftVoterRequest;
-use ottla::protocol::messages::describe_quorum::{
+use ottla_protocol::messages::add_raft_voter::AddRaftVoterRequest;
+use ottla_protocol::messages::describe_quorum::{
     DescribeQuorumRequest, PartitionData, PartitionRequest, TopicRequest,
 };
-use ottla::protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
-use ottla::types::ErrorCode;
+use ottla_protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
+use ottla_types::ErrorCode;
 
 use super::Surroundings;
 use crate::client::Client;

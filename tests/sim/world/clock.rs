@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use ottla::types::{Clock, Monotonic, TimestampMs};
+use ottla_types::{Clock, Monotonic, TimestampMs};
 use parking_lot::Mutex;
 
 use super::pause::Pause;

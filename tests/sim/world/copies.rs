@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::controller::BrokerState;
-use ottla::storage::Disk;
+use ottla_controller::BrokerState;
+use ottla_storage::Disk;
 use parking_lot::Mutex;
 use turmoil::Sim;
 

@@ -7,16 +7,17 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use ottla::broker::logging::loggers::{DEFAULT_DIRECTIVES, Loggers};
-use ottla::broker::{Seams, Server};
-use ottla::controller::{BrokerState, Build};
-use ottla::remote_store::ObjectStore;
-use ottla::storage::{
+use ottla_broker::Server;
+use ottla_controller::{BrokerState, Build};
+use ottla_node::logging::loggers::{DEFAULT_DIRECTIVES, Loggers};
+use ottla_node::seams::Seams;
+use ottla_remote_store::ObjectStore;
+use ottla_storage::{
     BoundedDisk, Catalog, CatalogError, Disk, InlineOffload, MemoryCatalog, MemoryDisk, Offload,
     OpenMode,
 };
-use ottla::types::random::{SeededRandom, mix};
-use ottla::types::{BrokerEpoch, Random};
+use ottla_types::random::{SeededRandom, mix};
+use ottla_types::{BrokerEpoch, Random};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 

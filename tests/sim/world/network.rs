@@ -16,9 +16,9 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::task::AtomicWaker;
-use ottla::net::transport::BoxStream;
-use ottla::net::{HostPort, Listener, Network};
-use ottla::storage::MemoryDisk;
+use ottla_net::transport::BoxStream;
+use ottla_net::{HostPort, Listener, Network};
+use ottla_storage::MemoryDisk;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::{TcpListener, TcpStream};

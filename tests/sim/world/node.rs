@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use ottla::broker::{BrokerConfig, Server};
+use ottla_broker::Server;
+use ottla_config::BrokerConfig;
 
 use super::machine::Machine;
 use crate::workload::member::SESSION;

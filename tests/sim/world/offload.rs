@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ottla::storage::Offload;
-use ottla::types::Random;
+use ottla_storage::Offload;
+use ottla_types::Random;
 use parking_lot::Mutex;
 
 use super::pause::Pause;

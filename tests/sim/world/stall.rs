@@ -1,7 +1,7 @@
 //! Connections that have come to a halt, as after a loss of packets. Data on them arrives late,
 //! while other connections, and later ones, go on.
 
-use ottla::types::random::mix;
+use ottla_types::random::mix;
 
 /// Some of the connections between two machines, in one direction.
 #[derive(Debug, Clone, PartialEq, Eq)]

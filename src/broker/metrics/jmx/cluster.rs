@@ -7,14 +7,14 @@ use super::families::{
     IMBALANCE, ISR_EXPANDS, ISR_SHRINKS, OFFLINE_DIRECTORIES, OFFLINE_PARTITIONS, PARTITIONS,
     RAFT_EPOCH, RAFT_HIGH_WATERMARK, RAFT_LEADER, TOPICS, UNCLEAN_ELECTIONS,
 };
-use crate::broker::health::HealthState;
-use crate::broker::metrics::cluster::Cluster;
-use crate::broker::metrics::page::Page;
-use crate::broker::metrics::process;
-use crate::broker::metrics::sources::Sources;
-use crate::controller::Controller;
-use crate::controller::tally::Turn;
-use crate::types::NodeId;
+use crate::health::HealthState;
+use crate::metrics::cluster::Cluster;
+use crate::metrics::page::Page;
+use crate::metrics::process;
+use crate::metrics::sources::Sources;
+use ottla_controller::Controller;
+use ottla_controller::tally::Turn;
+use ottla_types::NodeId;
 
 pub(super) fn write_metrics(page: &mut Page<'_>, sources: &Sources) -> fmt::Result {
     let Sources { health, directories, broker, .. } = sources;

@@ -1,6 +1,6 @@
 //! Every metric with a name of Kafka's, as `docs/metrics.md` lists them.
 
-use crate::broker::metrics::families::{Family, Kind, families};
+use crate::metrics::families::{Family, Kind, families};
 
 families! {
     ACTIVE_CONTROLLERS Gauge "kafka_controller_kafkacontroller_activecontrollercount" [] "1 on the active controller, 0 on the others.";

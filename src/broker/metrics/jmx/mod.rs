@@ -20,9 +20,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use crate::broker::metrics::page::Page;
-use crate::broker::metrics::sources::Sources;
-use crate::types::Monotonic;
+use crate::metrics::page::Page;
+use crate::metrics::sources::Sources;
+use ottla_types::Monotonic;
 
 #[cfg(test)]
 pub(super) use families::ALL;

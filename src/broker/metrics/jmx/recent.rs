@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::meters::requests::ApiRequests;
-use crate::types::Monotonic;
+use ottla_meters::requests::ApiRequests;
+use ottla_types::Monotonic;
 
 /// With frequent scrapes the window has between one and two such times.
 const STEP: Duration = Duration::from_secs(60);
@@ -64,9 +64,9 @@ impl Window {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::meters::Requests;
-    use crate::meters::requests::ApiSlot;
-    use crate::protocol::ApiKey;
+    use ottla_meters::Requests;
+    use ottla_meters::requests::ApiSlot;
+    use ottla_protocol::ApiKey;
 
     #[test]
     fn window_forgets_what_is_older_than_two_minutes() {

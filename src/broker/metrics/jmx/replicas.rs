@@ -9,11 +9,11 @@ use super::families::{
     LOG_START, MESSAGES_IN, PRODUCES, REPLICAS, REPLICATION_IN, REPLICATION_OUT, UNDER_MIN_ISR,
     UNDER_REPLICATED,
 };
-use crate::broker::metrics::page::{Page, Value};
-use crate::broker::metrics::replicas::{by_topic, labels};
-use crate::log::Log;
-use crate::meters::traffic::{Counted, Flow, RequestCount, Totals};
-use crate::replication::{Partition, Replicas};
+use crate::metrics::page::{Page, Value};
+use crate::metrics::replicas::{by_topic, labels};
+use ottla_log::Log;
+use ottla_meters::traffic::{Counted, Flow, RequestCount, Totals};
+use ottla_replication::{Partition, Replicas};
 
 /// What a leader knows of its partition. Other replicas report zeros, as in Kafka.
 #[derive(Debug, Clone, Copy)]

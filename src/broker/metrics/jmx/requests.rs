@@ -7,11 +7,11 @@ use super::families::{
     REQUESTS, SEND_TIME, TOTAL_TIME,
 };
 use super::recent::{Reading, Recent};
-use crate::broker::metrics::page::{Page, Value};
-use crate::meters::histogram::Recorded;
-use crate::meters::requests::ApiRequests;
-use crate::meters::{Phase, Requests};
-use crate::net::server::Server;
+use crate::metrics::page::{Page, Value};
+use ottla_meters::histogram::Recorded;
+use ottla_meters::requests::ApiRequests;
+use ottla_meters::{Phase, Requests};
+use ottla_net::server::Server;
 
 /// The labels, as the exporter writes them.
 const QUANTILES: [(&str, f64); 6] = [

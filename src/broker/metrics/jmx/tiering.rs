@@ -7,10 +7,10 @@ use super::families::{
     REMOTE_COPY_BYTES, REMOTE_COPY_LAG_BYTES, REMOTE_COPY_LAG_SEGMENTS, REMOTE_DELETE_LAG_BYTES,
     REMOTE_DELETE_LAG_SEGMENTS, REMOTE_FETCH_BYTES, REMOTE_LOG_SIZE, REMOTE_SEGMENTS,
 };
-use crate::broker::metrics::page::Page;
-use crate::broker::metrics::tiering::{add, sums_by_topic, write_by_topic, write_counters};
-use crate::broker::tiering::Tiering;
-use crate::types::TopicName;
+use crate::metrics::page::Page;
+use crate::metrics::tiering::{add, sums_by_topic, write_by_topic, write_counters};
+use ottla_tiering::Tiering;
+use ottla_types::TopicName;
 
 pub(super) fn write_metrics(page: &mut Page<'_>, tiering: Option<&Tiering>) -> fmt::Result {
     let mut topics = sums_by_topic(tiering);

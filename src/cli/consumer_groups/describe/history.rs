@@ -4,18 +4,18 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::broker::history::rebalances::rebalances;
-use crate::cli::perf::format_time;
-use crate::cli::table::Table;
-use crate::client::options::ConsumerOptions;
-use crate::client::properties::Properties;
-use crate::client::{ClientFailure, Cluster};
-use crate::coordinator::group::rebalance::Moved;
-use crate::coordinator::history::Remembered;
-use crate::types::text::printable;
+use crate::perf::format_time;
+use crate::table::Table;
+use ottla_client::options::ConsumerOptions;
+use ottla_client::properties::Properties;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_coordinator::group::rebalance::Moved;
+use ottla_coordinator::history::Remembered;
+use ottla_node::history::rebalances::rebalances;
+use ottla_types::text::printable;
 
 /// Shows each group's rebalances, the oldest first. Deleted groups have a history too.
-pub(in crate::cli) async fn run(
+pub(crate) async fn run(
     cluster: &Cluster,
     groups: &[String],
     is_verbose: bool,
@@ -88,8 +88,8 @@ fn movement(moved: &Moved) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::coordinator::group::rebalance::{Rebalance, RebalanceCause};
-    use crate::types::{TimestampMs, TopicPartition};
+    use ottla_coordinator::group::rebalance::{Rebalance, RebalanceCause};
+    use ottla_types::{TimestampMs, TopicPartition};
 
     fn remembered(cause: RebalanceCause, reason: &str) -> Remembered {
         let rebalance = Rebalance {

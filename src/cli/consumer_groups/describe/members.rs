@@ -1,8 +1,8 @@
 //! The table of members.
 
-use crate::cli::consumer_groups::describe::{MISSING, assignment_text, or_missing};
-use crate::cli::table::Table;
-use crate::client::groups::describe::{GroupDescription, MemberDescription};
+use crate::consumer_groups::describe::{MISSING, assignment_text, or_missing};
+use crate::table::Table;
+use ottla_client::groups::describe::{GroupDescription, MemberDescription};
 
 /// The members of a group. `GROUP-INSTANCE-ID` is shown only if a member is static, `UPGRADED` only
 /// in verbose output while the members use different protocols.
@@ -78,7 +78,7 @@ impl Shown {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::consumer_groups::describe::tests::{group, member, partitions};
+    use crate::consumer_groups::describe::tests::{group, member, partitions};
 
     #[test]
     fn classic_members_have_no_epochs() {

@@ -5,7 +5,7 @@
 //! - [`history`]: the table of rebalances
 //! - [`state`]: the table of coordinators and states
 
-pub(in crate::cli) mod history;
+pub(crate) mod history;
 mod members;
 mod offsets;
 mod state;
@@ -14,15 +14,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::cli::consumer_groups::args::{ConsumerGroupsArgs, View};
-use crate::cli::kafka_name;
-use crate::client::groups::describe::GroupDescription;
-use crate::client::groups::listing::AnyGroup;
-use crate::client::groups::offsets::Offsets;
-use crate::client::log_offsets::LogPoint;
-use crate::client::{ClientFailure, Cluster, waiting};
-use crate::types::clock::SystemClock;
-use crate::types::{Clock, ErrorCode, TopicPartition};
+use crate::consumer_groups::args::{ConsumerGroupsArgs, View};
+use crate::kafka_name;
+use ottla_client::groups::describe::GroupDescription;
+use ottla_client::groups::listing::AnyGroup;
+use ottla_client::groups::offsets::Offsets;
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::{ClientFailure, Cluster, waiting};
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, ErrorCode, TopicPartition};
 
 /// Stands for a missing value.
 const MISSING: &str = "-";
@@ -65,7 +65,7 @@ pub(super) async fn run(
 }
 
 /// Names the tool for a group that was not found, if a group of another kind than `sought` has its name.
-pub(in crate::cli) async fn hint_at_tool(cluster: &Cluster, group: &str, sought: &str) -> String {
+pub(crate) async fn hint_at_tool(cluster: &Cluster, group: &str, sought: &str) -> String {
     let listed = cluster.list_all_groups().await.unwrap_or_default();
     let kind = listed.iter().find(|listed| listed.group_id == group).and_then(AnyGroup::kind);
     match kind.filter(|kind| *kind != sought) {
@@ -138,7 +138,7 @@ async fn describe_offsets(
 
 /// Says on stderr for which open transactions the group's members wait, if they read committed
 /// records only. A broker that does not tell is no reason to describe nothing.
-pub(in crate::cli) async fn warn_of_open_transactions(
+pub(crate) async fn warn_of_open_transactions(
     cluster: &Cluster,
     partitions: &BTreeSet<TopicPartition>,
 ) {
@@ -150,7 +150,7 @@ pub(in crate::cli) async fn warn_of_open_transactions(
 }
 
 /// Lists partitions by topic: `a:0,1;b:2`.
-pub(in crate::cli) fn assignment_text(partitions: &BTreeSet<TopicPartition>) -> String {
+pub(crate) fn assignment_text(partitions: &BTreeSet<TopicPartition>) -> String {
     if partitions.is_empty() {
         return MISSING.to_owned();
     }
@@ -163,7 +163,7 @@ pub(in crate::cli) fn assignment_text(partitions: &BTreeSet<TopicPartition>) -> 
     topics.join(";")
 }
 
-pub(in crate::cli) fn or_missing(value: Option<impl ToString>) -> String {
+pub(crate) fn or_missing(value: Option<impl ToString>) -> String {
     value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
 }
 
@@ -171,10 +171,10 @@ pub(in crate::cli) fn or_missing(value: Option<impl ToString>) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::groups::Coordinator;
-    use crate::client::groups::describe::MemberDescription;
-    use crate::net::transport::HostPort;
-    use crate::types::NodeId;
+    use ottla_client::groups::Coordinator;
+    use ottla_client::groups::describe::MemberDescription;
+    use ottla_net::transport::HostPort;
+    use ottla_types::NodeId;
 
     pub(super) fn partitions(all: &[(&str, i32)]) -> BTreeSet<TopicPartition> {
         all.iter().map(|&(topic, index)| TopicPartition::new(topic, index)).collect()

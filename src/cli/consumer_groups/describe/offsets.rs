@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cli::consumer_groups::describe::{MISSING, or_missing};
-use crate::cli::table::Table;
-use crate::client::groups::describe::{GroupDescription, MemberDescription};
-use crate::client::groups::offsets::Offsets;
-use crate::types::{LeaderEpoch, Offset, TopicPartition};
+use crate::consumer_groups::describe::{MISSING, or_missing};
+use crate::table::Table;
+use ottla_client::groups::describe::{GroupDescription, MemberDescription};
+use ottla_client::groups::offsets::Offsets;
+use ottla_types::{LeaderEpoch, Offset, TopicPartition};
 
 /// Lists the partitions of each member, the member with most partitions first; then the partitions
 /// that no member reads.
@@ -75,8 +75,8 @@ fn rows<'a>(group: &'a GroupDescription, committed: &'a Offsets) -> Vec<Row<'a>>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::consumer_groups::describe::tests::{group, member};
-    use crate::client::groups::offsets::Committed;
+    use crate::consumer_groups::describe::tests::{group, member};
+    use ottla_client::groups::offsets::Committed;
 
     fn offsets(all: &[(&str, i32, i64)]) -> BTreeMap<TopicPartition, Offset> {
         all.iter().map(|&(t, p, offset)| (TopicPartition::new(t, p), Offset(offset))).collect()

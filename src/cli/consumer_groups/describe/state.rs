@@ -1,8 +1,8 @@
 //! The table of coordinators and states, one table for each group, as Kafka prints it.
 
-use crate::cli::consumer_groups::describe::{MISSING, or_missing};
-use crate::cli::table::Table;
-use crate::client::groups::describe::GroupDescription;
+use crate::consumer_groups::describe::{MISSING, or_missing};
+use crate::table::Table;
+use ottla_client::groups::describe::GroupDescription;
 
 pub(super) fn table(group: &GroupDescription, is_verbose: bool) -> String {
     let mut columns =
@@ -29,7 +29,7 @@ pub(super) fn table(group: &GroupDescription, is_verbose: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::consumer_groups::describe::tests::{group, member};
+    use crate::consumer_groups::describe::tests::{group, member};
 
     #[test]
     fn group_state_table_matches_kafka() {

@@ -7,12 +7,12 @@ mod cells;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use crate::metadata::topic_name;
-use crate::types::{Offset, TopicPartition};
 use cells::Row;
+use ottla_metadata::topic_name;
+use ottla_types::{Offset, TopicPartition};
 
 /// The new offsets, by group and partition.
-pub(in crate::cli) type Plan = BTreeMap<String, BTreeMap<TopicPartition, Offset>>;
+pub(crate) type Plan = BTreeMap<String, BTreeMap<TopicPartition, Offset>>;
 
 /// The separators to try. The first that fits is used.
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
@@ -22,7 +22,7 @@ const TITLES_WITHIN: usize = 5;
 const FORM: &str = "a line is topic,partition,offset or group,topic,partition,offset";
 
 /// Writes a plan as CSV. Group names are left out if only one group was asked for.
-pub(in crate::cli) fn write(plan: &Plan, is_single_group: bool) -> String {
+pub(crate) fn write(plan: &Plan, is_single_group: bool) -> String {
     let mut text = String::new();
     for (group, offsets) in plan {
         for (TopicPartition { topic, partition }, offset) in offsets {

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::consumer_groups::reset::scenario::Scenario;
-use crate::cli::consumer_groups::reset::time::{IsoDuration, parse_duration};
-use crate::types::datetime::parse_datetime;
-use crate::types::{Offset, TimestampMs};
+use crate::consumer_groups::reset::scenario::Scenario;
+use crate::consumer_groups::reset::time::{IsoDuration, parse_duration};
+use ottla_types::datetime::parse_datetime;
+use ottla_types::{Offset, TimestampMs};
 
 #[derive(Debug, Clone, Args)]
-pub(in crate::cli) struct ScenarioArgs {
+pub(crate) struct ScenarioArgs {
     /// Reset to the first record there is
     #[arg(long)]
     to_earliest: bool,
@@ -40,7 +40,7 @@ pub(in crate::cli) struct ScenarioArgs {
 
 impl ScenarioArgs {
     /// The scenarios that the flags name, each with its flag.
-    pub(in crate::cli) fn given(&self) -> Vec<(&'static str, Scenario)> {
+    pub(crate) fn given(&self) -> Vec<(&'static str, Scenario)> {
         [
             ("to-earliest", self.to_earliest.then_some(Scenario::ToEarliest)),
             ("to-latest", self.to_latest.then_some(Scenario::ToLatest)),
@@ -57,7 +57,7 @@ impl ScenarioArgs {
     }
 
     /// Fails unless the flags name exactly one scenario.
-    pub(in crate::cli) fn only(&self) -> anyhow::Result<Scenario> {
+    pub(crate) fn only(&self) -> anyhow::Result<Scenario> {
         let mut given = self.given();
         let (Some((_, scenario)), true) = (given.pop(), given.is_empty()) else {
             bail!(

@@ -5,10 +5,10 @@
 //! - [`time`]: dates and durations
 //! - [`csv`]: the file of `--export` and `--from-file`
 
-pub(in crate::cli) mod csv;
-pub(in crate::cli) mod flags;
-pub(in crate::cli) mod scenario;
-pub(in crate::cli) mod scope;
+pub(crate) mod csv;
+pub(crate) mod flags;
+pub(crate) mod scenario;
+pub(crate) mod scope;
 pub(super) mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,14 +17,14 @@ use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, bail};
 
-use crate::cli::consumer_groups::args::ConsumerGroupsArgs;
-use crate::cli::table::Table;
-use crate::client::groups::describe::GroupDescription;
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::client::log_offsets::LogPoint;
-use crate::client::{ClientFailure, Cluster};
-use crate::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use crate::consumer_groups::args::ConsumerGroupsArgs;
+use crate::table::Table;
 use csv::Plan;
+use ottla_client::groups::describe::GroupDescription;
+use ottla_client::groups::offsets::{Committed, Offsets};
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use scenario::{Known, Scenario, new_offset};
 
 /// Kafka's warning if neither `--execute` nor `--dry-run` is given.
@@ -72,9 +72,9 @@ pub(super) async fn run(
 }
 
 /// Reads the plan from the file, if the scenario names one.
-pub(in crate::cli) fn read_file(scenario: &Scenario, groups: &[String]) -> anyhow::Result<Plan> {
+pub(crate) fn read_file(scenario: &Scenario, groups: &[String]) -> anyhow::Result<Plan> {
     let Scenario::FromFile(path) = scenario else { return Ok(Plan::new()) };
-    let text = crate::storage::read_text(path)
+    let text = ottla_storage::read_text(path)
         .with_context(|| format!("Unable to read file {}", path.display()))?;
     let only = match groups {
         [only] => Some(only.as_str()),
@@ -100,7 +100,7 @@ fn check_inactive(
 }
 
 /// Fails unless the state is one without members.
-pub(in crate::cli) fn check_state(group: &str, state: &str) -> Result<(), String> {
+pub(crate) fn check_state(group: &str, state: &str) -> Result<(), String> {
     match state {
         "Empty" | "Dead" => Ok(()),
         _ => Err(format!(
@@ -111,7 +111,7 @@ pub(in crate::cli) fn check_state(group: &str, state: &str) -> Result<(), String
 }
 
 /// A group's committed offsets. One that does not exist has none.
-pub(in crate::cli) async fn current_offsets(
+pub(crate) async fn current_offsets(
     cluster: &Cluster,
     group: &str,
 ) -> Result<BTreeMap<TopicPartition, Offset>, ClientFailure> {
@@ -139,7 +139,7 @@ async fn plan_group(
 }
 
 /// Returns the new offsets of `partitions`, for a group that is at `current`.
-pub(in crate::cli) async fn new_offsets(
+pub(crate) async fn new_offsets(
     cluster: &Cluster,
     scenario: &Scenario,
     partitions: &BTreeSet<TopicPartition>,
@@ -226,7 +226,7 @@ fn time_of(scenario: &Scenario, now: TimestampMs) -> Option<TimestampMs> {
 }
 
 /// Commits a group's new offsets, if there are any.
-pub(in crate::cli) async fn commit(
+pub(crate) async fn commit(
     cluster: &Cluster,
     group: &str,
     offsets: &BTreeMap<TopicPartition, Offset>,
@@ -240,12 +240,12 @@ pub(in crate::cli) async fn commit(
     committed.with_context(|| format!("cannot reset the offsets of group '{group}'"))
 }
 
-pub(in crate::cli) fn table(plan: &Plan) -> String {
+pub(crate) fn table(plan: &Plan) -> String {
     table_with_widths(plan, 15, 0)
 }
 
 /// The same with the least widths of the names and of the offset.
-pub(in crate::cli) fn table_with_widths(plan: &Plan, names: usize, offset: usize) -> String {
+pub(crate) fn table_with_widths(plan: &Plan, names: usize, offset: usize) -> String {
     let mut table = Table::new(&[
         ("GROUP", names),
         ("TOPIC", names),

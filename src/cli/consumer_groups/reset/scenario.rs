@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use crate::cli::consumer_groups::reset::time::IsoDuration;
-use crate::types::{Offset, TimestampMs, TopicPartition};
+use crate::consumer_groups::reset::time::IsoDuration;
+use ottla_types::{Offset, TimestampMs, TopicPartition};
 
 /// The position to reset a group to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cli) enum Scenario {
+pub(crate) enum Scenario {
     /// The first record.
     ToEarliest,
     /// The end of the log.

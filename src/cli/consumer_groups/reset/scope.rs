@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use crate::client::Cluster;
-use crate::types::{PartitionId, TopicName, TopicPartition};
+use ottla_client::Cluster;
+use ottla_types::{PartitionId, TopicName, TopicPartition};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cli) struct TopicArg {
-    pub(in crate::cli) topic: TopicName,
+pub(crate) struct TopicArg {
+    pub(crate) topic: TopicName,
     /// The partitions; `None` for all.
-    pub(in crate::cli) partitions: Option<Vec<PartitionId>>,
+    pub(crate) partitions: Option<Vec<PartitionId>>,
 }
 
 /// Parses one value of `--topic`.
-pub(in crate::cli) fn parse(text: &str) -> Result<TopicArg, String> {
+pub(crate) fn parse(text: &str) -> Result<TopicArg, String> {
     let Some((topic, partitions)) = text.split_once(':') else {
         return Ok(TopicArg { topic: TopicName::new(text), partitions: None });
     };
@@ -31,7 +31,7 @@ pub(in crate::cli) fn parse(text: &str) -> Result<TopicArg, String> {
 }
 
 /// The partitions that all values of `--topic` select together.
-pub(in crate::cli) async fn partitions(
+pub(crate) async fn partitions(
     cluster: &Cluster,
     topics: &[String],
 ) -> anyhow::Result<BTreeSet<TopicPartition>> {

@@ -1,12 +1,12 @@
 //! Durations in the forms of ISO 8601 that Kafka's tools accept.
 
-use crate::types::TimestampMs;
-use crate::types::datetime::{digits, fraction_ms};
+use ottla_types::TimestampMs;
+use ottla_types::datetime::{digits, fraction_ms};
 
 /// A duration such as `P1DT2H`, counted back from now. A negative one leads into the future.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::cli) struct IsoDuration {
-    pub(in crate::cli) ms: i64,
+pub(crate) struct IsoDuration {
+    pub(crate) ms: i64,
 }
 
 impl IsoDuration {
@@ -17,7 +17,7 @@ impl IsoDuration {
 }
 
 /// Parses `PnDTnHnMn.nS`. Each number may have a sign, and so may the whole duration.
-pub(in crate::cli) fn parse_duration(text: &str) -> Result<IsoDuration, String> {
+pub(crate) fn parse_duration(text: &str) -> Result<IsoDuration, String> {
     duration(text).ok_or_else(|| "a duration is written PnDTnHnMnS, as P1DT12H or PT30M".to_owned())
 }
 

@@ -5,18 +5,18 @@ use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 
-use crate::cli::consumer_groups::exit_code;
-use crate::cli::share_groups::sleepers::args::{Wanted, partitions};
-use crate::cli::share_groups::sleepers::describe::sentence;
-use crate::cli::table::table;
-use crate::client::Cluster;
-use crate::client::shares::sleepers::{
+use crate::consumer_groups::exit_code;
+use crate::share_groups::sleepers::args::{Wanted, partitions};
+use crate::share_groups::sleepers::describe::sentence;
+use crate::table::table;
+use ottla_client::Cluster;
+use ottla_client::shares::sleepers::{
     AlteredSleepers, RecordSleep, SleeperAction, SleeperChange, SleeperChoice,
 };
-use crate::types::text::printable;
-use crate::types::{ErrorCode, Offset};
+use ottla_types::text::printable;
+use ottla_types::{ErrorCode, Offset};
 
-pub(in crate::cli::share_groups) async fn run(
+pub(in crate::share_groups) async fn run(
     cluster: &Cluster,
     group: &str,
     Wanted { topic, change }: &Wanted,

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 use clap::Args;
 
-use crate::cli::consumer_groups::reset::scope::{self, TopicArg};
-use crate::cli::search_args::SearchArgs;
-use crate::client::shares::sleepers::{SleeperAction, SleeperChange, SleeperChoice};
-use crate::client::{ClientFailure, Cluster};
-use crate::types::{Offset, TopicPartition};
+use crate::consumer_groups::reset::scope::{self, TopicArg};
+use crate::search_args::SearchArgs;
+use ottla_client::shares::sleepers::{SleeperAction, SleeperChange, SleeperChoice};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::{Offset, TopicPartition};
 
 const DEFAULT_LISTED: u16 = 20;
 
 #[derive(Debug, Clone, Args)]
-pub(in crate::cli::share_groups) struct SleeperArgs {
+pub(in crate::share_groups) struct SleeperArgs {
     /// One record of --topic TOPIC:PARTITION, with --sleepers, --wake or --cancel
     #[arg(long, value_name = "OFFSET", allow_negative_numbers = true)]
     offset: Option<i64>,
@@ -30,7 +30,7 @@ pub(in crate::cli::share_groups) struct SleeperArgs {
 
 /// What `--describe --sleepers` shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cli::share_groups) enum Shown {
+pub(in crate::share_groups) enum Shown {
     /// The sums of a topic or of all, and so many of the next sleepers.
     Sums(Option<TopicArg>, usize),
     Record(TopicArg, Offset),
@@ -38,13 +38,13 @@ pub(in crate::cli::share_groups) enum Shown {
 
 /// What `--wake` or `--cancel` does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cli::share_groups) struct Wanted {
+pub(in crate::share_groups) struct Wanted {
     pub topic: TopicArg,
     pub change: SleeperChange,
 }
 
 /// A flag, whether it is given, whether it fits the action, and the actions that it fits.
-pub(in crate::cli::share_groups) type Companion = (&'static str, bool, (bool, &'static str));
+pub(in crate::share_groups) type Companion = (&'static str, bool, (bool, &'static str));
 
 impl SleeperArgs {
     pub fn companions(&self, describes: bool, alters: bool) -> [Companion; 5] {

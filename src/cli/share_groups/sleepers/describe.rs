@@ -1,18 +1,18 @@
 //! `--describe --sleepers`: what sleeps until when, in sum and for one record.
 
-use crate::cli::consumer_groups::describe::or_missing;
-use crate::cli::share_groups::sleepers::args::{Shown, partitions};
-use crate::cli::share_groups::times::{between, moment, until};
-use crate::cli::table::table;
-use crate::client::shares::sleepers::{
+use crate::consumer_groups::describe::or_missing;
+use crate::share_groups::sleepers::args::{Shown, partitions};
+use crate::share_groups::times::{between, moment, until};
+use crate::table::table;
+use ottla_client::shares::sleepers::{
     PartitionSleepers, RecordSleep, SleeperOverview, SleeperSums, SleepingRecord,
 };
-use crate::client::{ClientFailure, Cluster};
-use crate::types::text::printable;
-use crate::types::{Offset, TimestampMs, TopicPartition};
+use ottla_client::{ClientFailure, Cluster};
+use ottla_types::text::printable;
+use ottla_types::{Offset, TimestampMs, TopicPartition};
 
 /// Returns the text, and whether all leaders have answered.
-pub(in crate::cli::share_groups) async fn text(
+pub(in crate::share_groups) async fn text(
     cluster: &Cluster,
     group: &str,
     shown: &Shown,
@@ -178,8 +178,8 @@ fn notes_of(one: &PartitionSleepers) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::shares::sleepers::SleeperPlace;
-    use crate::types::NodeId;
+    use ottla_client::shares::sleepers::SleeperPlace;
+    use ottla_types::NodeId;
 
     const NOW: TimestampMs = TimestampMs(60_000);
 

@@ -6,15 +6,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::group::reading::first_positions;
-use crate::client::consumer::group::settings::GroupOptions;
-use crate::client::consumer::seeking::{SeekingConsumer, position_after};
-use crate::client::error::ClientFailure;
-use crate::client::groups::offsets::Offsets;
-use crate::client::options::ConsumerOptions;
-use crate::types::{Monotonic, TopicPartition};
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::consumer::group::reading::first_positions;
+use crate::consumer::group::settings::GroupOptions;
+use crate::consumer::seeking::{SeekingConsumer, position_after};
+use crate::error::ClientFailure;
+use crate::groups::offsets::Offsets;
+use crate::options::ConsumerOptions;
+use ottla_types::{Monotonic, TopicPartition};
 
 #[derive(Debug)]
 pub struct AssignedConsumer {

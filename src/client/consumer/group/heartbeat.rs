@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumer::group::member::{Reaction, leave_request};
-use crate::client::consumer::group::settings::GroupOptions;
-use crate::client::error::ClientFailure;
-use crate::client::groups::offsets::Membership;
-use crate::client::groups::{Coordinator, PerGroup};
-use crate::protocol::messages::heartbeat::HeartbeatRequest;
-use crate::types::Monotonic;
+use crate::cluster::Cluster;
+use crate::consumer::group::member::{Reaction, leave_request};
+use crate::consumer::group::settings::GroupOptions;
+use crate::error::ClientFailure;
+use crate::groups::offsets::Membership;
+use crate::groups::{Coordinator, PerGroup};
+use ottla_protocol::messages::heartbeat::HeartbeatRequest;
+use ottla_types::Monotonic;
 
 /// The time since which records are being handled; `None` while the member waits for records.
 pub(super) type BusySince = Arc<Mutex<Option<Monotonic>>>;

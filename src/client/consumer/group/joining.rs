@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use tokio::task::JoinSet;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumer::group::Subscription;
-use crate::client::consumer::group::heartbeat::{self, BusySince};
-use crate::client::consumer::group::member::Member;
-use crate::client::consumer::group::reading::Reading;
-use crate::client::consumer::group::settings::GroupOptions;
-use crate::client::error::ClientFailure;
-use crate::client::groups::offsets::{Offsets, fetch_committed};
-use crate::client::options::ConsumerOptions;
-use crate::types::{TopicName, TopicPartition};
+use crate::cluster::Cluster;
+use crate::consumer::group::Subscription;
+use crate::consumer::group::heartbeat::{self, BusySince};
+use crate::consumer::group::member::Member;
+use crate::consumer::group::reading::Reading;
+use crate::consumer::group::settings::GroupOptions;
+use crate::error::ClientFailure;
+use crate::groups::offsets::{Offsets, fetch_committed};
+use crate::options::ConsumerOptions;
+use ottla_types::{TopicName, TopicPartition};
 
 /// What the task needs.
 pub(super) struct Joining {

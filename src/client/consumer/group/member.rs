@@ -9,25 +9,25 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumer::group::range::{self, RANGE, Subscriber};
-use crate::client::consumer::group::settings::GroupOptions;
-use crate::client::error::ClientFailure;
-use crate::client::groups::Coordinator;
-use crate::client::groups::describe::assigned;
-use crate::client::groups::offsets::Membership;
-use crate::net::client::BrokerClient;
-use crate::protocol::consumer_protocol::{
+use crate::cluster::Cluster;
+use crate::consumer::group::range::{self, RANGE, Subscriber};
+use crate::consumer::group::settings::GroupOptions;
+use crate::error::ClientFailure;
+use crate::groups::Coordinator;
+use crate::groups::describe::assigned;
+use crate::groups::offsets::Membership;
+use ottla_net::client::BrokerClient;
+use ottla_protocol::consumer_protocol::{
     CONSUMER, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
     ConsumerProtocolTopicPartitions, decode_versioned, encode_versioned,
 };
-use crate::protocol::messages::join_group::{
+use ottla_protocol::messages::join_group::{
     JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse, JoinGroupResponseMember,
 };
-use crate::protocol::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
-use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
-use crate::types::ids::by_topic;
-use crate::types::{ErrorCode, TopicName, TopicPartition};
+use ottla_protocol::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
+use ottla_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
+use ottla_types::ids::by_topic;
+use ottla_types::{ErrorCode, TopicName, TopicPartition};
 
 /// The version in which subscriptions are written: the first that all clients know.
 const SUBSCRIPTION_VERSION: i16 = 1;
@@ -342,7 +342,7 @@ fn millis(duration: Duration) -> i32 {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::protocol::{Message, Writer};
+    use ottla_protocol::{Message, Writer};
 
     #[test]
     fn group_error_codes_map_to_member_reactions() {
@@ -366,7 +366,7 @@ mod tests {
             let refused = ClientFailure::Refused { code, message: None };
             assert_eq!(Reaction::to(&refused), reaction, "{code:?}");
         }
-        let gone = ClientFailure::UnknownBroker(crate::types::NodeId(1));
+        let gone = ClientFailure::UnknownBroker(ottla_types::NodeId(1));
         assert_eq!(Reaction::to(&gone), Reaction::FindCoordinator);
         assert_eq!(Reaction::to(&ClientFailure::UnknownCode(999)), Reaction::GiveUp);
     }
@@ -402,7 +402,7 @@ mod tests {
 
     #[test]
     fn leave_group_request_encodes_in_every_version() {
-        let properties = crate::client::properties::Properties::default();
+        let properties = crate::properties::Properties::default();
         let options = GroupOptions::from_properties("g", &properties).unwrap();
         let membership = Membership { member_id: "m".to_owned(), ..Membership::outside() };
         for version in 0..=5 {

@@ -16,7 +16,7 @@ mod joining;
 mod member;
 mod range;
 mod reading;
-pub(in crate::client) mod settings;
+pub(crate) mod settings;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -26,15 +26,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::error::ClientFailure;
-use crate::client::groups::offsets;
-use crate::client::options::ConsumerOptions;
-use crate::types::TopicName;
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::error::ClientFailure;
+use crate::groups::offsets;
+use crate::options::ConsumerOptions;
 use heartbeat::{BusySince, Ended};
 use joining::{Joined, Joining};
 use member::{Member, Reaction};
+use ottla_types::TopicName;
 use reading::{Event, Reading};
 pub use settings::GroupOptions;
 

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::types::{TopicName, TopicPartition};
+use ottla_types::{TopicName, TopicPartition};
 
 /// Its name in JoinGroup.
 pub(super) const RANGE: &str = "range";

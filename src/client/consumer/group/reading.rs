@@ -7,16 +7,16 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Interval, MissedTickBehavior};
 
-use crate::client::cluster::Cluster;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::group::heartbeat::Ended;
-use crate::client::consumer::seeking::{SeekingConsumer, position_after};
-use crate::client::consumer::{EARLIEST, LATEST, list_offset};
-use crate::client::error::ClientFailure;
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::client::log_offsets::LogPoint;
-use crate::client::options::{ConsumerOptions, Reset};
-use crate::types::{ErrorCode, LeaderEpoch, TopicPartition};
+use crate::cluster::Cluster;
+use crate::consumed::ConsumedRecord;
+use crate::consumer::group::heartbeat::Ended;
+use crate::consumer::seeking::{SeekingConsumer, position_after};
+use crate::consumer::{EARLIEST, LATEST, list_offset};
+use crate::error::ClientFailure;
+use crate::groups::offsets::{Committed, Offsets};
+use crate::log_offsets::LogPoint;
+use crate::options::{ConsumerOptions, Reset};
+use ottla_types::{ErrorCode, LeaderEpoch, TopicPartition};
 
 /// An event while reading.
 #[derive(Debug)]
@@ -153,7 +153,7 @@ fn interval(every: Duration) -> Interval {
 }
 
 /// The first positions in those of `partitions` that have no committed offset.
-pub(in crate::client) async fn first_positions(
+pub(crate) async fn first_positions(
     cluster: &Cluster,
     options: &ConsumerOptions,
     mut partitions: BTreeSet<TopicPartition>,
@@ -231,8 +231,8 @@ impl Progress {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::consumed::TimestampKind;
-    use crate::types::{Offset, TimestampMs};
+    use crate::consumed::TimestampKind;
+    use ottla_types::{Offset, TimestampMs};
 
     fn record(partition: i32, offset: i64) -> ConsumedRecord {
         let TopicPartition { topic, partition } = TopicPartition::new("t", partition);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::client::properties::{Properties, SettingError};
+use crate::properties::{Properties, SettingError};
 
 /// The settings that only group members have.
 pub const GROUP_SETTINGS: &[&str] = &[

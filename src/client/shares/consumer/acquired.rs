@@ -5,15 +5,15 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::decode::Decoder;
-use crate::client::consumer::fetcher::Fetched;
-use crate::client::error::ClientFailure;
-use crate::client::options::ConsumerOptions;
-use crate::client::shares::consumer::held::Acknowledgement;
-use crate::protocol::messages::share_acknowledge::AcknowledgementBatch;
-use crate::protocol::messages::share_fetch::AcquiredRecords;
-use crate::types::{Offset, TopicPartition};
+use crate::consumed::ConsumedRecord;
+use crate::consumer::decode::Decoder;
+use crate::consumer::fetcher::Fetched;
+use crate::error::ClientFailure;
+use crate::options::ConsumerOptions;
+use crate::shares::consumer::held::Acknowledgement;
+use ottla_protocol::messages::share_acknowledge::AcknowledgementBatch;
+use ottla_protocol::messages::share_fetch::AcquiredRecords;
+use ottla_types::{Offset, TopicPartition};
 
 /// Kafka's number for the acknowledgement of a gap.
 const GAP: i8 = 0;
@@ -139,9 +139,9 @@ impl Acquired {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::properties::Properties;
-    use crate::record::BatchBuilder;
-    use crate::types::TimestampMs;
+    use crate::properties::Properties;
+    use ottla_record::BatchBuilder;
+    use ottla_types::TimestampMs;
 
     /// Offsets 0 to 2, and 6 to 8.
     fn log() -> Vec<u8> {

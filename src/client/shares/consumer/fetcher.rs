@@ -12,17 +12,17 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::task::{JoinError, JoinSet};
 
-use crate::client::consumer::fetcher::{POLL_PAUSE, RESPONSE_BYTES};
-use crate::client::error::ClientFailure;
-use crate::client::metadata::Metadata;
-use crate::client::shares::consumer::acquired::Acquired;
-use crate::client::shares::consumer::held::Origin;
-use crate::client::shares::consumer::leaders::Leaders;
-use crate::client::shares::consumer::membership::{Membership, may_pass};
-use crate::client::shares::consumer::session::Session;
-use crate::client::shares::consumer::settings::AcquireMode;
-use crate::protocol::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
-use crate::types::{
+use crate::consumer::fetcher::{POLL_PAUSE, RESPONSE_BYTES};
+use crate::error::ClientFailure;
+use crate::metadata::Metadata;
+use crate::shares::consumer::acquired::Acquired;
+use crate::shares::consumer::held::Origin;
+use crate::shares::consumer::leaders::Leaders;
+use crate::shares::consumer::membership::{Membership, may_pass};
+use crate::shares::consumer::session::Session;
+use crate::shares::consumer::settings::AcquireMode;
+use ottla_protocol::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
+use ottla_types::{
     Monotonic, NodeId, PartitionId, TopicId, TopicIdPartition, TopicName, TopicPartition, guarded,
 };
 

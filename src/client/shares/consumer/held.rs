@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::client::error::ClientFailure;
-use crate::protocol::messages::share_acknowledge::AcknowledgementBatch;
-use crate::types::{ErrorCode, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
+use crate::error::ClientFailure;
+use ottla_protocol::messages::share_acknowledge::AcknowledgementBatch;
+use ottla_types::{ErrorCode, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
 
 /// What became of a record, with Kafka's numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -144,7 +144,7 @@ mod tests {
 
     use super::Acknowledgement::{Accept, Reject, Renew};
     use super::*;
-    use crate::types::{PartitionId, TopicId};
+    use ottla_types::{PartitionId, TopicId};
 
     fn at(seconds: u64) -> Monotonic {
         Monotonic(Duration::from_secs(seconds))

@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::client::error::ClientFailure;
-use crate::client::shares::consumer::held::{
-    self, Acknowledgement, Acknowledgements, Held, Locks, Origin,
-};
-use crate::client::shares::consumer::session::{self, AcknowledgeFlags, Batches, Session};
-use crate::protocol::messages::share_acknowledge::ShareAcknowledgeResponse;
-use crate::types::{Clock, NodeId, TopicIdPartition, TopicPartition};
+use crate::error::ClientFailure;
+use crate::shares::consumer::held::{self, Acknowledgement, Acknowledgements, Held, Locks, Origin};
+use crate::shares::consumer::session::{self, AcknowledgeFlags, Batches, Session};
+use ottla_protocol::messages::share_acknowledge::ShareAcknowledgeResponse;
+use ottla_types::{Clock, NodeId, TopicIdPartition, TopicPartition};
 
 /// Kafka's default, until a leader has named the group's.
 const DEFAULT_LOCK: Duration = Duration::from_secs(30);

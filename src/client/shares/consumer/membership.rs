@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::groups::{Coordinator, KeyType};
-use crate::client::shares::consumer::settings::ShareOptions;
-use crate::protocol::messages::share_group_heartbeat::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::groups::{Coordinator, KeyType};
+use crate::shares::consumer::settings::ShareOptions;
+use ottla_protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, ShareHeartbeatAssignment,
 };
-use crate::types::{ErrorCode, PartitionId, TopicId, TopicIdPartition, watch};
+use ottla_types::{ErrorCode, PartitionId, TopicId, TopicIdPartition, watch};
 
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;

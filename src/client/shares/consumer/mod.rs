@@ -22,10 +22,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::types::ids::uuid_to_base64;
-use crate::types::{Monotonic, Offset, Random, TopicPartition};
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
 pub use acquired::Delivery;
 use fetcher::{Arrival, ShareFetcher};
 pub use held::Acknowledgement;
@@ -33,6 +31,8 @@ use held::{Acknowledgements, Locks};
 use leaders::Leaders;
 pub use leaders::Outcomes;
 use membership::Membership;
+use ottla_types::ids::uuid_to_base64;
+use ottla_types::{Monotonic, Offset, Random, TopicPartition};
 use session::AcknowledgeFlags;
 pub use settings::{AcquireMode, ShareOptions};
 

@@ -9,18 +9,18 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::client::error::ClientFailure;
-use crate::net::client::Connection;
-use crate::protocol::codec::Str;
-use crate::protocol::messages::share_acknowledge::{
+use crate::error::ClientFailure;
+use ottla_net::client::Connection;
+use ottla_protocol::codec::Str;
+use ottla_protocol::messages::share_acknowledge::{
     AcknowledgementBatch, ShareAcknowledgePartition, ShareAcknowledgeRequest,
     ShareAcknowledgeResponse, ShareAcknowledgeTopic,
 };
-use crate::protocol::messages::share_fetch::{
+use ottla_protocol::messages::share_fetch::{
     ShareFetchPartition, ShareFetchRequest, ShareFetchResponse, ShareFetchTopic,
     ShareForgottenTopic,
 };
-use crate::types::{ErrorCode, TopicId, TopicIdPartition};
+use ottla_types::{ErrorCode, TopicId, TopicIdPartition};
 
 const FIRST_EPOCH: i32 = 0;
 const FINAL_EPOCH: i32 = -1;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::client::options::ConsumerOptions;
-use crate::client::properties::{Properties, SettingError};
-use crate::types::TopicName;
+use crate::options::ConsumerOptions;
+use crate::properties::{Properties, SettingError};
+use ottla_types::TopicName;
 
 /// How many records a fetch acquires, with Kafka's numbers (KIP-1206).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::shares::sleepers::describe::SleeperSums;
-use crate::client::shares::sleepers::leaders::{known_offset, refused};
-use crate::protocol::own::alter_sleepers::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::shares::sleepers::describe::SleeperSums;
+use crate::shares::sleepers::leaders::{known_offset, refused};
+use ottla_protocol::own::alter_sleepers::{
     AlterSleepersRequest, AlterSleepersResponse, CANCEL, WAKE,
 };
-use crate::protocol::own::describe_sleepers::MAX_OFFSETS;
-use crate::protocol::own::search_records::SearchRecordsRequest;
-use crate::record::{Search, SearchIn, SearchQuery};
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use ottla_protocol::own::describe_sleepers::MAX_OFFSETS;
+use ottla_protocol::own::search_records::SearchRecordsRequest;
+use ottla_record::{Search, SearchIn, SearchQuery};
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SleeperAction {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::log_offsets::LogPoint;
-use crate::client::shares::sleepers::leaders::{known_offset, refused};
-use crate::protocol::own::describe_sleepers::{
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::log_offsets::LogPoint;
+use crate::shares::sleepers::leaders::{known_offset, refused};
+use ottla_protocol::own::describe_sleepers::{
     DescribeSleepersRequest, DescribeSleepersResponse, DescribedSleeper, MAX_SLEEPERS, SPAN_ENDS_MS,
 };
-use crate::types::{ErrorCode, Offset, TimestampMs, TopicPartition};
+use ottla_types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
 /// The number of spans in which sleepers are counted: due, within a minute, an hour, a day, a week,
 /// and later.

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use crate::client::cluster::Cluster;
-use crate::client::error::ClientFailure;
-use crate::client::shares::admin::only;
-use crate::net::client::ClientError;
-use crate::protocol::Request;
-use crate::types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
+use crate::cluster::Cluster;
+use crate::error::ClientFailure;
+use crate::shares::admin::only;
+use ottla_net::client::ClientError;
+use ottla_protocol::Request;
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicName, TopicPartition};
 
 /// Kafka closes a connection at a request that it does not know. A leader that stops does so only once.
 const MAX_CLOSINGS: u32 = 3;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use imbl::ordmap::DiffItem;
 
-use crate::metadata::{Image, Topic};
-use crate::types::{Monotonic, NodeId, TopicId, TopicIdPartition};
+use ottla_metadata::{Image, Topic};
+use ottla_types::{Monotonic, NodeId, TopicId, TopicIdPartition};
 
 /// Knows since when nothing has happened that a balancer had better wait for.
 #[derive(Debug)]

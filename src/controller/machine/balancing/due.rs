@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::machine::balancing::calm::Calm;
-use crate::controller::machine::balancing::{MOVES_AT_A_TIME, is_anybody_moving, target};
-use crate::controller::machine::replicas::may_hold;
-use crate::controller::machine::{BalanceStep, OwnMove};
-use crate::metadata::features::BALANCE_IS_STORED;
-use crate::metadata::placement::Candidate;
-use crate::metadata::spread::Spread;
-use crate::metadata::{BrokerRegistration, Cause, Image, Partition};
-use crate::types::{Monotonic, NodeId, TopicPartition};
+use crate::machine::balancing::calm::Calm;
+use crate::machine::balancing::{MOVES_AT_A_TIME, is_anybody_moving, target};
+use crate::machine::replicas::may_hold;
+use crate::machine::{BalanceStep, OwnMove};
+use ottla_metadata::features::BALANCE_IS_STORED;
+use ottla_metadata::placement::Candidate;
+use ottla_metadata::spread::Spread;
+use ottla_metadata::{BrokerRegistration, Cause, Image, Partition};
+use ottla_types::{Monotonic, NodeId, TopicPartition};
 
 /// How long the cluster waits before it acts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

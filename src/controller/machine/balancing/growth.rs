@@ -5,19 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use crate::controller::machine::balancing::due::candidates;
-use crate::controller::machine::balancing::{is_anybody_moving, target};
-use crate::controller::machine::{
-    AlterConfigs, Command, ConfigChange, ConfigOperation, NewReplicas,
-};
-use crate::metadata::placement::Candidate;
-use crate::metadata::spread::Spread;
-use crate::metadata::topic_name::{
+use crate::machine::balancing::due::candidates;
+use crate::machine::balancing::{is_anybody_moving, target};
+use crate::machine::{AlterConfigs, Command, ConfigChange, ConfigOperation, NewReplicas};
+use ottla_metadata::placement::Candidate;
+use ottla_metadata::spread::Spread;
+use ottla_metadata::topic_name::{
     CONSUMER_OFFSETS, GROUP_HISTORY, REMOTE_LOG_METADATA, SCHEMAS, SHARE_GROUP_STATE,
     TRANSACTION_STATE,
 };
-use crate::metadata::{ConfigResource, Image, Partition, Topic};
-use crate::types::{NodeId, TopicId, TopicName, TopicPartition};
+use ottla_metadata::{ConfigResource, Image, Partition, Topic};
+use ottla_types::{NodeId, TopicId, TopicName, TopicPartition};
 
 /// The replicas of an internal topic in a cluster with enough brokers: Kafka's default.
 pub const FULL_FACTOR: usize = 3;
@@ -218,8 +216,8 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::metadata::{BrokerRegistration, Cause, LeaderRecoveryState, MetadataRecord};
-    use crate::types::{
+    use ottla_metadata::{BrokerRegistration, Cause, LeaderRecoveryState, MetadataRecord};
+    use ottla_types::{
         BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId,
     };
 
@@ -338,7 +336,7 @@ mod tests {
     #[test]
     fn remote_log_metadata_grows_only_if_it_is_the_brokers_own() {
         let mut image = image("aaa", &[(REMOTE_LOG_METADATA, "i")]);
-        for (key, value) in crate::metadata::remote_topic::SETTINGS {
+        for (key, value) in ottla_metadata::remote_topic::SETTINGS {
             assert_eq!(step(&image, &[], &Reductions::default()), "");
             let resource = ConfigResource::Topic(TopicName::new(REMOTE_LOG_METADATA));
             let (key, value) = (key.to_owned(), Some(value.to_owned()));

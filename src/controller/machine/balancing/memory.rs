@@ -4,21 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::controller::machine::Situation;
-use crate::controller::machine::draft::Draft;
-use crate::metadata::features::BALANCE_IS_STORED;
-use crate::metadata::{Balancing, Cause, Image, MetadataRecord, Partition};
-use crate::types::{NodeId, TopicIdPartition};
+use crate::machine::Situation;
+use crate::machine::draft::Draft;
+use ottla_metadata::features::BALANCE_IS_STORED;
+use ottla_metadata::{Balancing, Cause, Image, MetadataRecord, Partition};
+use ottla_types::{NodeId, TopicIdPartition};
 
 type Changed = BTreeMap<TopicIdPartition, Arc<Partition>>;
 
 /// Adds what follows from the draft's changes of partitions. `is_manual` is true if somebody asked for
 /// them, false if reassignments have ended.
-pub(in crate::controller::machine) fn remember(
-    situation: &Situation<'_>,
-    draft: &mut Draft,
-    is_manual: bool,
-) {
+pub(in crate::machine) fn remember(situation: &Situation<'_>, draft: &mut Draft, is_manual: bool) {
     let image = situation.image;
     if image.metadata_level() < BALANCE_IS_STORED {
         return;

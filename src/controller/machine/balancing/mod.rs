@@ -16,15 +16,15 @@ mod spreading;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::controller::machine::directories::DirectoryLoads;
-use crate::controller::machine::draft::Draft;
-use crate::controller::machine::{
+use crate::machine::directories::DirectoryLoads;
+use crate::machine::draft::Draft;
+use crate::machine::{
     BalanceStep, ControllerRefusal, Decision, OwnMove, ReassignedPartition, Reply, Situation,
     reassign, replicas,
 };
-use crate::metadata::features::BALANCE_IS_STORED;
-use crate::metadata::{Balancing, Cause, Image, MetadataRecord, Partition};
-use crate::types::{ErrorCode, NodeId, TopicIdPartition};
+use ottla_metadata::features::BALANCE_IS_STORED;
+use ottla_metadata::{Balancing, Cause, Image, MetadataRecord, Partition};
+use ottla_types::{ErrorCode, NodeId, TopicIdPartition};
 
 pub use calm::Calm;
 pub use due::{Due, Patience, due};

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::controller::machine::OwnMove;
-use crate::controller::machine::balancing::due::candidates;
-use crate::controller::machine::balancing::target;
-use crate::metadata::balance::{Weighed, Weights, balance};
-use crate::metadata::{Cause, Image};
-use crate::types::{NodeId, TopicId, TopicPartition};
+use crate::machine::OwnMove;
+use crate::machine::balancing::due::candidates;
+use crate::machine::balancing::target;
+use ottla_metadata::balance::{Weighed, Weights, balance};
+use ottla_metadata::{Cause, Image};
+use ottla_types::{NodeId, TopicId, TopicPartition};
 
 /// Differences of fewer bytes are left alone.
 const FEW_BYTES: u64 = 1_000_000_000;

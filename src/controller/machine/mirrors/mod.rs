@@ -10,7 +10,7 @@ mod promotion;
 mod sources;
 mod topics;
 
-use crate::controller::machine::{AlterMirrors, Decision, Reply, Situation};
+use crate::machine::{AlterMirrors, Decision, Reply, Situation};
 
 pub(super) fn alter(situation: &Situation<'_>, change: AlterMirrors) -> Decision {
     let image = situation.image;

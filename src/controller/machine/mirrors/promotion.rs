@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::controller::machine::ControllerRefusal;
-use crate::controller::machine::decision::Groups;
-use crate::controller::machine::mirror_command::SealedEnd;
-use crate::metadata::{Image, MetadataRecord, MirrorPhase, MirrorRecord, Topic};
-use crate::types::{ErrorCode, Offset, PartitionId, TopicId};
+use crate::machine::ControllerRefusal;
+use crate::machine::decision::Groups;
+use crate::machine::mirror_command::SealedEnd;
+use ottla_metadata::{Image, MetadataRecord, MirrorPhase, MirrorRecord, Topic};
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicId};
 
 /// The most partitions in one promotion. Its entry takes 8 bytes for each.
 const MAX_PARTITIONS: usize = 100_000;

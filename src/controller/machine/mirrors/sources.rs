@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::controller::machine::decision::Groups;
-use crate::controller::machine::features::lacking_node;
-use crate::controller::machine::mirror_command::NewMirroredTopic;
-use crate::controller::machine::mirrors::topics;
-use crate::controller::machine::{ControllerRefusal, Situation};
-use crate::metadata::features::{METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, level_name};
-use crate::metadata::{Image, MetadataRecord, Mirror, MirrorRecord};
-use crate::types::ErrorCode;
-use crate::types::text::{first_of, printable};
+use crate::machine::decision::Groups;
+use crate::machine::features::lacking_node;
+use crate::machine::mirror_command::NewMirroredTopic;
+use crate::machine::mirrors::topics;
+use crate::machine::{ControllerRefusal, Situation};
+use ottla_metadata::features::{METADATA_VERSION, MIRROR_VERSION, MIRRORS_NEED, level_name};
+use ottla_metadata::{Image, MetadataRecord, Mirror, MirrorRecord};
+use ottla_types::ErrorCode;
+use ottla_types::text::{first_of, printable};
 
 /// The largest stored form of a mirror: a single entry of the metadata log holds it.
 const MAX_MIRROR_BYTES: usize = 1 << 20;

@@ -3,19 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::controller::machine::create_topics::{self, MAX_PARTITIONS_PER_REQUEST};
-use crate::controller::machine::decision::Groups;
-use crate::controller::machine::mirror_command::{FollowedTopic, NewMirroredTopic};
-use crate::controller::machine::topics::{Grower, grow};
-use crate::controller::machine::{
+use crate::machine::create_topics::{self, MAX_PARTITIONS_PER_REQUEST};
+use crate::machine::decision::Groups;
+use crate::machine::mirror_command::{FollowedTopic, NewMirroredTopic};
+use crate::machine::topics::{Grower, grow};
+use crate::machine::{
     AlterConfigs, ConfigChange, ConfigOperation, ControllerRefusal, Decision, NewPartitions,
     NewTopic, Reply, Situation, alter_configs,
 };
-use crate::metadata::{
+use ottla_metadata::{
     ConfigResource, Image, MetadataRecord, Mirror, MirrorPhase, MirrorRecord, topic_name,
 };
-use crate::types::text::{first_of, printable};
-use crate::types::{ErrorCode, TopicId, TopicName};
+use ottla_types::text::{first_of, printable};
+use ottla_types::{ErrorCode, TopicId, TopicName};
 
 /// The most topics that a refusal names.
 pub(super) const NAMED: usize = 100;

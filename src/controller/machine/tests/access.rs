@@ -1,8 +1,8 @@
 //! Access rules.
 
 use super::*;
-use crate::controller::machine::AlterAccess;
-use crate::security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use crate::machine::AlterAccess;
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 
 #[test]
 fn create_acls_rejects_an_invalid_cidr_host() {

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::*;
-use crate::controller::machine::balancing::{Calm, Due, MOVES_AT_A_TIME, Patience, due, spread};
-use crate::metadata::balance::Weights;
-use crate::metadata::{BrokerRegistration, Cause};
+use crate::machine::balancing::{Calm, Due, MOVES_AT_A_TIME, Patience, due, spread};
+use ottla_metadata::balance::Weights;
+use ottla_metadata::{BrokerRegistration, Cause};
 
 const CALM: Duration = Duration::from_secs(300);
 const AWAY: Duration = Duration::from_secs(1_800);
@@ -342,7 +342,7 @@ fn clusters_of_the_first_release_balance_on_request_only() {
     let world = World::of(1);
     assert!(world.image.balancing.by_default);
     let mut old = World::default();
-    let features = crate::metadata::features::of_first_release();
+    let features = ottla_metadata::features::of_first_release();
     old.liveness.members.insert(NodeId(1), Some(features));
     old.run(Command::FormCluster { cluster_id: "test".into() });
     assert!(!old.image.balancing.by_default);

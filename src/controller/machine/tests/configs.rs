@@ -1,7 +1,7 @@
 //! Configuration changes at run time.
 
 use super::*;
-use crate::metadata::ConfigResource;
+use ottla_metadata::ConfigResource;
 
 pub(super) fn topic(name: &str) -> ConfigResource {
     ConfigResource::Topic(name.into())

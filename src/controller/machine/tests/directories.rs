@@ -2,7 +2,7 @@
 //! KIP-1066).
 
 use super::*;
-use crate::types::{DirectoryId, LeaderEpoch, TopicId};
+use ottla_types::{DirectoryId, LeaderEpoch, TopicId};
 
 /// Returns brokers 1 to 3, each with two directories.
 fn two_each() -> World {
@@ -274,14 +274,14 @@ fn nobody_can_choose_a_cordoned_broker_for_a_new_replica() {
 #[test]
 fn a_cordon_outlasts_a_restart_but_not_the_removal_of_the_broker() {
     let mut world = two_each();
-    let resource = crate::metadata::ConfigResource::Broker(NodeId(1));
+    let resource = ottla_metadata::ConfigResource::Broker(NodeId(1));
     let all = ("cordoned.log.dirs".to_owned(), ConfigOperation::Set("*".to_owned()));
     let resources = vec![(resource.clone(), ConfigChange::Incremental(vec![all]))];
     world.run(Command::AlterConfigs(AlterConfigs { resources, validate_only: false }));
     cordon(&mut world, 1, &[directory(1), second(1)]);
     restart(&mut world, 1, &[directory(1), second(1)], false);
     assert!(world.image.broker(NodeId(1)).unwrap().is_cordoned());
-    let snapshot = crate::metadata::Image::from_records(&world.image.to_records()).unwrap();
+    let snapshot = ottla_metadata::Image::from_records(&world.image.to_records()).unwrap();
     assert!(snapshot.broker(NodeId(1)).unwrap().is_cordoned());
     world.fence(1);
     world.run(Command::UnregisterBroker { node_id: NodeId(1) });

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::metadata::features::{
+use ottla_metadata::features::{
     KRAFT_VERSION, METADATA_VERSION, NEWEST_METADATA_LEVEL, SHARE_VERSION, STREAMS_VERSION,
     first_unknown, of_first_release, of_kafka, supported,
 };
-use crate::metadata::topic_name::SHARE_GROUP_STATE;
-use crate::metadata::{BrokerRegistration, Cause};
+use ottla_metadata::topic_name::SHARE_GROUP_STATE;
+use ottla_metadata::{BrokerRegistration, Cause};
 
 fn update(world: &mut World, level: i16, kind: FeatureUpdateKind) -> Result<(), String> {
     set_level(world, METADATA_VERSION, level, kind)
@@ -136,7 +136,7 @@ fn directories_are_cordoned_only_at_levels_that_know_it() {
     let mut world = World::of(2);
     let set = |world: &mut World, operation| {
         let change = ConfigChange::Incremental(vec![("cordoned.log.dirs".to_owned(), operation)]);
-        let resources = vec![(crate::metadata::ConfigResource::Broker(NodeId(1)), change)];
+        let resources = vec![(ottla_metadata::ConfigResource::Broker(NodeId(1)), change)];
         match world.run(Command::AlterConfigs(AlterConfigs { resources, validate_only: false })) {
             Reply::AlteredConfigs(altered) => altered[0].result.clone(),
             other => panic!("{other:?}"),

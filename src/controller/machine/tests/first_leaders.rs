@@ -1,9 +1,9 @@
 //! The first leaders of partitions that were taken over from Kafka.
 
 use super::*;
-use crate::controller::takeover::first_image;
-use crate::metadata::{Cause, LeaderRecoveryState};
-use crate::types::LeaderEpoch;
+use crate::takeover::first_image;
+use ottla_metadata::{Cause, LeaderRecoveryState};
+use ottla_types::LeaderEpoch;
 
 /// Takes over a cluster of three whose `t-0` was changed so. No broker has started yet.
 fn taken_over(configs: &[(&str, &str)], change: impl FnOnce(&mut Partition)) -> World {

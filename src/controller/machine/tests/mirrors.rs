@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::metadata::features::{METADATA_VERSION, MIRROR_VERSION, of_kafka, supported};
-use crate::metadata::timeline::MIRROR_NOTICE;
-use crate::metadata::{Mirror, MirrorPhase, NamePatterns, SourceConnection, broker_delta};
+use ottla_metadata::features::{METADATA_VERSION, MIRROR_VERSION, of_kafka, supported};
+use ottla_metadata::timeline::MIRROR_NOTICE;
+use ottla_metadata::{Mirror, MirrorPhase, NamePatterns, SourceConnection, broker_delta};
 
 const SOURCE: &str = "old";
 
@@ -161,7 +161,7 @@ fn mirror_is_refused_until_every_node_and_the_metadata_level_allow_it() {
     let allowed: Vec<bool> = first.iter().map(|record| world.image.allows(record)).collect();
     assert_eq!(allowed, [true, false], "the mirror may only follow the feature");
     world.accepts(change());
-    let old = crate::metadata::features::first_unknown(&of_kafka(), &world.image.features);
+    let old = ottla_metadata::features::first_unknown(&of_kafka(), &world.image.features);
     assert_eq!(old.map(|unknown| unknown.name), Some(MIRROR_VERSION));
 }
 
@@ -407,7 +407,7 @@ fn feature_is_disabled_only_without_mirrors_and_leaves_nothing_that_0_2_0_lacks(
     assert_eq!(world.set_levels(&[off], UnsafeDowngrade), "done");
     assert!(world.image.next_producer_id.0 >= 1 << 40, "the source's ids are not given out");
     assert!(world.image.to_records().iter().all(|record| record.type_id() <= 16));
-    assert_eq!(crate::metadata::features::first_unknown(&of_kafka(), &world.image.features), None);
+    assert_eq!(ottla_metadata::features::first_unknown(&of_kafka(), &world.image.features), None);
     let both = [(MIRROR_VERSION, 1), lower];
     assert!(world.set_levels(&both, UnsafeDowngrade).contains("must be disabled"));
 }

@@ -37,10 +37,10 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::*;
-use crate::metadata::timeline::Occasion;
-use crate::metadata::{Endpoint, Image, Partition, SecurityProtocol};
-use crate::types::machine::Now;
-use crate::types::{
+use ottla_metadata::timeline::Occasion;
+use ottla_metadata::{Endpoint, Image, Partition, SecurityProtocol};
+use ottla_types::machine::Now;
+use ottla_types::{
     DirectoryId, IncarnationId, Monotonic, Offset, PartitionId, TimestampMs, TopicId,
     TopicPartition,
 };
@@ -70,7 +70,7 @@ impl World {
 
     fn decide(&mut self, command: Command) -> Decision {
         self.decisions += 1;
-        let mixed = crate::types::random::mix(self.decisions);
+        let mixed = ottla_types::random::mix(self.decisions);
         let wall = TimestampMs(i64::try_from(self.elapsed.as_millis()).unwrap());
         let now = Now { monotonic: Monotonic(self.elapsed), wall };
         let (image, liveness, options) = (&self.image, &self.liveness, &self.options);
@@ -140,7 +140,7 @@ impl World {
                 .map(|&(id, previous_run)| RegisteredDirectory { id, previous_run })
                 .collect(),
             has_offline_directories,
-            features: crate::metadata::features::supported(),
+            features: ottla_metadata::features::supported(),
         }))
     }
 

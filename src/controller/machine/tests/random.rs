@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use crate::metadata::{
+use ottla_metadata::{
     Cause, ConfigResource, LeaderRecoveryState, MetadataRecord, MirrorPhase, Topic, broker_delta,
 };
-use crate::types::random::SeededRandom;
-use crate::types::{LeaderEpoch, Random, TopicId};
+use ottla_types::random::SeededRandom;
+use ottla_types::{LeaderEpoch, Random, TopicId};
 
 struct Dice(SeededRandom);
 
@@ -68,7 +68,7 @@ impl Onlooker {
         }
         known.0 = state.leader_epoch;
         known.1.retain(|node| state.is_replica(*node));
-        if isr.len() >= crate::metadata::election::effective_min_isr(min, state.factor()) {
+        if isr.len() >= ottla_metadata::election::effective_min_isr(min, state.factor()) {
             known.1 = isr;
         } else {
             known.1.extend(isr);
@@ -81,7 +81,7 @@ impl Onlooker {
     fn sees_configs(&mut self, image: &Image) {
         for (topic, index, partition) in image.partitions() {
             let min = minimum(image, topic);
-            let min = crate::metadata::election::effective_min_isr(min, partition.factor());
+            let min = ottla_metadata::election::effective_min_isr(min, partition.factor());
             if partition.isr.len() >= min
                 && let Some(known) = self.holders.get_mut(&(topic.id, index))
             {

@@ -1,8 +1,8 @@
 //! Lost partitions, returning leaders, and elections on request.
 
 use super::*;
-use crate::metadata::{ConfigResource, LeaderRecoveryState};
-use crate::types::LeaderEpoch;
+use ottla_metadata::{ConfigResource, LeaderRecoveryState};
+use ottla_types::LeaderEpoch;
 
 /// Every machine has lost power: ISR and ELR are empty, and brokers 1 and 2 were in them. Broker 3
 /// stays away.

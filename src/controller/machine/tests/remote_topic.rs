@@ -1,10 +1,10 @@
 //! `__remote_log_metadata`: the brokers' own is protected, and another of that name is left alone.
 
 use super::*;
-use crate::metadata::features::{REMOTE_VERSION, of_remote_store};
-use crate::metadata::remote_topic::SETTINGS;
-use crate::metadata::topic_name::REMOTE_LOG_METADATA;
-use crate::metadata::{BrokerRegistration, Cause, ConfigResource};
+use ottla_metadata::features::{REMOTE_VERSION, of_remote_store};
+use ottla_metadata::remote_topic::SETTINGS;
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
+use ottla_metadata::{BrokerRegistration, Cause, ConfigResource};
 
 const TIERED: (&str, &str) = ("remote.storage.enable", "true");
 

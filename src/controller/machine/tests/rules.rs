@@ -1,8 +1,8 @@
 //! The replication rules, by name.
 
 use super::*;
-use crate::metadata::{Cause, LeaderRecoveryState};
-use crate::types::{LeaderEpoch, PartitionEpoch};
+use ottla_metadata::{Cause, LeaderRecoveryState};
+use ottla_types::{LeaderEpoch, PartitionEpoch};
 
 #[test]
 fn rule_joining_only_active_replicas_of_the_right_registration_join_the_isr() {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::configs::{alter, set, topic};
 use super::*;
-use crate::metadata::ConfigResource;
-use crate::metadata::features::{REMOTE_VERSION, first_unknown, of_kafka, of_remote_store};
+use ottla_metadata::ConfigResource;
+use ottla_metadata::features::{REMOTE_VERSION, first_unknown, of_kafka, of_remote_store};
 
 const ON: (&str, &str) = ("remote.storage.enable", "true");
 

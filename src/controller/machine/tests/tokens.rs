@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::controller::machine::{AlterAccess, NewToken};
+use crate::machine::{AlterAccess, NewToken};
 
 const HOUR: Duration = Duration::from_secs(3600);
 const HOUR_MS: i64 = 3_600_000;

@@ -1,7 +1,7 @@
 //! Topics are created, extended and deleted; refusals have Kafka's messages.
 
 use super::*;
-use crate::types::TopicId;
+use ottla_types::TopicId;
 
 fn topic(name: &str, num_partitions: i32, replication_factor: i16) -> NewTopic {
     NewTopic {

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::coordinator::group::assignor::{Partitions, Subscriptions, Topic};
-use crate::types::{PartitionId, TopicId, TopicIdPartition};
+use crate::group::assignor::{Partitions, Subscriptions, Topic};
+use ottla_types::{PartitionId, TopicId, TopicIdPartition};
 
 pub(super) fn assign(subscriptions: &Subscriptions) -> Vec<Partitions> {
     let mut sharing = Sharing::new(subscriptions);

@@ -20,8 +20,8 @@ use std::sync::Arc;
 pub(super) use moved::moved;
 pub(super) use partitions::Partitions;
 
-use crate::coordinator::group::ids::MemberId;
-use crate::types::TopicId;
+use crate::group::ids::MemberId;
+use ottla_types::TopicId;
 
 /// A topic with at least one subscriber.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::rebalance::Moved;
-use crate::types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
+use crate::group::assignor::Partitions;
+use crate::group::ids::MemberId;
+use crate::group::rebalance::Moved;
+use ottla_types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 /// Returns the partitions whose owner differs between `old` and `new`, ordered by topic id. Leaves
 /// out topics that `name` no longer knows.
-pub(in crate::coordinator::group) fn moved<'a>(
+pub(in crate::group) fn moved<'a>(
     old: impl Iterator<Item = (&'a MemberId, &'a Partitions)>,
     new: impl Iterator<Item = (&'a MemberId, &'a Partitions)>,
     name: impl Fn(TopicId) -> Option<TopicName>,

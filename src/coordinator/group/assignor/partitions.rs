@@ -1,11 +1,11 @@
 //! A compact set of partitions.
 
-use crate::coordinator::group::stored::StoredTopicPartitions;
-use crate::types::{PartitionId, TopicId, TopicIdPartition};
+use crate::group::stored::StoredTopicPartitions;
+use ottla_types::{PartitionId, TopicId, TopicIdPartition};
 
 /// Partitions by topic id, both sorted. Every topic has at least one partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::coordinator::group) struct Partitions(Vec<(TopicId, Vec<i32>)>);
+pub(in crate::group) struct Partitions(Vec<(TopicId, Vec<i32>)>);
 
 impl Partitions {
     /// Builds the set from `topics` in any order; duplicates are merged.

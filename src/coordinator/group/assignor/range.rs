@@ -2,8 +2,8 @@
 //! one, and consecutive ones as far as the previous assignment allows. Topics with equal partition
 //! counts and subscribers are assigned alike, so that their partitions can be joined.
 
-use crate::coordinator::group::assignor::{Partitions, Subscriptions};
-use crate::types::{PartitionId, TopicId, TopicIdPartition};
+use crate::group::assignor::{Partitions, Subscriptions};
+use ottla_types::{PartitionId, TopicId, TopicIdPartition};
 
 pub(super) fn assign(subscriptions: &Subscriptions) -> Vec<Partitions> {
     let mut all: Vec<Vec<TopicIdPartition>> = vec![Vec::new(); subscriptions.members.len()];

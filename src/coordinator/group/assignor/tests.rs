@@ -7,9 +7,9 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::{Assignor, Partitions, Subscriber, Subscriptions, Topic, moved};
-use crate::coordinator::group::ids::MemberId;
-use crate::types::random::next_mixed;
-use crate::types::{TopicId, TopicIdPartition, TopicName};
+use crate::group::ids::MemberId;
+use ottla_types::random::next_mixed;
+use ottla_types::{TopicId, TopicIdPartition, TopicName};
 
 fn id(topic: u128) -> TopicId {
     TopicId(Uuid::from_u128(topic))

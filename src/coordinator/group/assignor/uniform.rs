@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::coordinator::group::assignor::{Partitions, Subscriptions};
-use crate::types::{PartitionId, TopicIdPartition};
+use crate::group::assignor::{Partitions, Subscriptions};
+use ottla_types::{PartitionId, TopicIdPartition};
 
 pub(super) fn assign(subscriptions: &Subscriptions) -> Vec<Partitions> {
     let Some(first) = subscriptions.members.first() else {

@@ -1,10 +1,10 @@
 //! Describes a classic group.
 
-use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
-use crate::coordinator::group::classic::member::Member;
-use crate::coordinator::group::ids::GroupId;
-use crate::protocol::Str;
-use crate::protocol::messages::describe_groups::{DescribedGroup, DescribedGroupMember};
+use crate::group::classic::group::{ClassicGroup, Phase};
+use crate::group::classic::member::Member;
+use crate::group::ids::GroupId;
+use ottla_protocol::Str;
+use ottla_protocol::messages::describe_groups::{DescribedGroup, DescribedGroupMember};
 
 impl ClassicGroup {
     /// The group for DescribeGroups. The members' metadata and the assignor are shown only while

@@ -7,15 +7,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 
-use crate::coordinator::group::classic::member::{Member, duration_of};
-use crate::coordinator::group::classic::state::State;
-use crate::coordinator::group::classic::trigger::Begun;
-use crate::coordinator::group::ids::{InstanceId, MemberId};
-use crate::coordinator::group::offsets::sweep::RetentionFrom;
-use crate::protocol::consumer_protocol::CONSUMER;
-use crate::types::clock::Monotonic;
-use crate::types::machine::Now;
-use crate::types::{ErrorCode, TimestampMs};
+use crate::group::classic::member::{Member, duration_of};
+use crate::group::classic::state::State;
+use crate::group::classic::trigger::Begun;
+use crate::group::ids::{InstanceId, MemberId};
+use crate::group::offsets::sweep::RetentionFrom;
+use ottla_protocol::consumer_protocol::CONSUMER;
+use ottla_types::clock::Monotonic;
+use ottla_types::machine::Now;
+use ottla_types::{ErrorCode, TimestampMs};
 
 /// The shortest rebalance. Without it, a member with a rebalance timeout of zero would cause a busy
 /// loop.
@@ -23,7 +23,7 @@ const MIN_REBALANCE: Duration = Duration::from_millis(1);
 
 /// The phase of a group, with its deadlines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::coordinator::group) enum Phase {
+pub(in crate::group) enum Phase {
     /// No members.
     Empty,
     /// Members join.
@@ -47,7 +47,7 @@ pub(in crate::coordinator::group) enum Phase {
 
 /// The wait of an Empty group for its first members (`group.initial.rebalance.delay.ms`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::coordinator::group) struct InitialDelay {
+pub(in crate::group) struct InitialDelay {
     /// The length of this wait.
     pub delay: Duration,
     /// The most by which the wait may still be prolonged.
@@ -58,7 +58,7 @@ pub(in crate::coordinator::group) struct InitialDelay {
 
 /// A group whose members compute the assignment. Clones are cheap: the large parts are shared.
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::coordinator::group) struct ClassicGroup {
+pub(in crate::group) struct ClassicGroup {
     pub(super) generation: i32,
     /// E.g. `consumer`; none if nobody ever joined the group.
     pub(super) protocol_type: Option<Arc<str>>,

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::classic::group::ClassicGroup;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::{Moved, Rebalance};
-use crate::protocol::consumer_protocol::{ConsumerProtocolAssignment, decode_versioned};
-use crate::types::TopicPartition;
-use crate::types::machine::Now;
+use crate::group::classic::group::ClassicGroup;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::{Moved, Rebalance};
+use ottla_protocol::consumer_protocol::{ConsumerProtocolAssignment, decode_versioned};
+use ottla_types::TopicPartition;
+use ottla_types::machine::Now;
 
 impl ClassicGroup {
     /// Ends the rebalance in progress and returns its entry for the history. The next rebalance is

@@ -3,21 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
-use crate::coordinator::group::classic::member::{Member, duration_of};
-use crate::coordinator::group::classic::rebalance::{
+use crate::group::classic::group::{ClassicGroup, Phase};
+use crate::group::classic::member::{Member, duration_of};
+use crate::group::classic::rebalance::{
     give_up, prepare, rebalance_or_settle, record, settle_if_all_joined,
 };
-use crate::coordinator::group::classic::responses::{refuse_join, refuse_parked};
-use crate::coordinator::group::classic::stored::subscribed_topics;
-use crate::coordinator::group::classic::trigger::Trigger;
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::config::GroupConfig;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
-use crate::types::ErrorCode;
+use crate::group::classic::responses::{refuse_join, refuse_parked};
+use crate::group::classic::stored::subscribed_topics;
+use crate::group::classic::trigger::Trigger;
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::config::GroupConfig;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
+use ottla_types::ErrorCode;
 
 type Join = GroupRequest<JoinGroupRequest>;
 
@@ -32,7 +32,7 @@ const MEMBER_ID_REQUIRED: i16 = 4;
 const SKIP_ASSIGNMENT: i16 = 9;
 
 /// Checks the fields that do not depend on the group.
-pub(in crate::coordinator::group) fn check_request(
+pub(in crate::group) fn check_request(
     config: &GroupConfig,
     request: &Join,
 ) -> Result<(), ErrorCode> {

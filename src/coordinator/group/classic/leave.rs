@@ -1,15 +1,13 @@
 //! LeaveGroup: members leave, or an administrator removes them.
 
-use crate::coordinator::group::classic::group::ClassicGroup;
-use crate::coordinator::group::classic::rebalance::{
-    give_up, rebalance_or_settle, settle_if_all_joined,
-};
-use crate::coordinator::group::classic::trigger::Trigger;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::protocol::messages::leave_group::{MemberIdentity, MemberResponse};
-use crate::types::ErrorCode;
+use crate::group::classic::group::ClassicGroup;
+use crate::group::classic::rebalance::{give_up, rebalance_or_settle, settle_if_all_joined};
+use crate::group::classic::trigger::Trigger;
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::rebalance::RebalanceCause;
+use ottla_protocol::messages::leave_group::{MemberIdentity, MemberResponse};
+use ottla_types::ErrorCode;
 
 /// Removes the members one by one, then rebalances once.
 ///

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::ids::{InstanceId, MemberId};
-use crate::coordinator::group::request::{Client, GroupRequest};
-use crate::coordinator::shard::RequestId;
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use crate::types::clock::Monotonic;
+use crate::group::ids::{InstanceId, MemberId};
+use crate::group::request::{Client, GroupRequest};
+use crate::shard::RequestId;
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use ottla_types::clock::Monotonic;
 
 /// An assignor that a member supports, with the member's metadata for the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::coordinator::group) struct Protocol {
+pub(in crate::group) struct Protocol {
     pub name: Arc<str>,
     /// Opaque to the broker; a subscription if the protocol type is `consumer`.
     pub metadata: Bytes,
@@ -22,7 +22,7 @@ pub(in crate::coordinator::group) struct Protocol {
 
 /// A member of a classic group.
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::coordinator::group) struct Member {
+pub(in crate::group) struct Member {
     /// The id, made by the coordinator.
     pub id: MemberId,
     /// `group.instance.id` of a static member.

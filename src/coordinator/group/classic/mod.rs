@@ -28,19 +28,19 @@ mod trigger;
 #[cfg(test)]
 mod tests;
 
-use crate::coordinator::group::classic::responses::{refuse_join, refuse_sync};
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::GroupMetadataValue;
-use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
-use crate::protocol::messages::join_group::JoinGroupRequest;
-use crate::protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
-use crate::protocol::messages::sync_group::SyncGroupRequest;
-use crate::types::ErrorCode;
-use crate::types::machine::Now;
+use crate::group::classic::responses::{refuse_join, refuse_sync};
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::record::GroupRecord;
+use crate::group::state::Group;
+use crate::group::stored::GroupMetadataValue;
+use ottla_protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use ottla_protocol::messages::join_group::JoinGroupRequest;
+use ottla_protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
+use ottla_protocol::messages::sync_group::SyncGroupRequest;
+use ottla_types::ErrorCode;
+use ottla_types::machine::Now;
 
 pub(super) use group::{ClassicGroup, Phase};
 pub(super) use join::check_request as check_join;

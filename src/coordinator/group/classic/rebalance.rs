@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::classic::group::{ClassicGroup, InitialDelay, Phase};
-use crate::coordinator::group::classic::member::Member;
-use crate::coordinator::group::classic::responses::{refuse_parked, refuse_sync};
-use crate::coordinator::group::classic::state::State;
-use crate::coordinator::group::classic::trigger::{Begun, Trigger};
-use crate::coordinator::group::command::{Effect, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::record::GroupRecord;
-use crate::types::ErrorCode;
+use crate::group::classic::group::{ClassicGroup, InitialDelay, Phase};
+use crate::group::classic::member::Member;
+use crate::group::classic::responses::{refuse_parked, refuse_sync};
+use crate::group::classic::state::State;
+use crate::group::classic::trigger::{Begun, Trigger};
+use crate::group::command::{Effect, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::record::GroupRecord;
+use ottla_types::ErrorCode;
 
 /// Starts a rebalance if none is in progress; otherwise settles the members if all have joined.
 pub(super) fn rebalance_or_settle(
@@ -32,7 +32,7 @@ pub(super) fn rebalance_or_settle(
 
 /// Starts a rebalance, in which the members have to join. A group that was Empty waits for further
 /// members (KIP-134); any other is settled at once if all have joined already.
-pub(in crate::coordinator::group) fn prepare(
+pub(in crate::group) fn prepare(
     draft: &mut Draft<'_>,
     id: &GroupId,
     group: &mut ClassicGroup,

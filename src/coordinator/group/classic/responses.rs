@@ -1,14 +1,14 @@
 //! Responses to classic members.
 
-use crate::coordinator::group::classic::group::ClassicGroup;
-use crate::coordinator::group::classic::member::Member;
-use crate::coordinator::group::command::GroupResponse;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::shard::RequestId;
-use crate::protocol::Str;
-use crate::protocol::messages::join_group::{JoinGroupResponse, JoinGroupResponseMember};
-use crate::protocol::messages::sync_group::SyncGroupResponse;
-use crate::types::ErrorCode;
+use crate::group::classic::group::ClassicGroup;
+use crate::group::classic::member::Member;
+use crate::group::command::GroupResponse;
+use crate::group::draft::Draft;
+use crate::shard::RequestId;
+use ottla_protocol::Str;
+use ottla_protocol::messages::join_group::{JoinGroupResponse, JoinGroupResponseMember};
+use ottla_protocol::messages::sync_group::SyncGroupResponse;
+use ottla_types::ErrorCode;
 
 /// Refuses a JoinGroup. `member` is the member id that the client shall use from now on.
 pub(super) fn refuse_join(draft: &mut Draft<'_>, join: RequestId, member: &str, error: ErrorCode) {

@@ -15,7 +15,7 @@ use std::fmt;
 /// A static member that replaces its former self leaves a Stable group Stable. Dead stands for a
 /// group that is not in the machine; no group in it ever has that state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::coordinator::group) enum State {
+pub(in crate::group) enum State {
     /// No members, but maybe offsets.
     Empty,
     /// All members have to join, or are removed.

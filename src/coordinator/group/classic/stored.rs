@@ -5,19 +5,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
-use crate::coordinator::group::classic::member::{Member, Protocol};
-use crate::coordinator::group::command::Client;
-use crate::coordinator::group::ids::{GroupId, InstanceId, MemberId};
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::{GroupMetadataValue, StoredMember};
-use crate::protocol::Str;
-use crate::protocol::codec::{DecodeError, Message, Reader};
-use crate::protocol::consumer_protocol::ConsumerProtocolSubscription;
-use crate::types::TimestampMs;
+use crate::group::classic::group::{ClassicGroup, Phase};
+use crate::group::classic::member::{Member, Protocol};
+use crate::group::command::Client;
+use crate::group::ids::{GroupId, InstanceId, MemberId};
+use crate::group::state::Group;
+use crate::group::stored::{GroupMetadataValue, StoredMember};
+use ottla_protocol::Str;
+use ottla_protocol::codec::{DecodeError, Message, Reader};
+use ottla_protocol::consumer_protocol::ConsumerProtocolSubscription;
+use ottla_types::TimestampMs;
 
 /// Applies a record. A tombstone does not remove a group that has changed to the other protocol.
-pub(in crate::coordinator::group) fn apply(
+pub(in crate::group) fn apply(
     groups: &mut BTreeMap<GroupId, Arc<Group>>,
     id: &GroupId,
     value: Option<&GroupMetadataValue>,

@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
-use crate::coordinator::group::classic::member::Member;
-use crate::coordinator::group::classic::rebalance::record;
-use crate::coordinator::group::classic::responses::refuse_sync;
-use crate::coordinator::group::command::{Effect, GroupRequest, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
-use crate::types::ErrorCode;
-use crate::types::clock::Monotonic;
+use crate::group::classic::group::{ClassicGroup, Phase};
+use crate::group::classic::member::Member;
+use crate::group::classic::rebalance::record;
+use crate::group::classic::responses::refuse_sync;
+use crate::group::command::{Effect, GroupRequest, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use ottla_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
+use ottla_types::ErrorCode;
+use ottla_types::clock::Monotonic;
 
 type Sync = GroupRequest<SyncGroupRequest>;
 

@@ -1,13 +1,13 @@
 //! Timeouts of a classic group: silent members are removed, and rebalances go on without them.
 
-use crate::coordinator::group::classic::group::{ClassicGroup, Phase};
-use crate::coordinator::group::classic::rebalance::{
+use crate::group::classic::group::{ClassicGroup, Phase};
+use crate::group::classic::rebalance::{
     give_up, prepare, prolong_or_settle, rebalance_or_settle, settle,
 };
-use crate::coordinator::group::classic::trigger::Trigger;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
+use crate::group::classic::trigger::Trigger;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::RebalanceCause;
 
 /// Removes the members whose sessions have ended, then checks the deadline of the phase.
 pub(super) fn expire(draft: &mut Draft<'_>, id: &GroupId, group: &mut ClassicGroup) {

@@ -1,13 +1,13 @@
 //! A rebalance in progress, and the reason for it.
 
-use crate::coordinator::group::classic::member::Member;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::types::machine::Now;
+use crate::group::classic::member::Member;
+use crate::group::ids::MemberId;
+use crate::group::rebalance::RebalanceCause;
+use ottla_types::machine::Now;
 
 /// The reason for a rebalance.
 #[derive(Debug, Clone)]
-pub(in crate::coordinator::group) struct Trigger {
+pub(in crate::group) struct Trigger {
     pub cause: RebalanceCause,
     /// The member that caused it, if any.
     pub member: Option<MemberId>,
@@ -43,7 +43,7 @@ impl Trigger {
 
 /// A rebalance in progress.
 #[derive(Debug, Clone)]
-pub(in crate::coordinator::group) struct Begun {
+pub(in crate::group) struct Begun {
     pub at: Now,
     pub trigger: Trigger,
 }

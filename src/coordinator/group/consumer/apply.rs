@@ -3,16 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::Group;
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::ids::GroupId;
+use crate::group::record::GroupRecord;
+use crate::group::state::Group;
 
 /// Applies a record to the groups. Ignores tombstones of unknown groups and members.
-pub(in crate::coordinator::group) fn apply(
-    groups: &mut BTreeMap<GroupId, Arc<Group>>,
-    record: &GroupRecord,
-) {
+pub(in crate::group) fn apply(groups: &mut BTreeMap<GroupId, Arc<Group>>, record: &GroupRecord) {
     let Some((id, is_tombstone)) = subject(record) else { return };
     let mut group = match groups.get(id).map(|group| &**group) {
         Some(Group::Consumer(group)) => group.clone(),

@@ -8,41 +8,39 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::consumer::embedded::{by_id, encoded, subscription_of};
-use crate::coordinator::group::consumer::heartbeat::advance;
-use crate::coordinator::group::consumer::leave::fence_and_finish;
-use crate::coordinator::group::consumer::member::{Member, MemberState, Metadata, topic_names};
-use crate::coordinator::group::consumer::members::{
-    known_static, newcomer, refuse_if_full, take_over,
-};
-use crate::coordinator::group::consumer::migrate;
-use crate::coordinator::group::consumer::reconcile::waits_for_others;
-use crate::coordinator::group::consumer::target;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, InstanceId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::{ClassicMemberMetadata, ClassicProtocol};
-use crate::coordinator::group::{GroupConfig, MigrationPolicy, classic};
-use crate::protocol::Str;
-use crate::protocol::codec::DecodeError;
-use crate::protocol::consumer_protocol::{CONSUMER, ConsumerProtocolSubscription};
-use crate::protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
-use crate::protocol::messages::leave_group::{
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::consumer::edit::Edit;
+use crate::group::consumer::embedded::{by_id, encoded, subscription_of};
+use crate::group::consumer::heartbeat::advance;
+use crate::group::consumer::leave::fence_and_finish;
+use crate::group::consumer::member::{Member, MemberState, Metadata, topic_names};
+use crate::group::consumer::members::{known_static, newcomer, refuse_if_full, take_over};
+use crate::group::consumer::migrate;
+use crate::group::consumer::reconcile::waits_for_others;
+use crate::group::consumer::target;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, InstanceId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::refusal::GroupRefusal;
+use crate::group::state::Group;
+use crate::group::stored::{ClassicMemberMetadata, ClassicProtocol};
+use crate::group::{GroupConfig, MigrationPolicy, classic};
+use ottla_protocol::Str;
+use ottla_protocol::codec::DecodeError;
+use ottla_protocol::consumer_protocol::{CONSUMER, ConsumerProtocolSubscription};
+use ottla_protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
+use ottla_protocol::messages::leave_group::{
     LeaveGroupRequest, LeaveGroupResponse, MemberIdentity, MemberResponse,
 };
-use crate::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
-use crate::types::ErrorCode;
+use ottla_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use ottla_types::ErrorCode;
 
 /// From this version on, a dynamic member first gets an id (KIP-394).
 const MEMBER_ID_REQUIRED: i16 = 4;
 
 /// JoinGroup to a group of the consumer protocol. An empty group is replaced by a classic one.
-pub(in crate::coordinator::group) fn classic_join(
+pub(in crate::group) fn classic_join(
     draft: &mut Draft<'_>,
     request: GroupRequest<JoinGroupRequest>,
 ) {
@@ -223,7 +221,7 @@ fn member_metadata(
 }
 
 /// SyncGroup to a group of the consumer protocol.
-pub(in crate::coordinator::group) fn classic_sync(
+pub(in crate::group) fn classic_sync(
     draft: &mut Draft<'_>,
     request: GroupRequest<SyncGroupRequest>,
 ) {
@@ -281,7 +279,7 @@ fn call_to_join(edit: &mut Edit<'_>, id: &MemberId, member: &Member) {
 }
 
 /// Heartbeat to a group of the consumer protocol.
-pub(in crate::coordinator::group) fn classic_heartbeat(
+pub(in crate::group) fn classic_heartbeat(
     draft: &mut Draft<'_>,
     request: GroupRequest<HeartbeatRequest>,
 ) {
@@ -357,7 +355,7 @@ fn member_of(
 }
 
 /// LeaveGroup to a group of the consumer protocol.
-pub(in crate::coordinator::group) fn classic_leave(
+pub(in crate::group) fn classic_leave(
     draft: &mut Draft<'_>,
     request: GroupRequest<LeaveGroupRequest>,
 ) {

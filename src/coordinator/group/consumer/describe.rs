@@ -1,22 +1,22 @@
 //! Describes a group to tools, and checks the member epochs of OffsetCommit and OffsetFetch.
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::commit_check::{COMMIT_WITH_EPOCH_VERSION, CommitCheck};
-use crate::coordinator::group::consumer::edit::member_tombstones;
-use crate::coordinator::group::consumer::member::Member;
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::consumer::target::assignor_name;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::snapshot::GroupsSnapshot;
-use crate::coordinator::group::state::Group;
-use crate::metadata::Image;
-use crate::protocol::messages::consumer_group_describe::{
+use crate::group::assignor::Partitions;
+use crate::group::commit_check::{COMMIT_WITH_EPOCH_VERSION, CommitCheck};
+use crate::group::consumer::edit::member_tombstones;
+use crate::group::consumer::member::Member;
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::consumer::target::assignor_name;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::record::GroupRecord;
+use crate::group::snapshot::GroupsSnapshot;
+use crate::group::state::Group;
+use ottla_metadata::Image;
+use ottla_protocol::messages::consumer_group_describe::{
     ConsumerGroupDescribedAssignment, ConsumerGroupDescribedGroup, ConsumerGroupDescribedMember,
     ConsumerGroupDescribedTopicPartitions,
 };
-use crate::protocol::{Estimate, Str};
-use crate::types::ErrorCode;
+use ottla_protocol::{Estimate, Str};
+use ottla_types::ErrorCode;
 
 impl ConsumerGroup {
     /// The state as Kafka names it.

@@ -4,25 +4,25 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::classic::ClassicGroup;
-use crate::coordinator::group::command::Effect;
-use crate::coordinator::group::consumer::history::Pending;
-use crate::coordinator::group::consumer::member::{Current, Member, MemberState, Metadata};
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::{
+use crate::group::assignor::Partitions;
+use crate::group::classic::ClassicGroup;
+use crate::group::command::Effect;
+use crate::group::consumer::history::Pending;
+use crate::group::consumer::member::{Current, Member, MemberState, Metadata};
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::record::GroupRecord;
+use crate::group::state::Group;
+use crate::group::stored::{
     ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue,
 };
-use crate::coordinator::group::{GroupConfig, MemberTimes};
-use crate::metadata::Image;
-use crate::types::ErrorCode;
-use crate::types::machine::Now;
+use crate::group::{GroupConfig, MemberTimes};
+use ottla_metadata::Image;
+use ottla_types::ErrorCode;
+use ottla_types::machine::Now;
 
 /// A change to one group.
 pub(super) struct Edit<'a> {

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::metadata::Image;
-use crate::protocol::Str;
-use crate::protocol::codec::DecodeError;
-use crate::protocol::consumer_protocol::{
+use crate::group::assignor::Partitions;
+use ottla_metadata::Image;
+use ottla_protocol::Str;
+use ottla_protocol::codec::DecodeError;
+use ottla_protocol::consumer_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, ConsumerProtocolTopicPartitions,
     decode_versioned, encode_versioned,
 };

@@ -4,16 +4,16 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::stored::StoredTopicPartitions;
-use crate::types::TopicId;
+use crate::group::assignor::Partitions;
+use crate::group::stored::StoredTopicPartitions;
+use ottla_types::TopicId;
 
 /// The partitions of one topic, each with its epoch; sorted by partition.
 type TopicEpochs = (TopicId, Vec<(i32, i32)>);
 
 /// The epochs of a set of partitions, by topic id and partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::coordinator::group) struct AssignmentEpochs(Arc<[TopicEpochs]>);
+pub(in crate::group) struct AssignmentEpochs(Arc<[TopicEpochs]>);
 
 impl AssignmentEpochs {
     /// Returns the epochs of `partitions`: the known ones, and `epoch` for new partitions.

@@ -2,30 +2,28 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{Client, GroupRequest, GroupResponse};
-use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::consumer::member::{
+use crate::group::assignor::Partitions;
+use crate::group::command::{Client, GroupRequest, GroupResponse};
+use crate::group::consumer::edit::Edit;
+use crate::group::consumer::member::{
     Current, JOIN_EPOCH, LEAVE_EPOCH, Member, Metadata, STATIC_LEAVE_EPOCH, topic_names,
 };
-use crate::coordinator::group::consumer::members::{
-    dynamic_member, open, refuse_if_full, static_member,
-};
-use crate::coordinator::group::consumer::validate::validate;
-use crate::coordinator::group::consumer::{leave, reconcile, regex, target};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{InstanceId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::protocol::messages::consumer_group_heartbeat::{
+use crate::group::consumer::members::{dynamic_member, open, refuse_if_full, static_member};
+use crate::group::consumer::validate::validate;
+use crate::group::consumer::{leave, reconcile, regex, target};
+use crate::group::draft::Draft;
+use crate::group::ids::{InstanceId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::refusal::GroupRefusal;
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatResponseAssignment,
     HeartbeatResponseTopicPartitions,
 };
-use crate::types::TopicId;
-use crate::types::ids::uuid_to_base64;
+use ottla_types::TopicId;
+use ottla_types::ids::uuid_to_base64;
 
 /// ConsumerGroupHeartbeat.
-pub(in crate::coordinator::group) fn heartbeat(
+pub(in crate::group) fn heartbeat(
     draft: &mut Draft<'_>,
     request: GroupRequest<ConsumerGroupHeartbeatRequest>,
 ) {

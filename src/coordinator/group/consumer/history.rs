@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::types::TimestampMs;
+use crate::group::assignor::Partitions;
+use crate::group::ids::MemberId;
+use crate::group::rebalance::RebalanceCause;
+use ottla_types::TimestampMs;
 
 /// The reason why a group's epoch rose above its target's.
 #[derive(Debug, Clone, PartialEq)]

@@ -2,24 +2,22 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::command::GroupRequest;
-use crate::coordinator::group::consumer::edit::{Edit, member_tombstones};
-use crate::coordinator::group::consumer::member::{
-    Current, MemberState, STATIC_LEAVE_EPOCH, Timers,
-};
-use crate::coordinator::group::consumer::members::{known_static, open};
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::consumer::target::{self, metadata_hash};
-use crate::coordinator::group::consumer::{migrate, regex};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::protocol::messages::consumer_group_heartbeat::{
+use crate::group::command::GroupRequest;
+use crate::group::consumer::edit::{Edit, member_tombstones};
+use crate::group::consumer::member::{Current, MemberState, STATIC_LEAVE_EPOCH, Timers};
+use crate::group::consumer::members::{known_static, open};
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::consumer::target::{self, metadata_hash};
+use crate::group::consumer::{migrate, regex};
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::record::GroupRecord;
+use crate::group::refusal::GroupRefusal;
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use crate::types::clock::Monotonic;
+use ottla_types::clock::Monotonic;
 
 /// ConsumerGroupHeartbeat with epoch -1 or -2: a member leaves.
 pub(super) fn leave(
@@ -97,11 +95,7 @@ fn fence(edit: &mut Edit<'_>, ids: &[MemberId], cause: RebalanceCause, reason: &
 }
 
 /// Removes the members whose deadlines have passed.
-pub(in crate::coordinator::group) fn expire(
-    draft: &mut Draft<'_>,
-    id: &GroupId,
-    group: &ConsumerGroup,
-) {
+pub(in crate::group) fn expire(draft: &mut Draft<'_>, id: &GroupId, group: &ConsumerGroup) {
     let mut room = draft.room();
     let mut edit = Edit::new(draft, id.clone(), group.clone());
     let now = edit.now.monotonic;
@@ -142,11 +136,7 @@ fn passing_bytes(id: &GroupId, group: &ConsumerGroup, member: &MemberId) -> usiz
 
 /// Gives every member a full session timeout after the group was read from the log. Members that
 /// have to give up partitions get their full rebalance timeout for it.
-pub(in crate::coordinator::group) fn loaded(
-    draft: &mut Draft<'_>,
-    id: &GroupId,
-    group: &ConsumerGroup,
-) {
+pub(in crate::group) fn loaded(draft: &mut Draft<'_>, id: &GroupId, group: &ConsumerGroup) {
     let mut edit = Edit::new(draft, id.clone(), group.clone());
     edit.group.soft = Default::default();
     let now = edit.now.monotonic;
@@ -167,11 +157,7 @@ pub(in crate::coordinator::group) fn loaded(
 }
 
 /// Removes an Empty group, with tombstones for all of its records except offsets.
-pub(in crate::coordinator::group) fn remove(
-    draft: &mut Draft<'_>,
-    id: &GroupId,
-    group: &ConsumerGroup,
-) {
+pub(in crate::group) fn remove(draft: &mut Draft<'_>, id: &GroupId, group: &ConsumerGroup) {
     for record in group.tombstones(id) {
         draft.record(record);
     }

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::consumer::epochs::AssignmentEpochs;
-use crate::coordinator::group::ids::InstanceId;
-use crate::coordinator::group::stored::{
+use crate::group::assignor::Partitions;
+use crate::group::consumer::epochs::AssignmentEpochs;
+use crate::group::ids::InstanceId;
+use crate::group::stored::{
     ClassicMemberMetadata, ClassicProtocol, ConsumerGroupCurrentMemberAssignmentValue,
     ConsumerGroupMemberMetadataValue,
 };
-use crate::protocol::Str;
-use crate::types::clock::Monotonic;
+use ottla_protocol::Str;
+use ottla_types::clock::Monotonic;
 
 /// The epoch in the request of a joining member.
 pub(super) const JOIN_EPOCH: i32 = 0;
@@ -22,7 +22,7 @@ pub(super) const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// The metadata that a member sends about itself.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::coordinator::group) struct Metadata {
+pub(in crate::group) struct Metadata {
     pub instance_id: Option<InstanceId>,
     pub rack_id: Option<Arc<str>>,
     pub client_id: Arc<str>,
@@ -210,7 +210,7 @@ impl Timers {
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::coordinator::group) struct Member {
+pub(in crate::group) struct Member {
     pub(super) metadata: Arc<Metadata>,
     /// The target assignment; none if it was never part of one.
     pub(super) target: Option<Arc<Partitions>>,

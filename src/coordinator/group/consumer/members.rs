@@ -2,18 +2,16 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::consumer::member::{
-    Current, JOIN_EPOCH, Member, Metadata, STATIC_LEAVE_EPOCH,
-};
-use crate::coordinator::group::consumer::migrate;
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::state::Group;
-use crate::types::ErrorCode;
+use crate::group::assignor::Partitions;
+use crate::group::consumer::edit::Edit;
+use crate::group::consumer::member::{Current, JOIN_EPOCH, Member, Metadata, STATIC_LEAVE_EPOCH};
+use crate::group::consumer::migrate;
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::refusal::GroupRefusal;
+use crate::group::state::Group;
+use ottla_types::ErrorCode;
 
 /// Returns the group: an existing one, a new one, or a classic one that is converted.
 pub(super) fn open<'a>(

@@ -10,27 +10,27 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::classic::{self, ClassicGroup, Trigger};
-use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::consumer::embedded::{self, subscription_of};
-use crate::coordinator::group::consumer::member::{Current, Member, Metadata, topic_names};
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::consumer::target;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::{
+use crate::group::assignor::Partitions;
+use crate::group::classic::{self, ClassicGroup, Trigger};
+use crate::group::consumer::edit::Edit;
+use crate::group::consumer::embedded::{self, subscription_of};
+use crate::group::consumer::member::{Current, Member, Metadata, topic_names};
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::consumer::target;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::record::GroupRecord;
+use crate::group::refusal::GroupRefusal;
+use crate::group::state::Group;
+use crate::group::stored::{
     ClassicMemberMetadata, ClassicProtocol, GroupMetadataValue, StoredMember,
 };
-use crate::coordinator::group::{GroupConfig, MigrationPolicy};
-use crate::metadata::Image;
-use crate::protocol::Str;
-use crate::protocol::consumer_protocol::{CONSUMER, ConsumerProtocolAssignment, decode_versioned};
-use crate::types::{ErrorCode, TopicIdPartition};
+use crate::group::{GroupConfig, MigrationPolicy};
+use ottla_metadata::Image;
+use ottla_protocol::Str;
+use ottla_protocol::consumer_protocol::{CONSUMER, ConsumerProtocolAssignment, decode_versioned};
+use ottla_types::{ErrorCode, TopicIdPartition};
 
 /// Converts a classic group that a member of the consumer protocol joins. The classic members stay,
 /// all of them stable. Those with parked requests are told to join again once the change is made.
@@ -135,7 +135,7 @@ fn carry_over(
     };
     // Clients may have assigned a partition to two members: the first one keeps it.
     let assigned = assigned_to(member, image)?.filter(|topic_id, partition| {
-        let partition = crate::types::PartitionId(partition);
+        let partition = ottla_types::PartitionId(partition);
         claimed.insert(TopicIdPartition { topic_id, partition })
     });
     let assigned = Arc::new(assigned);

@@ -40,10 +40,10 @@ pub(super) use classic_members::{classic_heartbeat, classic_join, classic_leave,
 pub(super) use heartbeat::heartbeat;
 pub(super) use leave::{expire, loaded, remove};
 
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::offsets;
-use crate::coordinator::group::state::Note;
-use crate::metadata::Image;
+use crate::group::draft::Draft;
+use crate::group::offsets;
+use crate::group::state::Note;
+use ottla_metadata::Image;
 
 /// Takes over new cluster metadata. Groups look at it only in their next heartbeat, where they
 /// compare their topics once per version, so a change costs nothing here.

@@ -12,14 +12,14 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::consumer::member::{Current, Member, MemberState};
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::metadata::Image;
-use crate::types::{ErrorCode, TopicId};
+use crate::group::assignor::Partitions;
+use crate::group::consumer::edit::Edit;
+use crate::group::consumer::member::{Current, Member, MemberState};
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::ids::MemberId;
+use crate::group::refusal::GroupRefusal;
+use ottla_metadata::Image;
+use ottla_types::{ErrorCode, TopicId};
 
 /// Returns a member's next assignment. `owned`: the partitions that the member reports, if it does.
 /// `resubscribed`: true if its subscription has just changed, so that it must give up topics that

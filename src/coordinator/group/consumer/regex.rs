@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use regex::{Regex, RegexBuilder};
 
-use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::stored::ConsumerGroupRegularExpressionValue;
-use crate::metadata::Image;
-use crate::protocol::Str;
-use crate::types::ErrorCode;
+use crate::group::consumer::edit::Edit;
+use crate::group::record::GroupRecord;
+use crate::group::refusal::GroupRefusal;
+use crate::group::stored::ConsumerGroupRegularExpressionValue;
+use ottla_metadata::Image;
+use ottla_protocol::Str;
+use ottla_types::ErrorCode;
 
 /// The shortest time between two matches of all expressions. New topics may go unnoticed for so
 /// long.

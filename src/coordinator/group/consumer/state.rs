@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::consumer::history::Pending;
-use crate::coordinator::group::consumer::member::{Current, Member, Metadata};
-use crate::coordinator::group::ids::{InstanceId, MemberId};
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::stored::ConsumerGroupRegularExpressionValue;
-use crate::types::clock::Monotonic;
+use crate::group::assignor::Partitions;
+use crate::group::consumer::history::Pending;
+use crate::group::consumer::member::{Current, Member, Metadata};
+use crate::group::ids::{InstanceId, MemberId};
+use crate::group::record::GroupRecord;
+use crate::group::stored::ConsumerGroupRegularExpressionValue;
+use ottla_types::clock::Monotonic;
 
 /// The topics that match a regular expression.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(super) struct Resolved {
 
 /// A group whose partitions the broker assigns. Clones are cheap.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::coordinator::group) struct ConsumerGroup {
+pub(in crate::group) struct ConsumerGroup {
     /// Rises with every change that may change the assignment.
     pub(super) epoch: i32,
     /// The hash of the subscribed topics' metadata when the epoch last rose.

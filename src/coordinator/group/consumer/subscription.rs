@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::coordinator::group::consumer::member::Metadata;
-use crate::coordinator::group::consumer::state::ConsumerGroup;
+use crate::group::consumer::member::Metadata;
+use crate::group::consumer::state::ConsumerGroup;
 
 impl ConsumerGroup {
     /// True if a member subscribes to `topic`, by name or by expression.

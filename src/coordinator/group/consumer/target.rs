@@ -3,20 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::assignor::{
-    Assignor, Partitions, Subscriber, Subscriptions, Topic, moved,
-};
-use crate::coordinator::group::command::Effect;
-use crate::coordinator::group::consumer::edit::Edit;
-use crate::coordinator::group::consumer::history::Pending;
-use crate::coordinator::group::consumer::member::Metadata;
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::fnv::Fnv;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::rebalance::{Rebalance, RebalanceCause};
-use crate::metadata::{Image, Topic as TopicImage};
-use crate::types::TopicId;
+use crate::group::GroupConfig;
+use crate::group::assignor::{Assignor, Partitions, Subscriber, Subscriptions, Topic, moved};
+use crate::group::command::Effect;
+use crate::group::consumer::edit::Edit;
+use crate::group::consumer::history::Pending;
+use crate::group::consumer::member::Metadata;
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::fnv::Fnv;
+use crate::group::ids::MemberId;
+use crate::group::rebalance::{Rebalance, RebalanceCause};
+use ottla_metadata::{Image, Topic as TopicImage};
+use ottla_types::TopicId;
 
 /// Raises the group's epoch if it is new, if its subscriptions have changed, or if the metadata of
 /// its topics have. The metadata are compared once per version of the cluster's metadata.

@@ -1,11 +1,11 @@
 //! Checks a ConsumerGroupHeartbeat request, in Kafka's order and with its messages.
 
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::consumer::member::{JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
-use crate::types::ErrorCode;
+use crate::group::GroupConfig;
+use crate::group::consumer::member::{JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
+use crate::group::refusal::GroupRefusal;
+use ottla_protocol::Str;
+use ottla_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use ottla_types::ErrorCode;
 
 /// From this version on, members make their ids themselves.
 const OWN_MEMBER_ID_VERSION: i16 = 1;

@@ -40,12 +40,12 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::record::{GroupRecord, ShareRecord, StreamsRecord};
-use crate::coordinator::group::stored::{GroupMetadataValue, OffsetCommitValue};
-use crate::message;
-use crate::protocol::{DecodeError, Message, Reader, Str, Writer};
-use crate::types::{PartitionId, TopicName, TopicPartition};
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::record::{GroupRecord, ShareRecord, StreamsRecord};
+use crate::group::stored::{GroupMetadataValue, OffsetCommitValue};
+use ottla_protocol::message;
+use ottla_protocol::{DecodeError, Message, Reader, Str, Writer};
+use ottla_types::{PartitionId, TopicName, TopicPartition};
 
 const OFFSET_COMMIT: i16 = 1;
 const GROUP_METADATA: i16 = 2;

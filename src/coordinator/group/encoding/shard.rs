@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::GroupMachine;
-use crate::coordinator::group::command::{Command, GroupResponse};
-use crate::coordinator::group::encoding;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::shard::{Framing, ShardMachine};
-use crate::metadata::Image;
-use crate::protocol::DecodeError;
-use crate::record::TransactionEnd;
-use crate::types::{Monotonic, ProducerIdAndEpoch};
+use crate::group::GroupMachine;
+use crate::group::command::{Command, GroupResponse};
+use crate::group::encoding;
+use crate::group::record::GroupRecord;
+use crate::shard::{Framing, ShardMachine};
+use ottla_metadata::Image;
+use ottla_protocol::DecodeError;
+use ottla_record::TransactionEnd;
+use ottla_types::{Monotonic, ProducerIdAndEpoch};
 
 impl ShardMachine for GroupMachine {
     type Response = GroupResponse;

@@ -5,29 +5,13 @@ use proptest::prelude::*;
 use uuid::Uuid;
 
 use super::*;
-use crate::coordinator::group::stored::{
+use crate::group::stored::{
     ClassicMemberMetadata, ClassicProtocol, ConsumerGroupCurrentMemberAssignmentValue,
     ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
     ConsumerGroupRegularExpressionValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue, StoredMember, StoredTopicPartitions,
 };
-
-/// Parses the notation of the specification: pairs of hexadecimal digits, and texts in quotes.
-fn bytes(notation: &str) -> Bytes {
-    let mut bytes = Vec::new();
-    for word in notation.split_whitespace() {
-        match word.strip_prefix('"') {
-            Some(text) => bytes.extend_from_slice(text.trim_end_matches('"').as_bytes()),
-            None => {
-                assert!(word.len() % 2 == 0, "{word}");
-                for at in (0..word.len()).step_by(2) {
-                    bytes.push(u8::from_str_radix(&word[at..at + 2], 16).unwrap());
-                }
-            }
-        }
-    }
-    Bytes::from(bytes)
-}
+use crate::testing::{bytes, kafkas_streams_records};
 
 const TOPIC_ID: Uuid = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
 const TOPIC_ID_BYTES: &str = "0102030405060708090a0b0c0d0e0f10";
@@ -224,17 +208,6 @@ fn consumer_offsets_records_match_kafkas_bytes() {
         assert_eq!(encode(&tombstone), (key.clone(), None));
         assert_eq!(decode(key, None).unwrap(), Some(tombstone));
     }
-}
-
-/// Keys and values of the group `g` and its member `m1`, each with the value's fields as JSON. The record
-/// classes of Kafka 4.4.0 wrote both forms of the values. `cli::dump_log` compares the fields.
-pub(crate) fn kafkas_streams_records() -> impl Iterator<Item = (Bytes, Bytes, &'static str)> {
-    include_str!("streams_records.txt").lines().map(|line| {
-        let [kind, value, json] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
-        let kind: i16 = kind.parse().unwrap();
-        let member = if matches!(kind, 19 | 21 | 22) { "0002 \"m1\"" } else { "" };
-        (bytes(&format!("{kind:04x} 0001 \"g\" {member}")), bytes(value), json)
-    })
 }
 
 #[test]

@@ -2,20 +2,20 @@
 
 use uuid::Uuid;
 
-use crate::coordinator::group::classic;
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::commit_check::CommitCheck;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::offsets::mirrored;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::OffsetCommitValue;
-use crate::protocol::messages::offset_commit::{
+use crate::group::classic;
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::commit_check::CommitCheck;
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::offsets::mirrored;
+use crate::group::record::GroupRecord;
+use crate::group::state::Group;
+use crate::group::stored::OffsetCommitValue;
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
-use crate::types::{
+use ottla_types::{
     ErrorCode, PartitionId, ProducerIdAndEpoch, TimestampMs, TopicId, TopicName, TopicPartition,
 };
 
@@ -37,7 +37,7 @@ const GROUP_ID_NOT_FOUND_VERSION: i16 = 9;
 ///
 /// Metadata longer than `offset.metadata.max.bytes` (which Kafka counts in UTF-16 units) is
 /// answered with OFFSET_METADATA_TOO_LARGE.
-pub(in crate::coordinator::group) fn commit(
+pub(in crate::group) fn commit(
     draft: &mut Draft<'_>,
     request: GroupRequest<OffsetCommitRequest>,
     producer: Option<ProducerIdAndEpoch>,

@@ -1,23 +1,20 @@
 //! OffsetDelete.
 
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::offsets::tombstone;
-use crate::coordinator::group::state::Group;
-use crate::protocol::messages::offset_delete::{
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::offsets::tombstone;
+use crate::group::state::Group;
+use ottla_protocol::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse,
     OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
-use crate::types::{ErrorCode, TopicName, TopicPartition};
+use ottla_types::{ErrorCode, TopicName, TopicPartition};
 
 /// OffsetDelete (KIP-496). Errors are GROUP_ID_NOT_FOUND for an unknown group, NON_EMPTY_GROUP for
 /// one with members that are not consumers, and GROUP_SUBSCRIBED_TO_TOPIC for partitions of topics
 /// that a member subscribes to. A missing offset is no error.
-pub(in crate::coordinator::group) fn delete(
-    draft: &mut Draft<'_>,
-    request: GroupRequest<OffsetDeleteRequest>,
-) {
+pub(in crate::group) fn delete(draft: &mut Draft<'_>, request: GroupRequest<OffsetDeleteRequest>) {
     let id = GroupId::from(&*request.body.group_id);
     let checked = match draft.group(&id).map(|group| &**group) {
         _ if id.is_empty() => Err(ErrorCode::InvalidGroupId),

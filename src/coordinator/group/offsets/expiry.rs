@@ -7,20 +7,20 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::offsets::store::Committed;
-use crate::coordinator::group::offsets::sweep::{Budget, RetentionFrom, Sweep};
-use crate::coordinator::group::offsets::tombstone;
-use crate::coordinator::group::offsets::topics;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::{classic, consumer, streams};
-use crate::types::TimestampMs;
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::offsets::store::Committed;
+use crate::group::offsets::sweep::{Budget, RetentionFrom, Sweep};
+use crate::group::offsets::tombstone;
+use crate::group::offsets::topics;
+use crate::group::state::Group;
+use crate::group::{classic, consumer, streams};
+use ottla_types::TimestampMs;
 
 /// The most groups that one decision checks.
 const GROUPS_PER_DECISION: usize = 500;
 /// Schedules the first search one interval after the log was read, and not within the initial delay.
-pub(in crate::coordinator::group) fn loaded(draft: &mut Draft<'_>) {
+pub(in crate::group) fn loaded(draft: &mut Draft<'_>) {
     let check_due = draft.now.monotonic.plus(draft.config().offsets_retention_check_interval);
     let check_due = check_due.max(draft.config().expires_from);
     draft.put_sweep(Sweep { check_due, ..Sweep::default() });
@@ -28,7 +28,7 @@ pub(in crate::coordinator::group) fn loaded(draft: &mut Draft<'_>) {
 
 /// Continues the work that is due: removes offsets of deleted topics, then searches for expired
 /// ones.
-pub(in crate::coordinator::group) fn expire(draft: &mut Draft<'_>) {
+pub(in crate::group) fn expire(draft: &mut Draft<'_>) {
     let mut sweep = draft.machine.sweep.clone();
     let mut budget = Budget::default();
     topics::forget(draft, &mut sweep.deleted, &mut budget);

@@ -1,15 +1,15 @@
 //! OffsetFetch.
 
-use crate::coordinator::group::command::{GroupRequest, GroupResponse, RequireStable};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::offsets::store::Committed;
-use crate::coordinator::group::state::Group;
-use crate::protocol::Str;
-use crate::protocol::messages::offset_fetch::{
+use crate::group::command::{GroupRequest, GroupResponse, RequireStable};
+use crate::group::draft::Draft;
+use crate::group::offsets::store::Committed;
+use crate::group::state::Group;
+use ottla_protocol::Str;
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponseGroup,
     OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
-use crate::types::{ErrorCode, PartitionId, TopicId, TopicName, TopicPartition};
+use ottla_types::{ErrorCode, PartitionId, TopicId, TopicName, TopicPartition};
 
 /// From this version on, the response has a field for an error of the whole group.
 const GROUP_ERROR_VERSION: i16 = 2;
@@ -20,7 +20,7 @@ const GROUP_ERROR_VERSION: i16 = 2;
 ///
 /// With `RequireStable`, an offset that an open transaction may still change is answered with
 /// UNSTABLE_OFFSET_COMMIT (KIP-447).
-pub(in crate::coordinator::group) fn fetch(
+pub(in crate::group) fn fetch(
     draft: &mut Draft<'_>,
     request: GroupRequest<OffsetFetchRequestGroup>,
     stable: RequireStable,

@@ -1,8 +1,8 @@
 //! The lag of groups, for metrics and tools.
 
-use crate::coordinator::group::GroupMachine;
-use crate::coordinator::group::ids::GroupId;
-use crate::types::{Offset, TopicPartition};
+use crate::group::GroupMachine;
+use crate::group::ids::GroupId;
+use ottla_types::{Offset, TopicPartition};
 
 /// The number of records between a group's committed offset and the end of the partition's readable
 /// log, the high watermark. 0 if the group is ahead, as after the log lost its end.

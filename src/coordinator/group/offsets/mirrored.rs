@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::offsets::store::Committed;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::OffsetCommitValue;
-use crate::types::{ErrorCode, TopicId, TopicPartition};
+use crate::group::draft::Draft;
+use crate::group::offsets::store::Committed;
+use crate::group::state::Group;
+use crate::group::stored::OffsetCommitValue;
+use ottla_types::{ErrorCode, TopicId, TopicPartition};
 
 /// The longest time for which an unchanged offset is not written again. Its retention counts from then.
 const RENEWAL: Duration = Duration::from_secs(3_600);

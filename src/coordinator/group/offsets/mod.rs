@@ -31,12 +31,12 @@ pub(super) use topics::topics_deleted;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::classic::ClassicGroup;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::Group;
-use crate::types::TopicPartition;
+use crate::group::classic::ClassicGroup;
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::record::GroupRecord;
+use crate::group::state::Group;
+use ottla_types::TopicPartition;
 
 /// Adds a simple group if there is none: every group with an offset must exist. A group that does
 /// not use membership has no record of its own, only its offsets.

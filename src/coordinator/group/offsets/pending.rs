@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::stored::OffsetCommitValue;
-use crate::types::{ProducerId, TopicPartition};
+use crate::group::ids::GroupId;
+use crate::group::stored::OffsetCommitValue;
+use ottla_types::{ProducerId, TopicPartition};
 
 /// The offsets in the open transactions of one partition of `__consumer_offsets`.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::coordinator::group) struct PendingOffsets {
+pub(in crate::group) struct PendingOffsets {
     /// By producer. There is no value if the group has committed another offset since.
     producers: BTreeMap<ProducerId, BTreeMap<OffsetKey, Option<OffsetCommitValue>>>,
     /// The same, by group and partition.

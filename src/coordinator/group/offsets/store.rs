@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::stored::OffsetCommitValue;
-use crate::types::{
+use crate::group::ids::GroupId;
+use crate::group::stored::OffsetCommitValue;
+use ottla_types::{
     LeaderEpoch, Offset, PartitionId, TimestampMs, TopicId, TopicName, TopicPartition,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::coordinator::group) struct Committed {
+pub(in crate::group) struct Committed {
     /// The next offset to read.
     pub offset: Offset,
     /// The leader epoch of the last record that was read.
@@ -54,7 +54,7 @@ impl From<&OffsetCommitValue> for Committed {
 /// with ten offsets takes 1.2 KB (its ten entries fill one node of a B-tree), plus the length of
 /// the metadata.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::coordinator::group) struct Offsets {
+pub(in crate::group) struct Offsets {
     groups: BTreeMap<GroupId, BTreeMap<TopicPartition, Committed>>,
     /// The groups that have offsets of each topic.
     topics: BTreeSet<(TopicName, GroupId)>,

@@ -1,7 +1,7 @@
 //! The progress of the search for offsets to remove, and the limits of one decision.
 
-use crate::coordinator::group::ids::GroupId;
-use crate::types::{Monotonic, TimestampMs, TopicId, TopicName, TopicPartition};
+use crate::group::ids::GroupId;
+use ottla_types::{Monotonic, TimestampMs, TopicId, TopicName, TopicPartition};
 
 /// The most offsets that one decision removes.
 const OFFSETS_PER_DECISION: usize = 1_000;
@@ -10,7 +10,7 @@ const BYTES_PER_DECISION: usize = 256 * 1024;
 
 /// The start of the retention of a group's offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::coordinator::group) enum RetentionFrom {
+pub(in crate::group) enum RetentionFrom {
     /// The commit of each offset.
     Commit,
     /// This time, for all offsets.
@@ -23,11 +23,11 @@ pub(in crate::coordinator::group) enum RetentionFrom {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Sweep {
     /// The start of the current or next search.
-    pub(in crate::coordinator::group) check_due: Monotonic,
+    pub(in crate::group) check_due: Monotonic,
     /// The last group that was checked; none if the search has not started.
     pub(super) after: Option<GroupId>,
     /// Deleted topics whose offsets have yet to be removed.
-    pub(in crate::coordinator::group) deleted: Vec<DeletedTopic>,
+    pub(in crate::group) deleted: Vec<DeletedTopic>,
 }
 
 /// The offsets and bytes that one decision may still remove.
@@ -57,7 +57,7 @@ impl Budget {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::coordinator::group) struct DeletedTopic {
+pub(in crate::group) struct DeletedTopic {
     pub name: TopicName,
     pub id: TopicId,
 }

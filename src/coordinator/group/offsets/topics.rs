@@ -2,16 +2,16 @@
 
 use imbl::ordmap::DiffItem;
 
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::offsets::sweep::{Budget, DeletedTopic};
-use crate::coordinator::group::offsets::tombstone;
-use crate::metadata::Image;
-use crate::types::TopicId;
+use crate::group::draft::Draft;
+use crate::group::offsets::sweep::{Budget, DeletedTopic};
+use crate::group::offsets::tombstone;
+use ottla_metadata::Image;
+use ottla_types::TopicId;
 
 /// Removes the offsets of topics that are missing in the new metadata `image`, or that were created
 /// again. If they are too many for one decision, the next ones continue. As in Kafka, topics
 /// deleted while the partition had no coordinator go unnoticed: their offsets expire.
-pub(in crate::coordinator::group) fn topics_deleted(draft: &mut Draft<'_>, image: &Image) {
+pub(in crate::group) fn topics_deleted(draft: &mut Draft<'_>, image: &Image) {
     let mut deleted = Vec::new();
     for item in draft.image().topics.diff(&image.topics) {
         let gone = match item {

@@ -4,26 +4,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::share::edit::Edit;
-use crate::coordinator::group::share::jobs;
-use crate::coordinator::group::share::refusal::ShareGroupRefusal;
-use crate::coordinator::group::share::state::{ShareGroup, Waiter};
-use crate::coordinator::shard::RequestId;
-use crate::metadata::Image;
-use crate::protocol::Str;
-use crate::protocol::messages::alter_share_group_offsets::{
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::share::edit::Edit;
+use crate::group::share::jobs;
+use crate::group::share::refusal::ShareGroupRefusal;
+use crate::group::share::state::{ShareGroup, Waiter};
+use crate::shard::RequestId;
+use ottla_metadata::Image;
+use ottla_protocol::Str;
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestTopic,
     AlterShareGroupOffsetsResponse, AlterShareGroupOffsetsResponsePartition,
     AlterShareGroupOffsetsResponseTopic,
 };
-use crate::protocol::messages::delete_groups::DeletableGroupResult;
-use crate::protocol::messages::delete_share_group_offsets::{
+use ottla_protocol::messages::delete_groups::DeletableGroupResult;
+use ottla_protocol::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse,
     DeleteShareGroupOffsetsResponseTopic,
 };
-use crate::types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
 
 /// The start offset that leaves the choice to `share.auto.offset.reset`.
 const NO_START_OFFSET: i64 = -1;

@@ -8,8 +8,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::coordinator::group::assignor::{Partitions, Subscriber};
-use crate::types::{TopicId, TopicIdPartition};
+use crate::group::assignor::{Partitions, Subscriber};
+use ottla_types::{TopicId, TopicIdPartition};
 
 /// Kafka's name for this assignor.
 pub(super) const NAME: &str = "simple";

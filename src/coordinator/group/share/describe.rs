@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::share::assignor;
-use crate::coordinator::group::share::job::StateJob;
-use crate::coordinator::group::share::refusal::ShareGroupRefusal;
-use crate::coordinator::group::share::state::{Member, ShareGroup};
-use crate::coordinator::group::snapshot::GroupsSnapshot;
-use crate::coordinator::group::state::{Group, GroupMachine};
-use crate::metadata::Image;
-use crate::protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsRequestTopic;
-use crate::protocol::messages::share_group_describe::{
+use crate::group::ids::MemberId;
+use crate::group::share::assignor;
+use crate::group::share::job::StateJob;
+use crate::group::share::refusal::ShareGroupRefusal;
+use crate::group::share::state::{Member, ShareGroup};
+use crate::group::snapshot::GroupsSnapshot;
+use crate::group::state::{Group, GroupMachine};
+use ottla_metadata::Image;
+use ottla_protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsRequestTopic;
+use ottla_protocol::messages::share_group_describe::{
     ShareGroupDescribedAssignment, ShareGroupDescribedGroup, ShareGroupDescribedMember,
     ShareGroupDescribedTopicPartitions,
 };
-use crate::protocol::{Estimate, Str};
+use ottla_protocol::{Estimate, Str};
 
 impl GroupMachine {
     fn share_group(&self, id: &str) -> Option<&ShareGroup> {

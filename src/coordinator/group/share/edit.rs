@@ -3,21 +3,19 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::command::Effect;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::record::{GroupRecord, ShareRecord};
-use crate::coordinator::group::share::job::StateJob;
-use crate::coordinator::group::share::partitions::StatePartitions;
-use crate::coordinator::group::share::refusal::ShareGroupRefusal;
-use crate::coordinator::group::share::state::ShareGroup;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::stored::{
-    ShareGroupMetadataValue, ShareGroupTargetAssignmentMetadataValue,
-};
-use crate::metadata::Image;
-use crate::metadata::share_settings::ShareSettings;
-use crate::types::machine::Now;
+use crate::group::command::Effect;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::record::{GroupRecord, ShareRecord};
+use crate::group::share::job::StateJob;
+use crate::group::share::partitions::StatePartitions;
+use crate::group::share::refusal::ShareGroupRefusal;
+use crate::group::share::state::ShareGroup;
+use crate::group::state::Group;
+use crate::group::stored::{ShareGroupMetadataValue, ShareGroupTargetAssignmentMetadataValue};
+use ottla_metadata::Image;
+use ottla_metadata::share_settings::ShareSettings;
+use ottla_types::machine::Now;
 
 /// A change to one group. If it is dropped, nothing has changed.
 pub(super) struct Edit<'a> {

@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::record::ShareRecord;
-use crate::coordinator::group::share::edit::Edit;
-use crate::coordinator::group::share::refusal::ShareGroupRefusal;
-use crate::coordinator::group::share::state::{Member, Metadata, ShareGroup};
-use crate::coordinator::group::share::{jobs, leave, target};
-use crate::coordinator::group::stored::ShareGroupCurrentMemberAssignmentValue;
-use crate::protocol::messages::share_group_heartbeat::{
+use crate::group::assignor::Partitions;
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::MemberId;
+use crate::group::record::ShareRecord;
+use crate::group::share::edit::Edit;
+use crate::group::share::refusal::ShareGroupRefusal;
+use crate::group::share::state::{Member, Metadata, ShareGroup};
+use crate::group::share::{jobs, leave, target};
+use crate::group::stored::ShareGroupCurrentMemberAssignmentValue;
+use ottla_protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, ShareHeartbeatAssignment,
     ShareHeartbeatTopicPartitions,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// The epoch in the request of a joining member.
 const JOIN_EPOCH: i32 = 0;

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::ids::GroupId;
-use crate::types::share::StateEpoch;
-use crate::types::{ErrorCode, Offset, TopicIdPartition};
+use crate::group::ids::GroupId;
+use ottla_types::share::StateEpoch;
+use ottla_types::{ErrorCode, Offset, TopicIdPartition};
 
 /// What the shell has to do for one group. A group has one job at a time, so that a deletion cannot
 /// overtake an initialisation.

@@ -8,21 +8,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::GroupResponse;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::offsets;
-use crate::coordinator::group::share::edit::Edit;
-use crate::coordinator::group::share::job::{JobOutcome, StateJob};
-use crate::coordinator::group::share::partitions::StatePartitions;
-use crate::coordinator::group::share::state::{ShareGroup, Waiter};
-use crate::coordinator::shard::RequestId;
-use crate::protocol::Str;
-use crate::protocol::messages::alter_share_group_offsets::AlterShareGroupOffsetsResponse;
-use crate::protocol::messages::delete_groups::DeletableGroupResult;
-use crate::protocol::messages::delete_share_group_offsets::DeleteShareGroupOffsetsResponse;
-use crate::types::share::StateEpoch;
-use crate::types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
+use crate::group::assignor::Partitions;
+use crate::group::command::GroupResponse;
+use crate::group::draft::Draft;
+use crate::group::offsets;
+use crate::group::share::edit::Edit;
+use crate::group::share::job::{JobOutcome, StateJob};
+use crate::group::share::partitions::StatePartitions;
+use crate::group::share::state::{ShareGroup, Waiter};
+use crate::shard::RequestId;
+use ottla_protocol::Str;
+use ottla_protocol::messages::alter_share_group_offsets::AlterShareGroupOffsetsResponse;
+use ottla_protocol::messages::delete_groups::DeletableGroupResult;
+use ottla_protocol::messages::delete_share_group_offsets::DeleteShareGroupOffsetsResponse;
+use ottla_types::share::StateEpoch;
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
 
 /// The pause after a job that has failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);

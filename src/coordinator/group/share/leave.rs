@@ -1,12 +1,12 @@
 //! Members leave, or are removed because they were silent for too long.
 
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::share::edit::Edit;
-use crate::coordinator::group::share::refusal::ShareGroupRefusal;
-use crate::coordinator::group::share::state::{ShareGroup, Soft};
-use crate::coordinator::group::share::{jobs, target};
-use crate::protocol::messages::share_group_heartbeat::{
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::share::edit::Edit;
+use crate::group::share::refusal::ShareGroupRefusal;
+use crate::group::share::state::{ShareGroup, Soft};
+use crate::group::share::{jobs, target};
+use ottla_protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 
@@ -45,11 +45,7 @@ fn remove(edit: &mut Edit<'_>, members: &[MemberId]) {
 }
 
 /// Removes the members whose sessions have ended, and tries again what has failed.
-pub(in crate::coordinator::group) fn expire(
-    draft: &mut Draft<'_>,
-    id: &GroupId,
-    group: &ShareGroup,
-) {
+pub(in crate::group) fn expire(draft: &mut Draft<'_>, id: &GroupId, group: &ShareGroup) {
     let mut edit = Edit::new(draft, id, group.clone());
     let now = edit.now.monotonic;
     let silent = group.members.iter().filter(|(_, it)| it.session.is_some_and(|end| end <= now));
@@ -63,11 +59,7 @@ pub(in crate::coordinator::group) fn expire(
 
 /// Gives every member a full session timeout after the group was read from the log. A job that the
 /// failover has interrupted begins again with the first tick, when the cluster's metadata is known.
-pub(in crate::coordinator::group) fn loaded(
-    draft: &mut Draft<'_>,
-    id: &GroupId,
-    group: &ShareGroup,
-) {
+pub(in crate::group) fn loaded(draft: &mut Draft<'_>, id: &GroupId, group: &ShareGroup) {
     let mut edit = Edit::new(draft, id, group.clone());
     let retry_at = jobs::has_work(group).then_some(edit.now.monotonic);
     edit.group.soft = Soft { retry_at, ..Soft::default() };

@@ -30,12 +30,12 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::command::ShareCommand;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::record::ShareRecord;
-use crate::coordinator::group::share::state::ShareGroup;
-use crate::coordinator::group::state::Group;
+use crate::group::command::ShareCommand;
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::record::ShareRecord;
+use crate::group::share::state::ShareGroup;
+use crate::group::state::Group;
 
 pub(super) use leave::{expire, loaded};
 

@@ -11,13 +11,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::stored::{
+use crate::group::assignor::Partitions;
+use crate::group::stored::{
     ShareGroupStatePartitionMetadataValue, StoredNamedPartitions, StoredTopicName,
 };
-use crate::metadata::Image;
-use crate::protocol::Str;
-use crate::types::{PartitionId, TopicId, TopicIdPartition};
+use ottla_metadata::Image;
+use ottla_protocol::Str;
+use ottla_types::{PartitionId, TopicId, TopicIdPartition};
 
 /// The partitions of one group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The error code and message with which a share group refuses a request.
 
-use crate::protocol::Str;
-use crate::types::ErrorCode;
+use ottla_protocol::Str;
+use ottla_types::ErrorCode;
 
 /// A refused request: it has changed nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]

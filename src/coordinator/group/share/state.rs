@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::record::ShareRecord;
-use crate::coordinator::group::share::job::StateJob;
-use crate::coordinator::group::share::partitions::StatePartitions;
-use crate::coordinator::group::stored::ShareGroupMemberMetadataValue;
-use crate::coordinator::shard::RequestId;
-use crate::protocol::Str;
-use crate::protocol::messages::alter_share_group_offsets::AlterShareGroupOffsetsResponseTopic;
-use crate::protocol::messages::delete_share_group_offsets::DeleteShareGroupOffsetsResponseTopic;
-use crate::types::clock::Monotonic;
+use crate::group::assignor::Partitions;
+use crate::group::ids::MemberId;
+use crate::group::record::ShareRecord;
+use crate::group::share::job::StateJob;
+use crate::group::share::partitions::StatePartitions;
+use crate::group::stored::ShareGroupMemberMetadataValue;
+use crate::shard::RequestId;
+use ottla_protocol::Str;
+use ottla_protocol::messages::alter_share_group_offsets::AlterShareGroupOffsetsResponseTopic;
+use ottla_protocol::messages::delete_share_group_offsets::DeleteShareGroupOffsetsResponseTopic;
+use ottla_types::clock::Monotonic;
 
 /// As in Kafka, a group is at this epoch before anything has happened to it.
 const FIRST_EPOCH: i32 = 1;
@@ -71,7 +71,7 @@ pub(super) struct Member {
 
 /// A share group. Clones are cheap.
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::coordinator::group) struct ShareGroup {
+pub(in crate::group) struct ShareGroup {
     /// Rises with every change that may change the assignment, and with every reset of offsets.
     pub(super) epoch: i32,
     /// The hash of the subscribed topics' metadata when the epoch last rose.

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::assignor::{Partitions, Subscriber};
-use crate::coordinator::group::fnv::Fnv;
-use crate::coordinator::group::record::ShareRecord;
-use crate::coordinator::group::share::assignor;
-use crate::coordinator::group::share::edit::Edit;
-use crate::coordinator::group::share::state::{Member, ShareGroup};
-use crate::coordinator::group::stored::ShareGroupTargetAssignmentMemberValue;
-use crate::metadata::{Image, Topic};
-use crate::types::TopicId;
+use crate::group::assignor::{Partitions, Subscriber};
+use crate::group::fnv::Fnv;
+use crate::group::record::ShareRecord;
+use crate::group::share::assignor;
+use crate::group::share::edit::Edit;
+use crate::group::share::state::{Member, ShareGroup};
+use crate::group::stored::ShareGroupTargetAssignmentMemberValue;
+use ottla_metadata::{Image, Topic};
+use ottla_types::TopicId;
 
 /// The shortest heartbeat interval, for members that wait for partitions.
 const SHORT_INTERVAL: Duration = Duration::from_millis(50);

@@ -3,21 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::record::StreamsRecord;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::stored_streams::StreamsGroupTopologyValue;
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::member::{Current, JOIN_EPOCH, STATIC_LEAVE_EPOCH};
-use crate::coordinator::group::streams::state::Soft;
-use crate::coordinator::group::streams::target;
-use crate::coordinator::group::streams::task::{Assignment, TaskId};
-use crate::coordinator::group::streams::topology::Topology;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::ids::MemberId;
+use crate::group::rebalance::RebalanceCause;
+use crate::group::record::StreamsRecord;
+use crate::group::refusal::GroupRefusal;
+use crate::group::stored_streams::StreamsGroupTopologyValue;
+use crate::group::streams::edit::Edit;
+use crate::group::streams::member::{Current, JOIN_EPOCH, STATIC_LEAVE_EPOCH};
+use crate::group::streams::state::Soft;
+use crate::group::streams::target;
+use crate::group::streams::task::Assignment;
+use crate::group::streams::topology::Topology;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsTopology,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// An instance that is started again and again with another topology renews this time.
 const REFUSAL_SHOWN_FOR: Duration = Duration::from_secs(600);
@@ -105,8 +105,8 @@ fn check_epoch(
 ) -> Result<(), GroupRefusal> {
     let known = current.epoch;
     let may_have = |owned: &Assignment| {
-        let is_held = |task: &TaskId| current.assigned.has(task) || current.revoking.has(task);
-        owned.active.iter().all(|task| current.runs(task)) && owned.all().all(is_held)
+        owned.active.iter().all(|task| current.runs(task))
+            && owned.all().all(|task| current.holds(task))
     };
     let missed_response =
         epoch < known && epoch == current.previous_epoch && owned.is_some_and(may_have);

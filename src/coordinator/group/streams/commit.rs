@@ -1,8 +1,8 @@
 //! Checks the member epochs of OffsetCommit and OffsetFetch.
 
-use crate::coordinator::group::commit_check::{COMMIT_WITH_EPOCH_VERSION, CommitCheck};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::types::{ErrorCode, TopicName, TopicPartition};
+use crate::group::commit_check::{COMMIT_WITH_EPOCH_VERSION, CommitCheck};
+use crate::group::streams::state::StreamsGroup;
+use ottla_types::{ErrorCode, TopicName, TopicPartition};
 
 impl StreamsGroup {
     /// Checks that a member may commit offsets now, in Kafka's order of checks. `epoch` is negative

@@ -2,23 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::snapshot::GroupsSnapshot;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::streams::description::STORED_VERSION;
-use crate::coordinator::group::streams::member::{Endpoint, Member, listed};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::coordinator::group::streams::task::{Assignment, TaskId};
-use crate::coordinator::group::streams::topology::Configured;
-use crate::metadata::streams_settings::StreamsSettings;
-use crate::protocol::messages::streams_group_describe::{
+use crate::group::ids::MemberId;
+use crate::group::snapshot::GroupsSnapshot;
+use crate::group::state::Group;
+use crate::group::streams::description::STORED_VERSION;
+use crate::group::streams::member::{Endpoint, Member, listed};
+use crate::group::streams::state::StreamsGroup;
+use crate::group::streams::task::{Assignment, TaskId};
+use crate::group::streams::topology::Configured;
+use ottla_metadata::streams_settings::StreamsSettings;
+use ottla_protocol::messages::streams_group_describe::{
     DescribedStreamsAssignment, DescribedStreamsGroup, DescribedStreamsMember,
 };
-use crate::protocol::messages::streams_group_heartbeat::StreamsTaskOffset;
-use crate::protocol::messages::streams_group_topology_description_update::TopologyDescription;
-use crate::protocol::{Estimate, Message, Str};
-use crate::types::ErrorCode;
-use crate::types::text::first_of;
+use ottla_protocol::messages::streams_group_heartbeat::StreamsTaskOffset;
+use ottla_protocol::messages::streams_group_topology_description_update::TopologyDescription;
+use ottla_protocol::{Estimate, Message, Str};
+use ottla_types::ErrorCode;
+use ottla_types::text::first_of;
 
 /// The fields of a member that have a small size, with its host.
 const MEMBER_BYTES: usize = 96;
@@ -32,7 +32,7 @@ const SENTENCE_CHARS: usize = 4_000;
 
 impl StreamsGroup {
     /// Adds the sizes of the topology, of its description and of the members.
-    pub(in crate::coordinator::group) fn estimate_description(&self, size: &mut Estimate) {
+    pub(in crate::group) fn estimate_description(&self, size: &mut Estimate) {
         size.add(self.topology.as_ref().map(|topology| topology.size_bytes()));
         size.add(self.description.as_ref().map(|description| description.len()));
         size.add_each(&self.members, |size, (id, member)| {

@@ -3,24 +3,22 @@
 //! Kafka hands it to a plug-in. Here it is a part of the topology's record, so it is replaced and
 //! deleted with that.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 
-use crate::coordinator::group::command::{GroupRequest, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::record::StreamsRecord;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::stored_streams::StreamsGroupTopologyValue;
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::state::DescriptionState;
-use crate::protocol::messages::streams_group_topology_description_update::{
+use crate::group::command::{GroupRequest, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::MemberId;
+use crate::group::record::StreamsRecord;
+use crate::group::refusal::GroupRefusal;
+use crate::group::stored_streams::StreamsGroupTopologyValue;
+use crate::group::streams::edit::Edit;
+use crate::group::streams::state::DescriptionState;
+use ottla_protocol::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
     TopologyDescription, TopologyDescriptionNode,
 };
-use crate::protocol::{Message, Writer};
-use crate::types::ErrorCode;
+use ottla_protocol::{Message, Writer};
+use ottla_types::{ErrorCode, ExponentialBackoff};
 
 /// The version in which a description is stored.
 pub(super) const STORED_VERSION: i16 = 0;
@@ -29,8 +27,7 @@ pub(super) const STORED_VERSION: i16 = 0;
 const MAX_RECORD_BYTES: usize = 960 << 10;
 
 /// As in Kafka, the time until the next request doubles: clients may be set up to send none.
-const FIRST_BACKOFF: Duration = Duration::from_secs(30);
-const MAX_BACKOFF: Duration = Duration::from_secs(3600);
+const BACKOFF: ExponentialBackoff = ExponentialBackoff::from_millis(30_000, 3_600_000);
 
 /// True if the response to this member's heartbeat is to request the description.
 pub(super) fn is_required(edit: &mut Edit<'_>, member: &MemberId) -> bool {
@@ -39,8 +36,7 @@ pub(super) fn is_required(edit: &mut Edit<'_>, member: &MemberId) -> bool {
     let is_stale = own_epoch < group.topology.as_ref().map(|topology| topology.epoch());
     let state = &mut group.soft.description;
     let is_lacking = group.description.is_none() || state.is_outdated;
-    let factor = 2_u32.saturating_pow(state.unanswered.saturating_sub(1));
-    let backoff = FIRST_BACKOFF.saturating_mul(factor).min(MAX_BACKOFF);
+    let backoff = BACKOFF.pause_after(state.unanswered);
     let is_due = state.requested_at.is_none_or(|at| now.since(at) >= backoff);
     let is_required = edit.defaults.stores_descriptions
         && is_lacking

@@ -3,19 +3,19 @@
 
 use std::sync::Arc;
 
-use crate::coordinator::group::command::Effect;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::{Rebalance, RebalanceCause};
-use crate::coordinator::group::record::{GroupRecord, StreamsRecord};
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::streams::member::{Current, Member};
-use crate::coordinator::group::streams::state::{Inputs, PendingRebalance, StreamsGroup};
-use crate::metadata::Image;
-use crate::metadata::streams_settings::{StreamsDefaults, StreamsSettings};
-use crate::types::ErrorCode;
-use crate::types::machine::Now;
+use crate::group::command::Effect;
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::{Rebalance, RebalanceCause};
+use crate::group::record::{GroupRecord, StreamsRecord};
+use crate::group::refusal::GroupRefusal;
+use crate::group::state::Group;
+use crate::group::streams::member::{Current, Member};
+use crate::group::streams::state::{Inputs, PendingRebalance, StreamsGroup};
+use ottla_metadata::Image;
+use ottla_metadata::streams_settings::{StreamsDefaults, StreamsSettings};
+use ottla_types::ErrorCode;
+use ottla_types::machine::Now;
 
 /// A change to one group. If it is dropped, nothing has changed.
 pub(super) struct Edit<'a> {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::coordinator::group::streams::member::{Endpoint, Member};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::coordinator::group::streams::task::{TaskId, by_subtopology};
-use crate::coordinator::group::streams::topology::Topology;
-use crate::metadata::Image;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::streams::member::{Endpoint, Member};
+use crate::group::streams::state::StreamsGroup;
+use crate::group::streams::task::{TaskId, by_subtopology};
+use crate::group::streams::topology::Topology;
+use ottla_metadata::Image;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsEndpointPartitions, StreamsTopicPartitions,
 };
 

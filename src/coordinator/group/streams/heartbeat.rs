@@ -3,28 +3,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::command::{GroupRequest, GroupResponse, StreamsHeartbeatOutcome};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{InstanceId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::record::StreamsRecord;
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::member::{
+use crate::group::command::{GroupRequest, GroupResponse, StreamsHeartbeatOutcome};
+use crate::group::draft::Draft;
+use crate::group::ids::{InstanceId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::record::StreamsRecord;
+use crate::group::refusal::GroupRefusal;
+use crate::group::streams::edit::Edit;
+use crate::group::streams::member::{
     Current, Endpoint, JOIN_EPOCH, LEAVE_EPOCH, Member, Metadata, STATIC_LEAVE_EPOCH, listed,
 };
-use crate::coordinator::group::streams::reconcile::reconcile;
-use crate::coordinator::group::streams::target::Delay;
-use crate::coordinator::group::streams::task::{Assignment, TaskCounts, TaskId, Tasks};
-use crate::coordinator::group::streams::topology::Configured;
-use crate::coordinator::group::streams::validate::validate;
-use crate::coordinator::group::streams::{
-    admit, description, endpoints, leave, progress, response, target,
-};
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::streams::reconcile::reconcile;
+use crate::group::streams::target::Delay;
+use crate::group::streams::task::{Assignment, TaskCounts, TaskId, Tasks};
+use crate::group::streams::topology::Configured;
+use crate::group::streams::validate::validate;
+use crate::group::streams::{admit, description, endpoints, leave, progress, response, target};
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// From this version on, a response can ask for the description of the topology.
 const DESCRIPTION_VERSION: i16 = 1;
@@ -125,8 +123,7 @@ fn check_tasks(
     current: &Current,
     tasks: &TaskCounts,
 ) -> Result<(), GroupRefusal> {
-    let was_given = |task: &TaskId| current.assigned.has(task) || current.revoking.has(task);
-    for task in owned.all().filter(|task| !tasks.is_empty() && !was_given(task)) {
+    for task in owned.all().filter(|task| !tasks.is_empty() && !current.holds(task)) {
         let TaskId { subtopology, partition } = task;
         let message = match tasks.get(subtopology).map(|tasks| tasks.count) {
             Some(count) if (0..count).contains(partition) => continue,
@@ -144,10 +141,8 @@ fn check_tasks(
 /// Remembers which of its tasks the member has taken up.
 fn acknowledge(edit: &mut Edit<'_>, id: &MemberId, owned: &Assignment) {
     let Some(member) = edit.group.members.get_mut(id) else { return };
-    let Current { assigned, revoking, .. } = &*member.current;
-    let given = |tasks: &Tasks| {
-        tasks.iter().filter(|task| assigned.has(task) || revoking.has(task)).cloned().collect()
-    };
+    let current = &*member.current;
+    let given = |tasks: &Tasks| tasks.iter().filter(|task| current.holds(task)).cloned().collect();
     member.reported.owned = Some(Arc::new(Assignment {
         active: given(&owned.active),
         standby: given(&owned.standby),

@@ -1,15 +1,15 @@
 //! Members leave, or are removed because they were silent for too long.
 
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::record::{GroupRecord, StreamsRecord};
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::member::{Current, MemberState, STATIC_LEAVE_EPOCH};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::coordinator::group::streams::{admit, target};
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::draft::Draft;
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::record::{GroupRecord, StreamsRecord};
+use crate::group::refusal::GroupRefusal;
+use crate::group::streams::edit::Edit;
+use crate::group::streams::member::{Current, MemberState, STATIC_LEAVE_EPOCH};
+use crate::group::streams::state::StreamsGroup;
+use crate::group::streams::{admit, target};
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
 };
 
@@ -56,11 +56,7 @@ pub(super) fn leave(
 }
 
 /// Removes the members whose deadlines have passed, and ends the wait of the first members.
-pub(in crate::coordinator::group) fn expire(
-    draft: &mut Draft<'_>,
-    id: &GroupId,
-    group: &StreamsGroup,
-) {
+pub(in crate::group) fn expire(draft: &mut Draft<'_>, id: &GroupId, group: &StreamsGroup) {
     let mut edit = Edit::new(draft, id, group.clone());
     let (now, mut room) = (edit.now.monotonic, draft.room());
     // Members that do not fit in are still overdue, and are removed with the next tick.
@@ -86,11 +82,7 @@ pub(in crate::coordinator::group) fn expire(
 
 /// Gives every member a full session timeout after the group was read from the log. Members that
 /// have to give up tasks get their full rebalance timeout for it.
-pub(in crate::coordinator::group) fn loaded(
-    draft: &mut Draft<'_>,
-    id: &GroupId,
-    group: &StreamsGroup,
-) {
+pub(in crate::group) fn loaded(draft: &mut Draft<'_>, id: &GroupId, group: &StreamsGroup) {
     let mut edit = Edit::new(draft, id, group.clone());
     for (id, member) in &group.members {
         edit.heard(id);
@@ -108,7 +100,7 @@ pub(in crate::coordinator::group) fn loaded(
 }
 
 /// Removes an empty group. Its offsets have tombstones of their own.
-pub(in crate::coordinator::group) fn remove(draft: &mut Draft<'_>, id: &GroupId) {
+pub(in crate::group) fn remove(draft: &mut Draft<'_>, id: &GroupId) {
     use StreamsRecord::{Epoch, TargetEpoch, Topology};
     for record in [TargetEpoch(None), Topology(None), Epoch(None)] {
         draft.record(GroupRecord::Streams { group: id.clone(), record });

@@ -4,19 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::ids::InstanceId;
-use crate::coordinator::group::stored_streams::{
+use crate::group::ids::InstanceId;
+use crate::group::stored_streams::{
     StoredTaskIds, StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue,
     StreamsGroupTargetAssignmentMemberValue,
 };
-use crate::coordinator::group::streams::task::{
-    Assignment, TaskId, Tasks, by_subtopology, tasks_of,
-};
-use crate::protocol::Str;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::streams::task::{Assignment, TaskId, Tasks, by_subtopology, tasks_of};
+use ottla_protocol::Str;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsEndpoint, StreamsKeyValue, StreamsTaskIds,
 };
-use crate::types::clock::Monotonic;
+use ottla_types::clock::Monotonic;
 
 /// The epoch in the request of a joining member.
 pub(super) const JOIN_EPOCH: i32 = 0;
@@ -148,6 +146,11 @@ impl Current {
     /// The tasks that it may have, in any role.
     pub fn held(&self) -> impl Iterator<Item = &TaskId> {
         self.assigned.all().chain(self.revoking.all())
+    }
+
+    /// True if it may have the task, in any role.
+    pub fn holds(&self, task: &TaskId) -> bool {
+        self.assigned.has(task) || self.revoking.has(task)
     }
 
     /// True if it may be processing the task.

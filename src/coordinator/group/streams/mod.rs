@@ -38,14 +38,14 @@ mod validate;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::classic;
-use crate::coordinator::group::command::{GroupRequest, StreamsCommand};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::record::StreamsRecord;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::protocol::messages::join_group::JoinGroupRequest;
+use crate::group::classic;
+use crate::group::command::{GroupRequest, StreamsCommand};
+use crate::group::draft::Draft;
+use crate::group::ids::GroupId;
+use crate::group::record::StreamsRecord;
+use crate::group::state::Group;
+use crate::group::streams::state::StreamsGroup;
+use ottla_protocol::messages::join_group::JoinGroupRequest;
 
 pub(super) use leave::{expire, loaded, remove};
 

@@ -8,18 +8,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::command::{ChangelogEnds, GroupRequest, GroupResponse};
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::member::{Member, WarmupProgress};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::coordinator::group::streams::task::{TaskCounts, TaskId, Tasks};
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::command::{ChangelogEnds, GroupRequest, GroupResponse};
+use crate::group::draft::Draft;
+use crate::group::ids::MemberId;
+use crate::group::streams::edit::Edit;
+use crate::group::streams::member::{Member, WarmupProgress};
+use crate::group::streams::state::StreamsGroup;
+use crate::group::streams::task::{TaskCounts, TaskId, Tasks};
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsTaskOffset,
 };
-use crate::types::clock::Monotonic;
-use crate::types::{TopicName, TopicPartition};
+use ottla_types::clock::Monotonic;
+use ottla_types::{TopicName, TopicPartition};
 
 /// The time between measurements of the changelogs of warm-up tasks.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);

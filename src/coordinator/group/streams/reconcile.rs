@@ -4,11 +4,11 @@
 //! A copy that is to become active stays with its member until then, and changes its role in one
 //! step. A client that had to close it in between would lose the stores that it keeps in memory.
 
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::member::{Current, JOIN_EPOCH, Member, MemberState};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::coordinator::group::streams::task::{Assignment, TaskId, Tasks};
+use crate::group::ids::MemberId;
+use crate::group::streams::edit::Edit;
+use crate::group::streams::member::{Current, JOIN_EPOCH, Member, MemberState};
+use crate::group::streams::state::StreamsGroup;
+use crate::group::streams::task::{Assignment, TaskId, Tasks};
 
 /// Moves a member towards its target. `owned` has its tasks, if its heartbeat lists them.
 pub(super) fn reconcile(

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::member::Member;
-use crate::coordinator::group::streams::state::ConfiguredAt;
-use crate::coordinator::group::streams::target::Delay;
-use crate::coordinator::group::streams::task::TaskId;
-use crate::coordinator::group::streams::topology::Configured;
-use crate::protocol::messages::streams_group_heartbeat::StreamsStatus;
+use crate::group::streams::edit::Edit;
+use crate::group::streams::member::Member;
+use crate::group::streams::state::ConfiguredAt;
+use crate::group::streams::target::Delay;
+use crate::group::streams::task::TaskId;
+use crate::group::streams::topology::Configured;
+use ottla_protocol::messages::streams_group_heartbeat::StreamsStatus;
 
 /// From this version on, clients know the status MISSING_CLIENT_TAGS.
 const CLIENT_TAGS_VERSION: i16 = 1;

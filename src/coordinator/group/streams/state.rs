@@ -6,18 +6,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 
-use crate::coordinator::group::fnv::Fnv;
-use crate::coordinator::group::ids::{InstanceId, MemberId};
-use crate::coordinator::group::rebalance::Rebalance;
-use crate::coordinator::group::record::StreamsRecord;
-use crate::coordinator::group::stored_streams::StreamsGroupMetadataValue;
-use crate::coordinator::group::streams::member::{
+use crate::group::fnv::Fnv;
+use crate::group::ids::{InstanceId, MemberId};
+use crate::group::rebalance::Rebalance;
+use crate::group::record::StreamsRecord;
+use crate::group::stored_streams::StreamsGroupMetadataValue;
+use crate::group::streams::member::{
     Current, Member, Metadata, STATIC_LEAVE_EPOCH, Timers, key_value,
 };
-use crate::coordinator::group::streams::task::{Assignment, TaskId, Tasks};
-use crate::coordinator::group::streams::topology::{Configured, Topology};
-use crate::types::TimestampMs;
-use crate::types::clock::Monotonic;
+use crate::group::streams::task::{Assignment, TaskId, Tasks};
+use crate::group::streams::topology::{Configured, Topology};
+use ottla_types::TimestampMs;
+use ottla_types::clock::Monotonic;
 
 /// As in Kafka, a group is at this epoch before anything has happened to it.
 const FIRST_EPOCH: i32 = 1;
@@ -62,7 +62,7 @@ impl Inputs {
 
 /// A group whose tasks the broker assigns. Clones are cheap.
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::coordinator::group) struct StreamsGroup {
+pub(in crate::group) struct StreamsGroup {
     /// Rises with every change that may change the assignment.
     pub(super) epoch: i32,
     pub(super) inputs: Inputs,

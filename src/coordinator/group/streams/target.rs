@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::command::Effect;
-use crate::coordinator::group::ids::MemberId;
-use crate::coordinator::group::rebalance::{Moved, Rebalance, RebalanceCause};
-use crate::coordinator::group::record::StreamsRecord;
-use crate::coordinator::group::stored_streams::StreamsGroupTargetAssignmentMetadataValue;
-use crate::coordinator::group::streams::assignor::{self, MemberSpec, Spec};
-use crate::coordinator::group::streams::edit::Edit;
-use crate::coordinator::group::streams::member::Member;
-use crate::coordinator::group::streams::progress;
-use crate::coordinator::group::streams::state::{
+use crate::group::command::Effect;
+use crate::group::ids::MemberId;
+use crate::group::rebalance::{Moved, Rebalance, RebalanceCause};
+use crate::group::record::StreamsRecord;
+use crate::group::stored_streams::StreamsGroupTargetAssignmentMetadataValue;
+use crate::group::streams::assignor::{self, MemberSpec, Spec};
+use crate::group::streams::edit::Edit;
+use crate::group::streams::member::Member;
+use crate::group::streams::progress;
+use crate::group::streams::state::{
     Changelogs, ConfiguredAt, Inputs, NOT_VALIDATED, Soft, StreamsGroup,
 };
-use crate::coordinator::group::streams::task::{Assignment, TaskCounts, TaskId};
-use crate::coordinator::group::streams::topology::Topology;
-use crate::types::{TopicName, TopicPartition};
+use crate::group::streams::task::{Assignment, TaskCounts, TaskId};
+use crate::group::streams::topology::Topology;
+use ottla_types::{TopicName, TopicPartition};
 
 /// Why the target assignment is older than the group's epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! The checks of a StreamsGroupHeartbeat that do not depend on the group, in Kafka's order and with
 //! its messages.
 
-use crate::coordinator::group::refusal::GroupRefusal;
-use crate::coordinator::group::streams::member::{JOIN_EPOCH, STATIC_LEAVE_EPOCH};
-use crate::coordinator::group::streams::topology::Topology;
-use crate::protocol::Str;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::refusal::GroupRefusal;
+use crate::group::streams::member::{JOIN_EPOCH, STATIC_LEAVE_EPOCH};
+use crate::group::streams::topology::Topology;
+use ottla_protocol::Str;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsTaskIds,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// The longest id, rack or host. They go into the responses to other clients, and Java's cannot read a
 /// string of more than 32,767 bytes.

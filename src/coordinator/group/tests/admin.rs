@@ -1,14 +1,14 @@
 //! Listing, describing and deleting groups.
 
 use super::*;
-use crate::coordinator::group::classic::ClassicGroup;
-use crate::coordinator::group::command::ListFilter;
-use crate::coordinator::group::consumer::state::ConsumerGroup;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::state::{Group, Note};
-use crate::coordinator::group::stored::{GroupMetadataValue, OffsetCommitValue, StoredMember};
-use crate::protocol::Str;
-use crate::types::{ErrorCode, TopicPartition};
+use crate::group::classic::ClassicGroup;
+use crate::group::command::ListFilter;
+use crate::group::consumer::state::ConsumerGroup;
+use crate::group::ids::GroupId;
+use crate::group::state::{Group, Note};
+use crate::group::stored::{GroupMetadataValue, OffsetCommitValue, StoredMember};
+use ottla_protocol::Str;
+use ottla_types::{ErrorCode, TopicPartition};
 
 /// Makes four groups. `live`: a classic group with a member; `empty`: one without; `offsets`: only
 /// offsets; `new`: an Empty group of the consumer protocol.
@@ -56,7 +56,7 @@ fn listed(states: &[&str], types: &[&str]) -> Vec<String> {
     let filter = ListFilter { states: all(states), types: all(types) };
     let request = bench.ask("c", 5, filter, Command::List);
     let Some(GroupResponse::Listed(groups)) = bench.response(request) else { panic!("no list") };
-    let line = |group: &crate::protocol::messages::list_groups::ListedGroup| {
+    let line = |group: &ottla_protocol::messages::list_groups::ListedGroup| {
         let kind = (&group.group_state, &group.group_type, &group.protocol_type);
         format!("{} {} {} {}", group.group_id, kind.0, kind.1, kind.2)
     };

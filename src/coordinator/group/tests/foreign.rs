@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::coordinator::group::draft::Draft;
-use crate::coordinator::group::encoding::{decode, encode};
-use crate::coordinator::group::ids::GroupId;
+use crate::group::draft::Draft;
+use crate::group::encoding::{decode, encode};
+use crate::group::ids::GroupId;
 
 /// A key as Kafka writes it, for names of one letter each.
 fn key(kind: u8, names: &str) -> Bytes {

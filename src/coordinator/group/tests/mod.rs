@@ -12,18 +12,18 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::command::{Client, Command, Effect, GroupRequest, GroupResponse};
-use crate::coordinator::group::rebalance::Rebalance;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::GroupMachine;
-use crate::coordinator::shard::RequestId;
-use crate::types::TimestampMs;
-use crate::types::clock::Monotonic;
-use crate::types::machine::{Machine, Now};
+use crate::group::GroupConfig;
+use crate::group::command::{Client, Command, Effect, GroupRequest, GroupResponse};
+use crate::group::rebalance::Rebalance;
+use crate::group::record::GroupRecord;
+use crate::group::state::GroupMachine;
+use crate::shard::RequestId;
+use ottla_types::TimestampMs;
+use ottla_types::clock::Monotonic;
+use ottla_types::machine::{Machine, Now};
 
 /// A machine and its surroundings.
-pub(in crate::coordinator::group) struct Bench {
+pub(in crate::group) struct Bench {
     pub machine: GroupMachine,
     pub now: Now,
     /// All records so far, in order.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
-use crate::types::{
+use ottla_metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
+use ottla_types::{
     DirectoryId, LeaderEpoch, NodeId, PartitionEpoch, PartitionId, TopicId, TopicName,
 };
 

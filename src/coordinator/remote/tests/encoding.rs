@@ -1,7 +1,7 @@
 //! The bytes of the records.
 
 use super::*;
-use crate::coordinator::remote::record::{Claim, RemoteRecord};
+use crate::remote::record::{Claim, RemoteRecord};
 
 /// The topic's id and the partition.
 const PARTITION: &str = "00000000000000000000000000000011 00000001";

@@ -13,12 +13,12 @@ use bytes::Bytes;
 
 use super::RemoteMachine;
 use super::command::{Command, Operation, Page, RemoteResult, Response};
-use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
-use crate::types::machine::{Machine, Now};
-use crate::types::remote::tests::segment;
-use crate::types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId, RemoteSegmentState};
-use crate::types::{
+use crate::shard::{RequestId, ShardMachine};
+use ottla_metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
+use ottla_types::machine::{Machine, Now};
+use ottla_types::remote::{RemoteChange, RemoteSegment, RemoteSegmentId, RemoteSegmentState};
+use ottla_types::testing::segment;
+use ottla_types::{
     DirectoryId, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch, PartitionId,
     TimestampMs, TopicId, TopicIdPartition, TopicName,
 };

@@ -1,9 +1,9 @@
 //! Claims, the life of a segment, and deleted topics.
 
 use super::*;
-use crate::coordinator::remote::command::MAX_SEGMENTS;
-use crate::types::remote::RemoteChange::{FinishDelete, StartDelete};
-use crate::types::remote::RemoteSegmentState::{CopyFinished, CopyStarted, DeleteStarted};
+use crate::remote::command::MAX_SEGMENTS;
+use ottla_types::remote::RemoteChange::{FinishDelete, StartDelete};
+use ottla_types::remote::RemoteSegmentState::{CopyFinished, CopyStarted, DeleteStarted};
 
 const FENCED: ErrorCode = ErrorCode::FencedLeaderEpoch;
 const INVALID: ErrorCode = ErrorCode::InvalidRequest;

@@ -1,9 +1,9 @@
 //! The batches that a shard writes.
 
 use super::world::Counter;
-use crate::coordinator::shard::batch::encode;
-use crate::record::Compression;
-use crate::types::TimestampMs;
+use crate::shard::batch::encode;
+use ottla_record::Compression;
+use ottla_types::TimestampMs;
 
 #[test]
 fn many_small_records_are_compressed_to_fit_a_batch() {

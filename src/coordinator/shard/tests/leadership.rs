@@ -4,15 +4,13 @@ use std::io::IoSlice;
 use std::time::Duration;
 
 use super::world::{Command, Counter, TOPIC, World};
-use crate::coordinator::shard::ShardMachine;
-use crate::coordinator::shards::all_responses;
-use crate::log::AppendOrigin;
-use crate::record::{BatchBuilder, EndTransactionMarker};
-use crate::storage::OpenMode;
-use crate::types::random::SeededRandom;
-use crate::types::{
-    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Random, TimestampMs,
-};
+use crate::shard::ShardMachine;
+use crate::shards::all_responses;
+use ottla_log::AppendOrigin;
+use ottla_record::{BatchBuilder, EndTransactionMarker};
+use ottla_storage::OpenMode;
+use ottla_types::random::SeededRandom;
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Random, TimestampMs};
 
 async fn add_committed(world: &World, amount: i64) {
     let added = world.coordinator.submit("any", |id| Command::Add(id, amount));

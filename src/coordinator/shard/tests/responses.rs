@@ -5,8 +5,8 @@ use std::time::Duration;
 use futures::FutureExt;
 
 use super::world::{Command, World};
-use crate::topic_config::TopicConfig;
-use crate::types::{ErrorCode, Offset};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{ErrorCode, Offset};
 
 #[tokio::test(start_paused = true)]
 async fn responses_and_effects_wait_for_the_high_watermark() {

@@ -6,8 +6,8 @@ use futures::FutureExt;
 use tokio::time::Instant;
 
 use super::world::{Command, TOPIC, World};
-use crate::coordinator::takeovers::TAKEOVER_WAIT;
-use crate::types::ErrorCode;
+use crate::takeovers::TAKEOVER_WAIT;
+use ottla_types::ErrorCode;
 
 /// Returns the time for which a request waits, and its response.
 async fn ask(world: &World) -> (Duration, Result<i64, ErrorCode>) {

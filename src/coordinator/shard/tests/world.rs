@@ -11,27 +11,28 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::controller::test_network::{NodeNetwork, Switch};
-use crate::coordinator::shard::{RequestId, ShardMachine, ShardOptions, ShardSeams};
-use crate::coordinator::shards::Coordinator;
-use crate::log::{LogDirectory, LogDirectoryOptions, LogEnvironment};
-use crate::metadata::{
+use crate::shard::{RequestId, ShardMachine, ShardOptions, ShardSeams};
+use crate::shards::Coordinator;
+use ottla_controller::test_network::{NodeNetwork, Switch};
+use ottla_log::{LogDirectory, LogDirectoryOptions, LogEnvironment};
+use ottla_metadata::testing::Seen;
+use ottla_metadata::{
     BrokerRegistration, Cause, Endpoint, Image, LeaderRecoveryState, MetadataRecord,
     MetadataSource, Partition as Registered, SecurityProtocol, Topic,
 };
-use crate::protocol::DecodeError;
-use crate::replication::leader::IsrConfirmed;
-use crate::replication::tests::seen::Seen;
-use crate::replication::{
+use ottla_protocol::DecodeError;
+use ottla_replication::leader::IsrConfirmed;
+use ottla_replication::{
     AlterIsr, FetchPartition, FetchSpec, Isolation, IsrChange, Partition, PlacedReplica,
     ReplicaHost, ReplicaOptions, Replicas, ReplicasParts,
 };
-use crate::storage::{Catalog, InlineOffload, MemoryCatalog, MemoryDisk};
-use crate::topic_config::TopicConfig;
-use crate::types::clock::SystemClock;
-use crate::types::machine::{Decision, Machine, Now};
-use crate::types::random::SeededRandom;
-use crate::types::{
+use ottla_storage::{Catalog, InlineOffload, MemoryCatalog, MemoryDisk};
+use ottla_topic_config::TopicConfig;
+use ottla_types::clock::SystemClock;
+use ottla_types::machine::{Decision, Machine, Now};
+use ottla_types::random::SeededRandom;
+use ottla_types::testing::Polling;
+use ottla_types::{
     BrokerEpoch, Clock, DirectoryId, ErrorCode, IncarnationId, LeaderEpoch, Monotonic, NodeId,
     Offset, PartitionEpoch, PartitionId, TopicId, TopicPartition,
 };
@@ -41,6 +42,7 @@ pub const TOPIC: &str = "__counts";
 const MIN_ISR: usize = 2;
 /// The longest wait on a busy machine. The paused clock stands still while there is work.
 const PATIENCE: Duration = Duration::from_secs(3600);
+const POLLING: Polling = Polling::every_ms(1).within(PATIENCE);
 
 /// A sum. Requests can be parked until the next addition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -338,9 +340,8 @@ impl World {
     pub async fn lead_again(&self) {
         let before = self.image().partition(&TopicPartition::new(TOPIC, 0)).unwrap().leader_epoch;
         self.elect(1, &[1, 2]);
-        while self.partition().leadership_epoch() != Some(before.next()) {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
+        let is_leading = || self.partition().leadership_epoch() == Some(before.next());
+        POLLING.eventually("the next leader epoch", is_leading).await;
         self.follower_catches_up().await;
         self.until_loaded().await;
     }
@@ -395,12 +396,8 @@ impl World {
 
     /// Waits until the shard of partition 0 answers a read as wanted.
     pub async fn until_response(&self, what: &str, wanted: fn(Result<i64, ErrorCode>) -> bool) {
-        let waited = async {
-            while !wanted(self.get().await) {
-                tokio::time::sleep(Duration::from_millis(1)).await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, waited).await.unwrap_or_else(|_| panic!("no end of {what}"));
+        let attempt = async || wanted(self.get().await).then_some(());
+        POLLING.until(&format!("the end of {what}"), attempt).await;
     }
 
     pub async fn add(&self, amount: i64) -> Result<i64, ErrorCode> {

@@ -1,7 +1,7 @@
 //! Overlapping batches.
 
 use super::*;
-use crate::coordinator::share::batches::Batches;
+use crate::share::batches::Batches;
 
 #[test]
 fn higher_delivery_count_wins_and_then_the_later_state_in_any_order() {

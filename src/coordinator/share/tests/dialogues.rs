@@ -1,7 +1,7 @@
 //! Operations and their refusals.
 
 use super::*;
-use crate::coordinator::share::MAX_STATE_BATCHES;
+use crate::share::MAX_STATE_BATCHES;
 
 /// Group `g` in state epoch 1, from offset 10 on.
 fn initialized() -> (Bench, SharePartitionKey) {

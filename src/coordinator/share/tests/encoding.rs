@@ -1,53 +1,9 @@
 //! Bytes that Kafka 4.4's own classes wrote, and those of sleepers.
 
 use super::*;
-use crate::coordinator::share::record::{LooseChange, ShareSnapshot, ShareUpdate, StoredPage};
-use crate::protocol::DecodeError;
-
-fn bytes(hex: &str) -> Bytes {
-    let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-    (0..hex.len()).step_by(2).map(byte).collect()
-}
-
-/// A snapshot, an update, the snapshot of an initialization, and a tombstone.
-pub(crate) fn written_by_kafka() -> [(Bytes, Option<Bytes>); 4] {
-    let key = |kind| bytes(&format!("{kind}0003613a620000000000000000000000000000004d00000002"));
-    let snapshot = "000000000004000000030000000700000000000000090000018bcfe568000000018bcfe9fbe003\
-        000000000000000a000000000000000e02000100000000000000001000000000000000100300050001000400000005";
-    let update = "00000000000400000007000000000000000903\
-        000000000000000a000000000000000e02000100000000000000001000000000000000100300050001000400000005";
-    let first = "0000000000000000000100000000ffffffffffffffff0000018bcfe568000000018bcfe568000100";
-    [
-        (key("0000"), Some(bytes(snapshot))),
-        (key("0001"), Some(bytes(update))),
-        (key("0000"), Some(bytes(first))),
-        (key("0000"), None),
-    ]
-}
-
-/// An update with sleepers, a page, and its tombstone. They follow from `docs/formats.md`.
-pub(crate) fn with_sleepers() -> [(Bytes, Option<Bytes>); 3] {
-    let key = "0003613a620000000000000000000000000000004d00000002";
-    let update = concat!(
-        "00000000000400000007000000000000000901", // Kafka's fields, without batches
-        "01904e1919",                             // one tag, 10000, and its sizes
-        "0a0c020406",                             // sequence and losses
-        "040602",                                 // two are removed
-        "04060e0102030405060708065802d00f",       // two are put
-    );
-    let page = concat!(
-        "00000000000313",       // version, state epoch, size
-        "120204d00f14281d001e", // the header
-        "041028d00f101d14",     // two sleepers
-        "00",                   // no tags
-    );
-    let page_key = bytes(&format!("2710{key}0000000000000009"));
-    [
-        (bytes(&format!("0001{key}")), Some(bytes(update))),
-        (page_key.clone(), Some(bytes(page))),
-        (page_key, None),
-    ]
-}
+use crate::share::record::{LooseChange, ShareSnapshot, ShareUpdate, StoredPage};
+use crate::testing::{bytes, with_sleepers, written_by_kafka};
+use ottla_protocol::DecodeError;
 
 #[test]
 fn sleepers_keep_their_stored_bytes() {

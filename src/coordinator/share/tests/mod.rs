@@ -9,7 +9,7 @@
 
 mod combining;
 mod dialogues;
-pub(crate) mod encoding;
+mod encoding;
 mod random;
 mod random_sleepers;
 mod sleepers;
@@ -21,24 +21,23 @@ use std::time::Duration;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::coordinator::share::command::{
+use crate::shard::{RequestId, ShardMachine};
+use crate::share::command::{
     Command, Effect, PagesFound, Relocation, ShareStateSummary, StateOperation, StateResponse,
 };
-use crate::coordinator::share::record::ShareStateRecord;
-use crate::coordinator::share::{
-    ShareStateConfig, ShareStateMachine, decode_record, sleeper_codec,
-};
-use crate::metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
-use crate::types::machine::{Machine, Now};
-use crate::types::share::{
+use crate::share::record::ShareStateRecord;
+use crate::share::{ShareStateConfig, ShareStateMachine, decode_record, sleeper_codec};
+use crate::testing::{numbered, page, sleeper};
+use ottla_metadata::{Cause, Image, LeaderRecoveryState, MetadataRecord, Partition};
+use ottla_types::machine::{Machine, Now};
+use ottla_types::share::{
     DeliveryState, SharePartitionKey, ShareStateWrite, StateBatch, StateEpoch, StoredShareState,
 };
-use crate::types::sleepers::{
+use ottla_types::sleepers::{
     KeyHash, PageId, Sleeper, SleeperLosses, SleeperPage, SleeperSummary, SleeperWrite,
     StoredSleepers, Turn, WriteSequence,
 };
-use crate::types::{
+use ottla_types::{
     DirectoryId, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, PartitionEpoch, PartitionId,
     TimestampMs, TopicId,
 };
@@ -115,25 +114,6 @@ fn change(start_offset: i64, text: &str) -> ShareStateWrite {
         batches: batches(text),
         sleepers: None,
     }
-}
-
-pub(crate) fn sleeper(offset: i64, due: i64) -> Sleeper {
-    let (offset, due) = (Offset(offset), TimestampMs(due));
-    Sleeper { due, offset, delivery_count: 0, key: None, turn: None, is_dead: false }
-}
-
-/// A page of `count` sleepers with keys, a millisecond apart from `due` on.
-pub(crate) fn page(id: i64, due: i64, count: i64) -> SleeperPage {
-    let one = |index: i64| Sleeper {
-        key: Some(KeyHash::of(&(due + index).to_be_bytes())),
-        ..sleeper(id * 10_000 + count - index, due + index)
-    };
-    SleeperPage::new(PageId(id), 1, (0..count).map(one).collect()).unwrap()
-}
-
-/// A write of writer 1 that changes nothing.
-pub(crate) fn numbered(number: i64) -> SleeperWrite {
-    SleeperWrite { sequence: WriteSequence { writer: 1, number }, ..SleeperWrite::default() }
 }
 
 /// A machine and its surroundings.

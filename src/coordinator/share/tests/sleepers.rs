@@ -1,7 +1,7 @@
 //! The writes of sleepers, their refusals, and the pages in the log.
 
 use super::*;
-use crate::coordinator::share::record::{MAX_ADDED_PAGES, MAX_LOOSE_SLEEPERS};
+use crate::share::record::{MAX_ADDED_PAGES, MAX_LOOSE_SLEEPERS};
 
 fn write(bench: &mut Bench, sleepers: SleeperWrite) -> Result<(), ErrorCode> {
     bench.write(&key("g"), ShareStateWrite { sleepers: Some(Box::new(sleepers)), ..change(10, "") })

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::coordinator::transaction::encoding::{decode, encode};
-use crate::coordinator::transaction::interruption::InterruptionCause;
+use crate::transaction::encoding::{decode, encode};
+use crate::transaction::interruption::InterruptionCause;
 
 fn transaction() -> Transaction {
     let mut bench = Bench::new();

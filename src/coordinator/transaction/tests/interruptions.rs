@@ -1,7 +1,7 @@
 //! Aborts and fenced producers keep their causes.
 
 use super::*;
-use crate::coordinator::transaction::interruption::InterruptionCause;
+use crate::transaction::interruption::InterruptionCause;
 
 impl Bench {
     /// The causes that the id remembers, with the epochs of the producers and how often in a row.

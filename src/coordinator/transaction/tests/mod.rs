@@ -12,16 +12,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::shard::RequestId;
-use crate::coordinator::transaction::command::{
+use crate::shard::RequestId;
+use crate::transaction::command::{
     AddPartitions, Command, Effect, EndTransaction, InitProducer, Marking, TransactionFilter,
     TransactionRequest, TransactionResponse, VerifyPartitions,
 };
-use crate::coordinator::transaction::ids::TransactionalId;
-use crate::coordinator::transaction::record::TransactionRecord;
-use crate::coordinator::transaction::{State, Transaction, TransactionConfig, TransactionMachine};
-use crate::types::machine::{Machine, Now};
-use crate::types::{
+use crate::transaction::ids::TransactionalId;
+use crate::transaction::record::TransactionRecord;
+use crate::transaction::{State, Transaction, TransactionConfig, TransactionMachine};
+use ottla_types::machine::{Machine, Now};
+use ottla_types::{
     ErrorCode, LeaderEpoch, Monotonic, PartitionId, ProducerId, ProducerIdAndEpoch, TimestampMs,
     TopicPartition,
 };

@@ -4,4 +4,4 @@
 //! - `view`: how far they are and what is wrong, for the command line too
 
 pub(super) mod routes;
-pub(crate) mod view;
+pub mod view;

@@ -9,17 +9,17 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::client::mirrors::{Promotion, PromotionProgress};
-use crate::http::api::mirrors::view::MirrorsView;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Body, Named, Params};
-use crate::http::node::Node;
+use crate::api::mirrors::view::MirrorsView;
+use crate::error::{ApiError, Refused};
+use crate::extract::{Body, Named, Params};
+use crate::node::Node;
+use ottla_client::mirrors::{Promotion, PromotionProgress};
 
 /// How much to show.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http::api) struct MirrorsParams {
+pub(in crate::api) struct MirrorsParams {
     /// True for the figures of each partition.
     #[serde(default)]
     #[param(required = false)]
@@ -35,7 +35,7 @@ pub(in crate::http::api) struct MirrorsParams {
     params(MirrorsParams),
     responses((status = 200, body = MirrorsView), (status = "default", body = Refused))
 )]
-pub(in crate::http::api) async fn show(
+pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
     Params(params): Params<MirrorsParams>,
 ) -> Result<Json<MirrorsView>, ApiError> {
@@ -51,7 +51,7 @@ pub(in crate::http::api) async fn show(
 /// What to promote.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http::api) struct PromotionBody {
+pub(in crate::api) struct PromotionBody {
     /// Names in which `*` stands for any characters; null: all topics, and the mirror takes no new ones.
     topics: Option<Vec<String>>,
     /// True to go ahead without what is missing.
@@ -64,7 +64,7 @@ pub(in crate::http::api) struct PromotionBody {
 
 /// How far a promotion is.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct PromotionView {
+pub(in crate::api) struct PromotionView {
     state: PromotionState,
     topics: Vec<String>,
     /// What it waits for. With `now`: what it leaves behind or aborts.
@@ -102,7 +102,7 @@ struct MissingView {
     request_body = PromotionBody,
     responses((status = 200, body = PromotionView), (status = "default", body = Refused))
 )]
-pub(in crate::http::api) async fn promote(
+pub(in crate::api) async fn promote(
     State(node): State<Arc<Node>>,
     Body(body): Body<PromotionBody>,
 ) -> Result<Json<PromotionView>, ApiError> {
@@ -140,7 +140,7 @@ pub(in crate::http::api) async fn promote(
     params(("X-Ottla-Console" = String, Header), ("cluster_id" = String, Path)),
     responses((status = 204), (status = "default", body = Refused))
 )]
-pub(in crate::http::api) async fn stop(
+pub(in crate::api) async fn stop(
     State(node): State<Arc<Node>>,
     Named(cluster_id): Named<String>,
 ) -> Result<StatusCode, ApiError> {

@@ -6,15 +6,15 @@ use std::time::Duration;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::broker::takeover::some_of;
-use crate::client::mirrors::{
+use ottla_client::mirrors::{
     GroupState, GroupStatus, MirrorStatus, PartitionStatus, Phase, SourceStatus, TopicStatus,
 };
-use crate::types::{PartitionId, TopicName};
+use ottla_types::text::some_of;
+use ottla_types::{PartitionId, TopicName};
 
 /// The mirrors of this cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct MirrorsView {
+pub struct MirrorsView {
     pub sources: Vec<SourceView>,
     /// The topics that are mirrored or were, by name.
     pub topics: Vec<MirroredTopicView>,
@@ -24,7 +24,7 @@ pub(crate) struct MirrorsView {
 
 /// A cluster from which topics are mirrored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct SourceView {
+pub struct SourceView {
     pub cluster_id: String,
     pub bootstrap_servers: String,
     /// The topics that are mirrored when they appear there. `*` stands for any characters.
@@ -44,7 +44,7 @@ pub(crate) struct SourceView {
 
 /// A group of the source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct MirroredGroupView {
+pub struct MirroredGroupView {
     pub group_id: String,
     pub state: MirroredGroupState,
     /// The number of mirrored partitions in which it has offsets.
@@ -56,7 +56,7 @@ pub(crate) struct MirroredGroupView {
 /// Whether a group's offsets are here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum MirroredGroupState {
+pub enum MirroredGroupState {
     /// It has the same offsets here.
     Copied,
     /// Some of its offsets lie beyond the records that are here.
@@ -69,7 +69,7 @@ pub(crate) enum MirroredGroupState {
 
 /// A topic that is mirrored, or was.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct MirroredTopicView {
+pub struct MirroredTopicView {
     pub name: String,
     pub source_cluster_id: String,
     pub state: MirroredTopicState,
@@ -87,7 +87,7 @@ pub(crate) struct MirroredTopicView {
 /// How far a topic is on its way here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum MirroredTopicState {
+pub enum MirroredTopicState {
     Mirroring,
     /// A partition gets no more records, because it differs from the source's.
     Halted,
@@ -97,7 +97,7 @@ pub(crate) enum MirroredTopicState {
 
 /// A partition. What its leader does not know is null.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct MirroredPartitionView {
+pub struct MirroredPartitionView {
     pub partition: i32,
     pub leader: i32,
     pub start_offset: i64,
@@ -115,7 +115,7 @@ pub(crate) struct MirroredPartitionView {
 
 /// Something that needs attention.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
-pub(crate) struct MirrorProblem {
+pub struct MirrorProblem {
     pub kind: MirrorProblemKind,
     pub sentence: String,
 }
@@ -123,7 +123,7 @@ pub(crate) struct MirrorProblem {
 /// Where a problem lies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum MirrorProblemKind {
+pub enum MirrorProblemKind {
     /// Partitions differ from the source's. Waiting does not help.
     Halted,
     Source,
@@ -135,7 +135,7 @@ pub(crate) enum MirrorProblemKind {
 
 impl MirrorsView {
     /// Presents a status, with or without the figures of each partition.
-    pub(crate) fn of(status: &MirrorStatus, with_partitions: bool) -> MirrorsView {
+    pub fn of(status: &MirrorStatus, with_partitions: bool) -> MirrorsView {
         let mut problems = of_partitions(status);
         problems.extend(status.sources.iter().flat_map(of_source));
         problems.extend(of_brokers(status));
@@ -269,54 +269,11 @@ fn millis(duration: Duration) -> u64 {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::types::{LeaderEpoch, NodeId, Offset};
-
-    /// A source `old`, and its topic `orders`, whose partitions end at these offsets here and there.
-    pub(crate) fn mirroring(ends: &[(i64, i64)]) -> MirrorStatus {
-        let partition = |&(here, there): &(i64, i64)| PartitionStatus {
-            leader: NodeId(1),
-            leader_epoch: LeaderEpoch(0),
-            log_start: Offset(0),
-            last_stable: Offset(here),
-            high_watermark: Offset(here),
-            log_end: Offset(here),
-            source_start: Some(Offset(0)),
-            source_stable: Some(Offset(there)),
-            source_end: Some(Offset(there)),
-            source_age: Some(Duration::ZERO),
-            behind: Some(Duration::from_millis(100 * there.abs_diff(here))),
-            problem: None,
-            is_halted: false,
-            is_compared: true,
-            seal: None,
-            mirrored_end: None,
-            is_writable: false,
-        };
-        let topic = TopicStatus {
-            source_cluster_id: "old".to_owned(),
-            phase: Phase::Mirroring,
-            partition_count: i32::try_from(ends.len()).unwrap(),
-            partitions: (0..).map(PartitionId).zip(ends.iter().map(partition)).collect(),
-        };
-        let source = SourceStatus {
-            cluster_id: "old".to_owned(),
-            bootstrap_servers: "kafka:9092".to_owned(),
-            topic_patterns: vec!["*".to_owned()],
-            group_patterns: vec!["*".to_owned()],
-            contact_age: Some(Duration::from_secs(1)),
-            ..SourceStatus::default()
-        };
-        let topics = [(TopicName::new("orders"), topic)].into();
-        MirrorStatus { sources: vec![source], topics, ..MirrorStatus::default() }
-    }
-
-    /// The topic of [`mirroring`].
-    pub(crate) fn orders(status: &mut MirrorStatus) -> &mut TopicStatus {
-        status.topics.values_mut().next().unwrap()
-    }
+    use crate::testing::{mirroring, orders};
+    use ottla_types::{LeaderEpoch, NodeId, Offset};
 
     fn sentences(view: &MirrorsView) -> Vec<&str> {
         view.problems.iter().map(|problem| problem.sentence.as_str()).collect()

@@ -12,12 +12,12 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::dead_letters::letter::{Content, LetterId, Obstacle};
-use crate::client::dead_letters::redrive::{Progress, Redrive, Watcher};
-use crate::client::dead_letters::scan::Scan;
-use crate::client::options::ProducerOptions;
-use crate::http::error::ApiError;
-use crate::types::{TopicPartition, watch};
+use crate::error::ApiError;
+use ottla_client::dead_letters::letter::{Content, LetterId, Obstacle};
+use ottla_client::dead_letters::redrive::{Progress, Redrive, Watcher};
+use ottla_client::dead_letters::scan::Scan;
+use ottla_client::options::ProducerOptions;
+use ottla_types::{TopicPartition, watch};
 
 /// The most redrives that run at the same time on one node. Each has the memory of a search.
 const MAX_RUNNING: usize = 4;
@@ -28,7 +28,7 @@ const MAX_NAMED: usize = 20;
 
 /// A redrive, or a dry run of one.
 #[derive(Debug, Clone, Default, Serialize, ToSchema)]
-pub(in crate::http) struct RedriveView {
+pub(crate) struct RedriveView {
     state: RedriveState,
     /// The reason why it failed.
     reason: Option<String>,
@@ -178,7 +178,7 @@ impl<F: Fn() -> bool + Send> Watcher for Watching<'_, F> {
 
 /// The last redrive of each share group.
 #[derive(Debug, Default)]
-pub(in crate::http) struct Redrives(Mutex<BTreeMap<String, Arc<Job>>>);
+pub(crate) struct Redrives(Mutex<BTreeMap<String, Arc<Job>>>);
 
 impl Redrives {
     pub(super) fn find(&self, group: &str) -> Option<Arc<Job>> {

@@ -12,20 +12,20 @@ use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::broker::security::Rights;
-use crate::client::consumed::{ConsumedRecord, TimestampKind};
-use crate::client::dead_letters::Permit;
-use crate::client::dead_letters::letter::{Content, Letter, LetterId};
-use crate::client::dead_letters::scan::{Extent, Scan, Selection};
-use crate::http::api::message::{MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
-use crate::http::api::search_params::{Case, SearchPlace, search_in};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Named, Params};
-use crate::http::node::Node;
-use crate::record::{Search, SearchQuery};
-use crate::schema::reader::Reader;
-use crate::security::acl::Operation;
-use crate::types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName};
+use crate::api::message::{MAX_SHOWN_ALONE_BYTES, MAX_SHOWN_BYTES, Message};
+use crate::api::search_params::{Case, SearchPlace, search_in};
+use crate::error::{ApiError, Refused};
+use crate::extract::{Named, Params};
+use crate::node::Node;
+use ottla_client::consumed::{ConsumedRecord, TimestampKind};
+use ottla_client::dead_letters::Permit;
+use ottla_client::dead_letters::letter::{Content, Letter, LetterId};
+use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
+use ottla_node::security::Rights;
+use ottla_record::{Search, SearchQuery};
+use ottla_schema::reader::Reader;
+use ottla_security::acl::Operation;
+use ottla_types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName};
 
 const DEFAULT_LIMIT: usize = 50;
 const MAX_LIMIT: usize = 500;
@@ -39,7 +39,7 @@ const MAX_REASON: usize = 1_000;
 #[derive(Debug, Default, Deserialize, IntoParams, ToSchema)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http::api) struct LetterFilter {
+pub(in crate::api) struct LetterFilter {
     /// Only letters whose record has this text. Case is ignored unless `case` is `exact`.
     query: Option<String>,
     /// The part of the record to search.
@@ -66,7 +66,7 @@ pub(in crate::http::api) struct LetterFilter {
 
 /// Letters, partition by partition, the oldest first.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct LetterPage {
+pub(in crate::api) struct LetterPage {
     letters: Vec<LetterView>,
     /// The value of `page` for the next request; null at the end. A page may be empty before that.
     next: Option<String>,
@@ -80,7 +80,7 @@ pub(in crate::http::api) struct LetterPage {
 
 /// A dead letter.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct LetterView {
+pub(in crate::api) struct LetterView {
     /// Its `partition:offset` in the dead-letter topic.
     letter: String,
     died_at_ms: i64,
@@ -189,7 +189,7 @@ pub(super) async fn scan(
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn list(
+pub(in crate::api) async fn list(
     State(node): State<Arc<Node>>,
     rights: Option<Extension<Rights>>,
     Named(id): Named<String>,
@@ -233,7 +233,7 @@ pub(in crate::http::api) async fn list(
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn show(
+pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
     rights: Option<Extension<Rights>>,
     Named((id, letter)): Named<(String, String)>,

@@ -10,13 +10,13 @@ use futures::StreamExt;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::client::groups::listing::ListedGroup;
-use crate::client::shares::admin::ShareOffsets;
-use crate::client::shares::overview::QueueOverview;
-use crate::client::{ClientFailure, Cluster};
-use crate::http::api::queues::queue::{QueueCounts, unsent};
-use crate::http::error::{ApiError, Refused};
-use crate::http::node::Node;
+use crate::api::queues::queue::{QueueCounts, unsent};
+use crate::error::{ApiError, Refused};
+use crate::node::Node;
+use ottla_client::groups::listing::ListedGroup;
+use ottla_client::shares::admin::ShareOffsets;
+use ottla_client::shares::overview::QueueOverview;
+use ottla_client::{ClientFailure, Cluster};
 
 /// The longest wait for the counts. Queues are listed without them if they take longer.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -24,7 +24,7 @@ const QUEUES_AT_ONCE: usize = 8;
 
 /// All share groups.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct Queues {
+pub(in crate::api) struct Queues {
     queues: Vec<QueueSummary>,
 }
 
@@ -51,9 +51,7 @@ struct QueueSummary {
     tag = "queues",
     responses((status = 200, body = Queues), (status = "default", body = Refused))
 )]
-pub(in crate::http::api) async fn list(
-    State(node): State<Arc<Node>>,
-) -> Result<Json<Queues>, ApiError> {
+pub(in crate::api) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Queues>, ApiError> {
     let cluster = node.cluster()?;
     let mut queues = BTreeMap::new();
     for ListedGroup { group_id, state, .. } in cluster.list_share_groups().await? {
@@ -90,7 +88,7 @@ async fn summary(node: Arc<Node>, id: String) -> Result<QueueSummary, ClientFail
 
 /// A share group among the other groups.
 #[derive(Debug)]
-pub(in crate::http::api) struct ShareGroup {
+pub(in crate::api) struct ShareGroup {
     pub listed: ListedGroup,
     pub members: usize,
     /// Empty if they did not come in time.
@@ -106,7 +104,7 @@ impl ShareGroup {
 }
 
 /// Lists the share groups, and waits for their members and offsets for `patience` at most.
-pub(in crate::http::api) async fn share_groups(
+pub(in crate::api) async fn share_groups(
     cluster: &Cluster,
     patience: Duration,
 ) -> Result<Vec<ShareGroup>, ClientFailure> {

@@ -5,7 +5,7 @@
 //! - `letters`: its dead letters; `redrive`: sends them back; `jobs`: the redrives of this node
 //! - `sleepers`: its records that wait for a time; `waking`: wakes or cancels them
 
-pub(in crate::http) mod jobs;
+pub(crate) mod jobs;
 pub(super) mod letters;
 pub(super) mod list;
 pub(super) mod queue;

@@ -8,24 +8,24 @@ use axum::{Extension, Json};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::broker::security::Rights;
-use crate::client::dead_letters::letter::LEDGER_SUFFIX;
-use crate::client::dead_letters::scan::{Scan, Selection};
-use crate::client::shares::admin::ShareMember;
-use crate::client::shares::overview::{DeadLetterTopic, Holder, HotKey, QueuePartition};
-use crate::http::api::message::Data;
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::Named;
-use crate::http::node::Node;
-use crate::security::acl::{Operation, ResourceType};
-use crate::types::TimestampMs;
+use crate::api::message::Data;
+use crate::error::{ApiError, Refused};
+use crate::extract::Named;
+use crate::node::Node;
+use ottla_client::dead_letters::letter::LEDGER_SUFFIX;
+use ottla_client::dead_letters::scan::{Scan, Selection};
+use ottla_client::shares::admin::ShareMember;
+use ottla_client::shares::overview::{DeadLetterTopic, Holder, HotKey, QueuePartition};
+use ottla_node::security::Rights;
+use ottla_security::acl::{Operation, ResourceType};
+use ottla_types::TimestampMs;
 
 /// The longest wait for the number of dead letters.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// A share group.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct QueueView {
+pub(in crate::api) struct QueueView {
     group_id: String,
     /// Kafka's name of the group's state.
     state: String,
@@ -176,7 +176,7 @@ pub(super) async fn unsent(node: &Node, letters: Option<&DeadLetterTopic>) -> Op
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn show(
+pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
     rights: Option<Extension<Rights>>,
     Named(id): Named<String>,
@@ -257,8 +257,8 @@ fn member(member: ShareMember) -> QueueMember {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::shares::admin::ShareOffset;
-    use crate::types::TopicPartition;
+    use ottla_client::shares::admin::ShareOffset;
+    use ottla_types::TopicPartition;
 
     #[test]
     fn queue_is_as_long_as_all_its_partitions_or_not_known() {

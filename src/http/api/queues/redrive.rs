@@ -12,19 +12,19 @@ use futures::FutureExt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::broker::security::Rights;
-use crate::client::dead_letters::letter::Edit;
-use crate::client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
-use crate::client::dead_letters::scan::{Extent, Scan};
-use crate::client::memory::Reservation;
-use crate::http::api::message::Data;
-use crate::http::api::queues::jobs::{Job, RedriveState, RedriveView};
-use crate::http::api::queues::letters::{LetterFilter, letter_id, scan};
-use crate::http::error::{ApiError, Refused};
-use crate::http::extract::{Body, Named};
-use crate::http::node::Node;
-use crate::record::Header;
-use crate::types::ErrorCode;
+use crate::api::message::Data;
+use crate::api::queues::jobs::{Job, RedriveState, RedriveView};
+use crate::api::queues::letters::{LetterFilter, letter_id, scan};
+use crate::error::{ApiError, Refused};
+use crate::extract::{Body, Named};
+use crate::node::Node;
+use ottla_client::dead_letters::letter::Edit;
+use ottla_client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
+use ottla_client::dead_letters::scan::{Extent, Scan};
+use ottla_client::memory::Reservation;
+use ottla_node::security::Rights;
+use ottla_record::Header;
+use ottla_types::ErrorCode;
 
 /// A dry run counts for so long. Its numbers are then those of the beginning.
 const DRY_RUN_TIME: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ const SOON: Duration = Duration::from_secs(5);
 /// The letters to send back: say one of `letter`, `search` and `all`.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http::api) struct NewRedrive {
+pub(in crate::api) struct NewRedrive {
     /// One letter, as `partition:offset`.
     letter: Option<String>,
     /// The letters that the list has with these parameters.
@@ -71,7 +71,7 @@ struct EditedRecord {
 
 /// The last redrive of a queue on this node.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct RedriveOfQueue {
+pub(in crate::api) struct RedriveOfQueue {
     redrive: Option<RedriveView>,
 }
 
@@ -137,7 +137,7 @@ impl NewRedrive {
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn begin(
+pub(in crate::api) async fn begin(
     State(node): State<Arc<Node>>,
     rights: Option<Extension<Rights>>,
     Named(id): Named<String>,
@@ -190,7 +190,7 @@ async fn run(
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn show(
+pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
     Named(id): Named<String>,
 ) -> Result<Json<RedriveOfQueue>, ApiError> {
@@ -209,7 +209,7 @@ pub(in crate::http::api) async fn show(
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn stop(
+pub(in crate::api) async fn stop(
     State(node): State<Arc<Node>>,
     Named(id): Named<String>,
 ) -> Result<StatusCode, ApiError> {

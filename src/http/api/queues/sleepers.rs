@@ -10,14 +10,14 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::client::shares::sleepers::{
+use crate::error::{ApiError, ErrorDetail, Refused};
+use crate::extract::{Named, Params};
+use crate::node::Node;
+use ottla_client::shares::sleepers::{
     PartitionSleepers, RecordSleep, SleeperPlace, SleepingRecord,
 };
-use crate::http::error::{ApiError, ErrorDetail, Refused};
-use crate::http::extract::{Named, Params};
-use crate::http::node::Node;
-use crate::protocol::own::describe_sleepers::SPAN_ENDS_MS;
-use crate::types::{Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
+use ottla_protocol::own::describe_sleepers::SPAN_ENDS_MS;
+use ottla_types::{Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;
@@ -25,7 +25,7 @@ const MAX_LIMIT: usize = 1_000;
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http::api) struct SleeperParams {
+pub(in crate::api) struct SleeperParams {
     /// Only this topic.
     topic: Option<String>,
     /// `next` of the previous response.
@@ -36,7 +36,7 @@ pub(in crate::http::api) struct SleeperParams {
 
 /// What sleeps in a queue. Records that members hold are left out.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct QueueSleepers {
+pub(in crate::api) struct QueueSleepers {
     /// The leaders' time, by which records wake.
     now_ms: i64,
     /// All of them, by the time until they are due.
@@ -89,7 +89,7 @@ struct SleeperView {
 
 /// Whether one record sleeps.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct SleepOfRecord {
+pub(in crate::api) struct SleepOfRecord {
     /// The time by which it wakes.
     now_ms: i64,
     sleeper: Option<SleeperView>,
@@ -109,7 +109,7 @@ pub(in crate::http::api) struct SleepOfRecord {
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn list(
+pub(in crate::api) async fn list(
     State(node): State<Arc<Node>>,
     Named(id): Named<String>,
     Params(params): Params<SleeperParams>,
@@ -152,7 +152,7 @@ pub(in crate::http::api) async fn list(
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn show(
+pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
     Named((id, topic, partition, offset)): Named<(String, String, i32, i64)>,
 ) -> Result<Json<SleepOfRecord>, ApiError> {

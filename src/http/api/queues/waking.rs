@@ -10,23 +10,23 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::client::shares::sleepers::{
+use crate::api::queues::sleepers::read_offset;
+use crate::api::search_params::{Case, SearchPlace, search_in};
+use crate::error::{ApiError, ErrorDetail, Refused};
+use crate::extract::{Body, Named};
+use crate::node::Node;
+use crate::rights::UserRights;
+use ottla_client::shares::sleepers::{
     AlteredSleepers, SleeperAction, SleeperChange, SleeperChoice,
 };
-use crate::http::api::queues::sleepers::read_offset;
-use crate::http::api::search_params::{Case, SearchPlace, search_in};
-use crate::http::error::{ApiError, ErrorDetail, Refused};
-use crate::http::extract::{Body, Named};
-use crate::http::node::Node;
-use crate::http::rights::UserRights;
-use crate::record::SearchQuery;
-use crate::security::acl::{Operation, ResourceType};
-use crate::types::{PartitionId, TimestampMs, TopicName};
+use ottla_record::SearchQuery;
+use ottla_security::acl::{Operation, ResourceType};
+use ottla_types::{PartitionId, TimestampMs, TopicName};
 
 /// What to do, and to which sleepers: say one of `offset`, `search` and `all`.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http::api) struct NewSleeperChange {
+pub(in crate::api) struct NewSleeperChange {
     #[schema(inline)]
     action: Action,
     /// Only this topic.
@@ -76,7 +76,7 @@ struct SleeperSearch {
 
 /// What a change has done, or would do.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::http::api) struct ChangedSleepers {
+pub(in crate::api) struct ChangedSleepers {
     is_dry_run: bool,
     /// The number of records in all partitions.
     records: i64,
@@ -150,7 +150,7 @@ impl SleeperSearch {
         (status = "default", body = Refused),
     )
 )]
-pub(in crate::http::api) async fn change(
+pub(in crate::api) async fn change(
     State(node): State<Arc<Node>>,
     rights: UserRights,
     Named(id): Named<String>,

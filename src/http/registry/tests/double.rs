@@ -4,9 +4,9 @@ use std::sync::{Arc, Mutex};
 
 use futures::future::{BoxFuture, FutureExt, ready};
 
-use crate::http::registry::access::Access;
-use crate::schema::registry::{Change, ChangeResponse, Registry, RegistryError};
-use crate::storage::{InlineOffload, Offload};
+use crate::registry::access::Access;
+use ottla_schema::registry::{Change, ChangeResponse, Registry, RegistryError};
+use ottla_storage::{InlineOffload, Offload};
 
 #[derive(Default)]
 pub struct InMemory {

@@ -13,7 +13,7 @@ use tower::ServiceExt;
 
 use self::double::InMemory;
 use super::routes;
-use crate::schema::registry::{Change, NewSchema};
+use ottla_schema::registry::{Change, NewSchema};
 
 const NONE: Value = Value::Null;
 const TYPE: (&str, &str) = ("content-type", "application/vnd.schemaregistry.v1+json");

@@ -13,22 +13,22 @@ use futures::future::BoxFuture;
 use regex::bytes::RegexBuilder;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::broker::schemas::Schemas;
-use crate::client::consumer::group::assigned::AssignedConsumer;
-use crate::client::consumer::group::{GroupConsumer, Subscription};
-use crate::client::groups::offsets::Offsets;
-use crate::client::{ClientFailure, Cluster};
-use crate::http::memory::pools::Memory;
-use crate::http::rest::consumers::response::{ReadRequest, Response, Unconfirmed};
-use crate::http::rest::consumers::settings::Settings;
-use crate::http::rest::consumers::source::Source;
-use crate::http::rest::embedded::Decoder;
-use crate::http::rest::error::RestError;
-use crate::http::rest::schemas::SchemaReader;
-use crate::http::rights::UserRights;
-use crate::metadata::topic_name::is_internal;
-use crate::security::acl::Operation;
-use crate::types::{Monotonic, TopicName, TopicPartition, watch};
+use crate::memory::pools::Memory;
+use crate::rest::consumers::response::{ReadRequest, Response, Unconfirmed};
+use crate::rest::consumers::settings::Settings;
+use crate::rest::consumers::source::Source;
+use crate::rest::embedded::Decoder;
+use crate::rest::error::RestError;
+use crate::rest::schemas::SchemaReader;
+use crate::rights::UserRights;
+use ottla_client::consumer::group::assigned::AssignedConsumer;
+use ottla_client::consumer::group::{GroupConsumer, Subscription};
+use ottla_client::groups::offsets::Offsets;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::topic_name::is_internal;
+use ottla_node::schemas::Schemas;
+use ottla_security::acl::Operation;
+use ottla_types::{Monotonic, TopicName, TopicPartition, watch};
 
 /// The time without a request after which an instance ends (`consumer.instance.timeout.ms`).
 const UNUSED: Duration = Duration::from_secs(300);

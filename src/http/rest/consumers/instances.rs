@@ -9,15 +9,15 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use crate::broker::schemas::Schemas;
-use crate::client::Cluster;
-use crate::http::memory::pools::Memory;
-use crate::http::rest::consumers::instance::{Command, Instance, Job};
-use crate::http::rest::consumers::response::{ReadRequest, Records};
-use crate::http::rest::consumers::settings::Settings;
-use crate::http::rest::error::RestError;
-use crate::http::rest::media::Format;
-use crate::types::watch;
+use crate::memory::pools::Memory;
+use crate::rest::consumers::instance::{Command, Instance, Job};
+use crate::rest::consumers::response::{ReadRequest, Records};
+use crate::rest::consumers::settings::Settings;
+use crate::rest::error::RestError;
+use crate::rest::media::Format;
+use ottla_client::Cluster;
+use ottla_node::schemas::Schemas;
+use ottla_types::watch;
 
 /// The most instances.
 const MAX_INSTANCES: usize = 100;
@@ -28,7 +28,7 @@ const MAX_COMMANDS: usize = 8;
 const ENDING: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(in crate::http) struct Instances {
+pub(crate) struct Instances {
     running: Mutex<Running>,
     is_ending: watch::Sender<bool>,
 }
@@ -147,7 +147,7 @@ impl Instances {
     }
 
     /// Ends all instances. They commit and leave their groups, so the brokers must still be there.
-    pub(in crate::http) async fn end_all(&self) {
+    pub(crate) async fn end_all(&self) {
         self.is_ending.send_replace(true);
         let mut tasks = std::mem::take(&mut self.running.lock().tasks);
         let ended = async { while tasks.join_next().await.is_some() {} };

@@ -8,7 +8,7 @@
 //!   collects for a request
 
 mod instance;
-pub(in crate::http) mod instances;
+pub(crate) mod instances;
 mod request;
 mod response;
 mod routes;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::http::node::Node;
+use crate::node::Node;
 
 pub(super) fn router() -> OpenApiRouter<Arc<Node>> {
     OpenApiRouter::new()

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::http::rest::consumers::instance::Subscribed;
-use crate::http::rest::error::RestError;
-use crate::types::datetime::parse_datetime;
-use crate::types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use crate::rest::consumers::instance::Subscribed;
+use crate::rest::error::RestError;
+use ottla_client::groups::offsets::{Committed, Offsets};
+use ottla_types::datetime::parse_datetime;
+use ottla_types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 /// Topics to subscribe to, or a pattern for their names.
 #[derive(Debug, Deserialize)]

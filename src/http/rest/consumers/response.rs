@@ -7,18 +7,18 @@ use bytes::Bytes;
 use serde::Serialize;
 use tokio::sync::oneshot;
 
-use crate::client::consumed::ConsumedRecord;
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::client::memory::Reservation;
-use crate::http::memory::delivery::Delivery;
-use crate::http::memory::pools::Memory;
-use crate::http::rest::consumers::settings::Settings;
-use crate::http::rest::consumers::source::Source;
-use crate::http::rest::embedded::{Decoder, Shown};
-use crate::http::rest::error::RestError;
-use crate::http::rights::UserRights;
-use crate::schema::framing::{KEY_HEADER, VALUE_HEADER};
-use crate::types::{LeaderEpoch, Monotonic, TopicPartition};
+use crate::memory::delivery::Delivery;
+use crate::memory::pools::Memory;
+use crate::rest::consumers::settings::Settings;
+use crate::rest::consumers::source::Source;
+use crate::rest::embedded::{Decoder, Shown};
+use crate::rest::error::RestError;
+use crate::rights::UserRights;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::groups::offsets::{Committed, Offsets};
+use ottla_client::memory::Reservation;
+use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
+use ottla_types::{LeaderEpoch, Monotonic, TopicPartition};
 
 /// The most bytes of keys and values in a response. At least one record is returned, however large
 /// it is.

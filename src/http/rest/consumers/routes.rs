@@ -11,22 +11,22 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use utoipa::IntoParams;
 
-use crate::client::groups::offsets::{Committed, Offsets};
-use crate::client::log_offsets::LogPoint;
-use crate::http::node::Node;
-use crate::http::rest::base::BaseUrl;
-use crate::http::rest::consumers::request::{
+use crate::node::Node;
+use crate::rest::base::BaseUrl;
+use crate::rest::consumers::request::{
     Handled, NewPositions, NewSubscription, PartitionName, PartitionNames, PartitionOffset,
 };
-use crate::http::rest::consumers::response::{ReadRequest, Records};
-use crate::http::rest::consumers::settings::NewInstance;
-use crate::http::rest::error::RestError;
-use crate::http::rest::extract::{InPath, InQuery, RestBody};
-use crate::http::rest::media::V2;
-use crate::http::rights::UserRights;
-use crate::security::acl::Operation;
-use crate::types::random::SystemRandom;
-use crate::types::{LeaderEpoch, Random, TopicPartition};
+use crate::rest::consumers::response::{ReadRequest, Records};
+use crate::rest::consumers::settings::NewInstance;
+use crate::rest::error::RestError;
+use crate::rest::extract::{InPath, InQuery, RestBody};
+use crate::rest::media::V2;
+use crate::rights::UserRights;
+use ottla_client::groups::offsets::{Committed, Offsets};
+use ottla_client::log_offsets::LogPoint;
+use ottla_security::acl::Operation;
+use ottla_types::random::SystemRandom;
+use ottla_types::{LeaderEpoch, Random, TopicPartition};
 
 /// The longest wait for records.
 const MAX_PATIENCE: Duration = Duration::from_secs(30);

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use crate::client::consumer::group::GroupOptions;
-use crate::client::options::ConsumerOptions;
-use crate::client::properties::Properties;
-use crate::http::rest::error::RestError;
-use crate::http::rest::media::Format;
+use crate::rest::error::RestError;
+use crate::rest::media::Format;
+use ottla_client::consumer::group::GroupOptions;
+use ottla_client::options::ConsumerOptions;
+use ottla_client::properties::Properties;
 
 /// The longest name of an instance.
 const MAX_NAME_BYTES: usize = 255;
@@ -130,7 +130,7 @@ impl NewInstance {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::client::options::Reset;
+    use ottla_client::options::Reset;
 
     fn defaults() -> ConsumerOptions {
         ConsumerOptions::from_properties(&Properties::default()).unwrap()

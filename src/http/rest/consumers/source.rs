@@ -1,11 +1,11 @@
 //! The consumer of an instance: a member of its group, or a reader of the partitions that the client
 //! has chosen.
 
-use crate::client::ClientFailure;
-use crate::client::consumed::ConsumedRecord;
-use crate::client::consumer::group::GroupConsumer;
-use crate::client::consumer::group::assigned::AssignedConsumer;
-use crate::client::groups::offsets::Offsets;
+use ottla_client::ClientFailure;
+use ottla_client::consumed::ConsumedRecord;
+use ottla_client::consumer::group::GroupConsumer;
+use ottla_client::consumer::group::assigned::AssignedConsumer;
+use ottla_client::groups::offsets::Offsets;
 
 #[derive(Debug)]
 pub(super) enum Source {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::inflict::{Appended, REGISTERED, Scene, inflict};
 use super::judge::{judge, read_out};
 use super::table::{Damage, DamageSite, Outcome, When, seeds};
-use crate::log::tests::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, PreviousRun, StorageError};
-use crate::record::batches;
-use crate::storage::{MemoryCatalog, Operation};
-use crate::types::{LeaderEpoch, Offset};
+use crate::testing::world::*;
+use crate::{AppendOrigin, Log, LogDirectory, PreviousRun, StorageError};
+use ottla_record::batches;
+use ottla_storage::{MemoryCatalog, Operation};
+use ottla_types::{LeaderEpoch, Offset};
 
 /// What was acknowledged before something failed.
 #[derive(Default)]
@@ -124,7 +124,7 @@ fn check_running(account: &Account, operation: Operation) {
     let next = log.append_as_leader(batch(1), LeaderEpoch(9), AppendOrigin::Client);
     let refused = next.expect_err("it goes on as if nothing had failed");
     assert!(
-        matches!(refused, crate::log::AppendError::Storage(StorageError::DiskFull(_)))
+        matches!(refused, crate::AppendError::Storage(StorageError::DiskFull(_)))
             || directory.is_offline()
             || account.log_start > Offset(0),
         "{operation:?}: {refused}"

@@ -8,13 +8,13 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::table::{Damage, DamageSite, When};
-use crate::log::segment::file_name;
-use crate::log::tests::world::*;
-use crate::log::{AppendOrigin, Log, LogDirectory, LogEnvironment, OpenError};
-use crate::record::batches;
-use crate::storage::{CatalogError, Disk, MemoryCatalog, OpenMode};
-use crate::topic_config::TopicConfig;
-use crate::types::{BrokerEpoch, LeaderEpoch, Offset};
+use crate::segment::file_name;
+use crate::testing::world::*;
+use crate::{AppendOrigin, Log, LogDirectory, LogEnvironment, OpenError};
+use ottla_record::batches;
+use ottla_storage::{CatalogError, Disk, MemoryCatalog, OpenMode};
+use ottla_topic_config::TopicConfig;
+use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
 
 /// The broker epoch of the run before the damage.
 pub const REGISTERED: BrokerEpoch = BrokerEpoch(8);
@@ -178,7 +178,7 @@ fn all_batches(log: &Log) -> Vec<Appended> {
 
 fn files(log: &Log) -> Vec<File> {
     let segments = log.segments.load_full();
-    let file = |segment: &Arc<crate::log::segment::Segment>| File {
+    let file = |segment: &Arc<crate::segment::Segment>| File {
         base: segment.base_offset(),
         next: segment.next_offset(),
         path: segment.path().to_owned(),

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::inflict::{Appended, REGISTERED, Scene};
 use super::table::{Outcome, When};
-use crate::log::inspect::known_logs;
-use crate::log::tests::world::*;
-use crate::log::{AppendOrigin, Incident, Log, LogDirectory, ReadError};
-use crate::record::{Batch, batches};
-use crate::storage::Catalog;
-use crate::types::{BrokerEpoch, LeaderEpoch, Offset};
+use crate::inspect::known_logs;
+use crate::testing::world::*;
+use crate::{AppendOrigin, Incident, Log, LogDirectory, ReadError};
+use ottla_record::{Batch, batches};
+use ottla_storage::Catalog;
+use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
 
 /// The result of reading everything that was appended.
 #[derive(Debug, Default)]

@@ -11,14 +11,14 @@ use rand::{Rng, SeedableRng};
 use super::inflict::{Appended, REGISTERED};
 use super::judge::read_out;
 use super::table::seeds;
-use crate::log::tests::world::*;
-use crate::log::{
+use crate::testing::world::*;
+use crate::{
     AppendOrigin, LogDirectory, LogDirectoryOptions, LogEnvironment, OpenError, PreviousRun,
 };
-use crate::record::batches;
-use crate::storage::FileDisk;
-use crate::storage::contract_tests::open_again;
-use crate::types::{LeaderEpoch, NodeId, Offset};
+use ottla_record::batches;
+use ottla_storage::FileDisk;
+use ottla_storage::testing::open_again;
+use ottla_types::{LeaderEpoch, NodeId, Offset};
 
 fn open(root: &Path) -> Result<Arc<LogDirectory>, OpenError> {
     let options =

@@ -6,9 +6,9 @@ use ring::signature::{ECDSA_P256_SHA256_FIXED, RSA_PKCS1_2048_8192_SHA256, Unpar
 use serde_json::{Value, json};
 
 use super::*;
-use crate::net::fetch::tests::responding;
-use crate::net::secure::issuer::TokenCache;
-use crate::security::sasl::settings::SignIn;
+use crate::secure::issuer::TokenCache;
+use crate::testing::responding;
+use ottla_security::sasl::settings::SignIn;
 
 const TOKEN: &str = "HTTP/1.1 200 OK\r\n\r\n{\"access_token\":\"t\",\"expires_in\":600}";
 const BY_SECRET: [&str; 2] =
@@ -77,7 +77,7 @@ async fn token_is_requested_by_secret_or_assertion() {
 
 #[tokio::test]
 async fn assertion_is_signed_with_the_private_key() {
-    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/src/security/keystore/fixtures");
+    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/keystore/fixtures");
     let template = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(template.path(), r#"{"header":{"kid":"k"},"payload":{"exp":1,"x":2}}"#).unwrap();
     let template = format!("assertion.template.file={}", template.path().display());

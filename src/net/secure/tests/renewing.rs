@@ -7,7 +7,7 @@ use futures::future::try_join_all;
 use tokio::sync::{Mutex, mpsc};
 
 use super::*;
-use crate::net::client::ClientError;
+use crate::client::ClientError;
 
 /// A network within the process, with one listener.
 #[derive(Debug)]

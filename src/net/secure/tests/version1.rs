@@ -6,10 +6,10 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore};
 
 use super::*;
-use crate::security::keystore::{StoreType, read_key_store};
+use ottla_security::keystore::{StoreType, read_key_store};
 
 fn fixture(name: &str) -> String {
-    format!("{}/src/net/secure/tests/fixtures/{name}.pem", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/secure/tests/fixtures/{name}.pem", env!("CARGO_MANIFEST_DIR"))
 }
 
 fn store(kind: &str, name: &str) -> Pairs {
@@ -88,7 +88,7 @@ async fn version_1_certificate_is_of_no_use_without_its_key() {
     let own = authority.issue("localhost", |_| {});
     let server = [own, store("truststore", "authority"), pair("ssl.client.auth", "required")];
     let server = ServerTls::load(&tls(&settings(&server))).unwrap();
-    let provider = Arc::new(crate::net::secure::version1::provider());
+    let provider = Arc::new(crate::secure::version1::provider());
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         for (key_of, is_admitted) in [("ada", true), ("self", false)] {
             let key = PrivatePkcs8KeyDer::from(read(key_of).key);

@@ -9,7 +9,7 @@ mod rules;
 mod verdict;
 
 use super::types::{TypeId, Types};
-use crate::schema::{Difference, Roles};
+use crate::{Difference, Roles};
 
 /// One side of a comparison.
 #[derive(Debug, Clone, Copy)]

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use super::rules::{Fault, Needs, Pair, Step, needs};
 use super::verdict::Verdict;
-use crate::schema::avro::path::excerpt;
-use crate::schema::avro::types::{Kind, Types};
-use crate::schema::{Difference, Roles};
+use crate::avro::path::excerpt;
+use crate::avro::types::{Kind, Types};
+use crate::{Difference, Roles};
 
 /// The most differences in a report.
 const MAX_DIFFERENCES: usize = 100;

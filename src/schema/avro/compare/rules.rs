@@ -1,7 +1,7 @@
 //! The rules of schema resolution for one pair of types. As in Avro's library for Java, logical
 //! types do not count, and a name matches without its namespace.
 
-use crate::schema::avro::types::{Fixed, Kind, Named, Primitive, Record, Symbols, TypeId, Types};
+use crate::avro::types::{Fixed, Kind, Named, Primitive, Record, Symbols, TypeId, Types};
 
 /// A type of the reader, and the type of the writer that it has to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,7 @@
 //! Every kind of change, in both directions, with the place that is named.
 
 use super::{ROLES, field, record, schema};
-use crate::schema::Difference;
+use crate::Difference;
 
 fn cannot_read(reader: &str, writer: &str) -> Vec<Difference> {
     schema(reader).cannot_read(&schema(writer), ROLES)

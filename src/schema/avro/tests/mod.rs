@@ -9,7 +9,7 @@ mod records;
 mod text;
 
 use super::Schema;
-use crate::schema::{Referenced, Roles};
+use crate::{Referenced, Roles};
 
 const ROLES: Roles<'static> = Roles { reader: "the new schema", writer: "version 3" };
 
@@ -31,6 +31,6 @@ fn reference(name: &str, text: &str) -> Referenced {
     Referenced { name: name.into(), text: text.into() }
 }
 
-fn fault<T: std::fmt::Debug>(result: Result<T, crate::schema::Invalid>) -> String {
+fn fault<T: std::fmt::Debug>(result: Result<T, crate::Invalid>) -> String {
     result.unwrap_err().to_string()
 }

@@ -168,7 +168,7 @@ proptest! {
         ));
         let mut bytes = double.to_le_bytes().to_vec();
         bytes.extend(float.to_le_bytes());
-        crate::schema::avro::binary::put_long(&mut bytes, long);
+        crate::avro::binary::put_long(&mut bytes, long);
         let json = numbers.decode(&bytes).unwrap();
         let again = numbers.encode(&json).unwrap();
         prop_assert_eq!(numbers.decode(&again).unwrap(), json);

@@ -4,7 +4,7 @@
 use super::finding::At;
 use super::judge::Judge;
 use super::rest::{self, Keyword, Rest};
-use crate::schema::json::shape::{Array, Rule, ShapeId};
+use crate::json::shape::{Array, Rule, ShapeId};
 
 const ADDITIONAL: Keyword =
     Keyword("additionalItems", "ADDITIONAL_ITEMS_REMOVED", "ADDITIONAL_ITEMS_NARROWED");

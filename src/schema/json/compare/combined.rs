@@ -3,7 +3,7 @@
 use super::finding::At;
 use super::judge::Judge;
 use super::matching;
-use crate::schema::json::shape::{Combined, How, Rule, Shape, ShapeId};
+use crate::json::shape::{Combined, How, Rule, Shape, ShapeId};
 
 /// Whether a single schema has become one of several alternatives, or one of several that all had
 /// to match is what remains.

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use super::verdicts::Pair;
-use crate::schema::json::text::excerpt;
-use crate::schema::{Difference, Roles};
+use crate::json::text::excerpt;
+use crate::{Difference, Roles};
 
 /// How much of a value stands in a sentence.
 const MOST_CHARACTERS: usize = 200;

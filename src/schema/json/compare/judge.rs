@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use super::finding::{At, Fault, Finding};
 use super::verdicts::{Pair, Verdicts};
 use super::{array, combined, limits, object};
-use crate::schema::json::shape::{Rule, Shape, ShapeId, Shapes};
-use crate::schema::json::text::excerpt;
+use crate::json::shape::{Rule, Shape, ShapeId, Shapes};
+use crate::json::text::excerpt;
 
 /// What is wrong with a pair, and on which inner pairs it relies.
 pub(super) fn judge<'s>(verdicts: &mut Verdicts<'s>, pair: Pair) -> Vec<Finding<'s>> {

@@ -6,7 +6,7 @@ use serde_json::Number;
 
 use super::finding::At;
 use super::judge::Judge;
-use crate::schema::json::shape::{Rule, Shape};
+use crate::json::shape::{Rule, Shape};
 
 /// A keyword that limits a value, with the kinds for "it is new" and "it is stricter".
 struct Limit {

@@ -33,7 +33,7 @@ mod verdicts;
 use std::collections::BTreeSet;
 
 use super::shape::Shapes;
-use crate::schema::{Difference, Roles};
+use crate::{Difference, Roles};
 use finding::Finding;
 use verdicts::{Pair, Verdicts};
 

@@ -3,7 +3,7 @@
 use super::finding::At;
 use super::judge::Judge;
 use super::rest::{self, Keyword, Rest};
-use crate::schema::json::shape::{Object, Rule, ShapeId, Shapes};
+use crate::json::shape::{Object, Rule, ShapeId, Shapes};
 
 const ADDITIONAL: Keyword = Keyword(
     "additionalProperties",

@@ -2,7 +2,7 @@
 
 use super::finding::At;
 use super::judge::Judge;
-use crate::schema::json::shape::{Rule, ShapeId, Shapes};
+use crate::json::shape::{Rule, ShapeId, Shapes};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Rest {

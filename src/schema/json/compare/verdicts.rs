@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::finding::Finding;
 use super::judge::judge;
-use crate::schema::json::shape::{Rule, Shape, ShapeId, Shapes};
+use crate::json::shape::{Rule, Shape, ShapeId, Shapes};
 
 /// What was written with the old subschema shall be read with the new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,9 +10,9 @@ use referencing::Resolver;
 use serde_json::{Map, Value};
 
 use super::{Combined, How, Rule, Shape, ShapeId, Shapes, cycles};
-use crate::schema::Invalid;
-use crate::schema::json::text::excerpt;
-use crate::schema::json::{dialect, given};
+use crate::Invalid;
+use crate::json::text::excerpt;
+use crate::json::{dialect, given};
 
 /// Reads the schema at the resolver's base.
 pub(in super::super) fn read(resolver: Resolver<'_>, draft: Draft) -> Result<Shapes, Invalid> {

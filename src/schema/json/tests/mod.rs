@@ -8,7 +8,7 @@ mod records;
 mod references;
 
 use super::Schema;
-use crate::schema::{Referenced, Roles};
+use crate::{Referenced, Roles};
 
 const ROLES: Roles<'static> = Roles { reader: "the new schema", writer: "version 3" };
 

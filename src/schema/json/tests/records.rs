@@ -1,7 +1,7 @@
 //! Schemas as text, and records.
 
 use super::{ROLES, Schema, differences, schema};
-use crate::schema::Rules;
+use crate::Rules;
 
 #[test]
 fn canonical_text_keeps_key_order_and_normalized_text_sorts_it() {

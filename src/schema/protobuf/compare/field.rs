@@ -7,7 +7,7 @@ pub(super) use prost_reflect::Cardinality as Label;
 use super::super::files::OWN;
 use super::message::{label, name};
 use super::{Comparison, local_name};
-use crate::schema::{Difference, Roles};
+use crate::{Difference, Roles};
 
 /// Types whose records look the same.
 #[derive(PartialEq, Eq, Clone, Copy)]

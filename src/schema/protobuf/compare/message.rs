@@ -6,7 +6,7 @@ use prost_reflect::{FieldDescriptor, MessageDescriptor, OneofDescriptor, Syntax}
 
 use super::field::Label;
 use super::{Comparison, local_name};
-use crate::schema::{Difference, Roles};
+use crate::{Difference, Roles};
 
 impl Comparison<'_> {
     pub(super) fn message(&mut self, index: usize) -> Vec<Difference> {

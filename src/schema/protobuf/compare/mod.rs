@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use prost_reflect::{FileDescriptor, MessageDescriptor};
 
-use crate::schema::{Difference, Roles};
+use crate::{Difference, Roles};
 
 /// Nobody reads more.
 const DIFFERENCES: usize = 100;

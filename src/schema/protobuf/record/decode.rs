@@ -7,7 +7,7 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
 use super::wire::{self, Raw};
 use super::{Fault, to_json};
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// The JSON of a message. It has a value also for fields that were left out because they have their
 /// default, unless the text would become longer than `limit`.

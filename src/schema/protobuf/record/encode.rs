@@ -9,8 +9,8 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use super::from_json::with_length;
 use super::wire::is_packable;
 use super::{Fault, from_json, scalar};
-use crate::schema::Invalid;
-use crate::schema::document::Document;
+use crate::Invalid;
+use crate::document::Document;
 
 /// The bytes of a message, its fields in the order of their numbers, as other libraries write them.
 pub(in super::super) fn bytes(

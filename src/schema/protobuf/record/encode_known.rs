@@ -6,7 +6,7 @@ use prost_reflect::prost_types::{Any, Duration, FieldMask, Timestamp};
 
 use super::encode::Encoder;
 use super::{Fault, WRAPPERS, scalar};
-use crate::schema::document::Document;
+use crate::document::Document;
 
 impl Encoder {
     pub(super) fn known(

@@ -5,7 +5,7 @@ use prost_reflect::{Kind, Syntax};
 
 use super::wire::to_zigzag;
 use super::{Fault, scalar};
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// One value that is no message, with its length if it needs one.
 pub(super) fn scalar(kind: &Kind, value: &Document) -> Result<Vec<u8>, Fault> {

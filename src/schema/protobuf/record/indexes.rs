@@ -5,7 +5,7 @@ use prost_reflect::prost::encoding::encode_varint;
 use prost_reflect::{FileDescriptor, MessageDescriptor};
 
 use super::wire::{to_zigzag, varint, zigzag};
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// The file whose messages records are made of: one that only passes another one on stands for it.
 pub(in super::super) fn record_file(file: &FileDescriptor) -> FileDescriptor {

@@ -18,7 +18,7 @@ mod wire;
 
 use prost_reflect::{Kind, MessageDescriptor};
 
-use crate::schema::Invalid;
+use crate::Invalid;
 
 /// As deep as other libraries read messages.
 const DEPTH: usize = 100;

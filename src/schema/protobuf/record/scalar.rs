@@ -6,7 +6,7 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use prost_reflect::prost_types::{Duration, Timestamp};
 
 use super::Fault;
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// The first and the last second that a timestamp can have: years 1 to 9999.
 const SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;

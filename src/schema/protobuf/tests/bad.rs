@@ -6,7 +6,7 @@ use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
 
 use super::{Schema, proto3, referenced, schema};
-use crate::schema::Roles;
+use crate::Roles;
 
 fn fault(text: &str) -> String {
     Schema::parse(text, &[]).unwrap_err().to_string()

@@ -1,7 +1,7 @@
 //! Every kind of change, in both directions.
 
 use super::{Schema, proto3, referenced, schema};
-use crate::schema::Roles;
+use crate::Roles;
 
 const ROLES: Roles<'_> = Roles { reader: "the new schema", writer: "version 3" };
 

@@ -6,7 +6,7 @@ mod record;
 mod text;
 
 use super::Schema;
-use crate::schema::Referenced;
+use crate::Referenced;
 
 fn schema(text: &str) -> Schema {
     Schema::parse(text, &[]).unwrap_or_else(|error| panic!("{error}:\n{text}"))

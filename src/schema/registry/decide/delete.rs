@@ -3,12 +3,12 @@
 
 use super::ChangeResponse;
 use super::plan::{KeyChange, Plan};
-use crate::schema::registry::Registry;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::record::{Key, VersionKey, number, object, text};
-use crate::schema::registry::subject::Subject;
-use crate::schema::registry::terms::Version;
-use crate::schema::registry::versions::Stored;
+use crate::registry::Registry;
+use crate::registry::error::RegistryError;
+use crate::registry::record::{Key, VersionKey, number, object, text};
+use crate::registry::subject::Subject;
+use crate::registry::terms::Version;
+use crate::registry::versions::Stored;
 
 impl Registry {
     pub(super) fn delete_version(

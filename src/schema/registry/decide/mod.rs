@@ -17,7 +17,7 @@ use super::error::RegistryError;
 use super::mode::Mode;
 use super::record::Record;
 use super::terms::Version;
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// What a client wants to change. Where a subject may be missing, the change is one for the whole
 /// registry.

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::ChangeResponse;
-use crate::schema::SchemaType;
-use crate::schema::document::Document;
-use crate::schema::registry::Registry;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::record::{Key, Record, VersionKey, named, number, object, text};
-use crate::schema::registry::reference::Reference;
-use crate::schema::registry::subject::Subject;
-use crate::schema::registry::versions::Stored;
+use crate::SchemaType;
+use crate::document::Document;
+use crate::registry::Registry;
+use crate::registry::error::RegistryError;
+use crate::registry::record::{Key, Record, VersionKey, named, number, object, text};
+use crate::registry::reference::Reference;
+use crate::registry::subject::Subject;
+use crate::registry::versions::Stored;
 
 /// How large a record may be: what topics accept unless they are configured for more.
 const LARGEST_RECORD: usize = 1_000_000;

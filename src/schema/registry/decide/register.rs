@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use super::ChangeResponse;
 use super::plan::{KeyChange, Plan};
-use crate::schema::Rules;
-use crate::schema::registry::Registry;
-use crate::schema::registry::content::{Content, NewSchema};
-use crate::schema::registry::draft::Draft;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::metadata::VERSION_PROPERTY;
-use crate::schema::registry::mode::Mode;
-use crate::schema::registry::record::{Key, VersionKey, object, text};
-use crate::schema::registry::scope::refused;
-use crate::schema::registry::subject::{DEFAULT_CONTEXT, Subject};
-use crate::schema::registry::versions::{Entry, Stored};
+use crate::Rules;
+use crate::registry::Registry;
+use crate::registry::content::{Content, NewSchema};
+use crate::registry::draft::Draft;
+use crate::registry::error::RegistryError;
+use crate::registry::metadata::VERSION_PROPERTY;
+use crate::registry::mode::Mode;
+use crate::registry::record::{Key, VersionKey, object, text};
+use crate::registry::scope::refused;
+use crate::registry::subject::{DEFAULT_CONTEXT, Subject};
+use crate::registry::versions::{Entry, Stored};
 
 impl Registry {
     pub(super) fn register(

@@ -2,13 +2,13 @@
 
 use super::ChangeResponse;
 use super::plan::{KeyChange, Plan};
-use crate::schema::document::Document;
-use crate::schema::registry::Registry;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::mode::Mode;
-use crate::schema::registry::record::{Key, named, text};
-use crate::schema::registry::scope::scope;
-use crate::schema::registry::subject::Subject;
+use crate::document::Document;
+use crate::registry::Registry;
+use crate::registry::error::RegistryError;
+use crate::registry::mode::Mode;
+use crate::registry::record::{Key, named, text};
+use crate::registry::scope::scope;
+use crate::registry::subject::Subject;
 
 impl Registry {
     pub(super) fn set_config(

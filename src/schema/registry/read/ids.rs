@@ -5,12 +5,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::schema::registry::Registry;
-use crate::schema::registry::content::SchemaVersion;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::subject::{DEFAULT_CONTEXT, Subject};
-use crate::schema::registry::terms::Page;
-use crate::schema::registry::versions::Entry;
+use crate::registry::Registry;
+use crate::registry::content::SchemaVersion;
+use crate::registry::error::RegistryError;
+use crate::registry::subject::{DEFAULT_CONTEXT, Subject};
+use crate::registry::terms::Page;
+use crate::registry::versions::Entry;
 
 /// A version of a subject.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

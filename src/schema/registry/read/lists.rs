@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::schema::document::Document;
-use crate::schema::registry::Registry;
-use crate::schema::registry::content::SchemaVersion;
-use crate::schema::registry::subject::{DEFAULT_CONTEXT, Subject};
-use crate::schema::registry::terms::{Deleted, Page};
-use crate::schema::registry::versions::{Entry, Stored};
+use crate::document::Document;
+use crate::registry::Registry;
+use crate::registry::content::SchemaVersion;
+use crate::registry::subject::{DEFAULT_CONTEXT, Subject};
+use crate::registry::terms::{Deleted, Page};
+use crate::registry::versions::{Entry, Stored};
 
 /// In a prefix it stands for all contexts.
 const ALL_CONTEXTS: &str = ":*:";

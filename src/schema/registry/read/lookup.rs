@@ -1,13 +1,13 @@
 //! Is a schema registered under a subject?
 
-use crate::schema::registry::Registry;
-use crate::schema::registry::content::{Content, NewSchema, SchemaVersion};
-use crate::schema::registry::draft::Draft;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::metadata::is_same_metadata;
-use crate::schema::registry::subject::Subject;
-use crate::schema::registry::versions::Entry;
-use crate::schema::{Parsed, Rules, SchemaType};
+use crate::registry::Registry;
+use crate::registry::content::{Content, NewSchema, SchemaVersion};
+use crate::registry::draft::Draft;
+use crate::registry::error::RegistryError;
+use crate::registry::metadata::is_same_metadata;
+use crate::registry::subject::Subject;
+use crate::registry::versions::Entry;
+use crate::{Parsed, Rules, SchemaType};
 
 /// How much text is parsed to find a version that is written in another way: by another registry,
 /// or with references instead of what they mean.
@@ -61,7 +61,7 @@ impl Registry {
     }
 
     /// The highest version of exactly this subject that the schema is.
-    pub(in crate::schema::registry) fn registered(
+    pub(in crate::registry) fn registered(
         &self,
         subject: &Subject,
         draft: &Draft,
@@ -84,7 +84,7 @@ impl Registry {
 
     /// The highest version with this very text. Another registry may have accepted what cannot be
     /// understood here.
-    pub(in crate::schema::registry) fn as_written(
+    pub(in crate::registry) fn as_written(
         &self,
         subject: &Subject,
         schema: &NewSchema,
@@ -113,7 +113,7 @@ impl Registry {
     }
 
     /// Is this version the schema, in any way of writing?
-    pub(in crate::schema::registry) fn is_version(&self, draft: &Draft, entry: Entry<'_>) -> bool {
+    pub(in crate::registry) fn is_version(&self, draft: &Draft, entry: Entry<'_>) -> bool {
         let mut left_bytes = MOST_SEARCHED_BYTES;
         self.is_same(&draft.content, entry) || self.means_same(draft, entry, &mut left_bytes)
     }

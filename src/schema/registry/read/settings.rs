@@ -1,10 +1,10 @@
 //! Configurations and modes, as clients see them.
 
-use crate::schema::registry::Registry;
-use crate::schema::registry::config::Config;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::mode::Mode;
-use crate::schema::registry::scope::scope;
+use crate::registry::Registry;
+use crate::registry::config::Config;
+use crate::registry::error::RegistryError;
+use crate::registry::mode::Mode;
+use crate::registry::scope::scope;
 
 impl Registry {
     /// The configuration of a subject, of a context, or of the registry. With `default_to_global`

@@ -1,12 +1,12 @@
 //! Versions by their subject and number.
 
-use crate::schema::registry::Registry;
-use crate::schema::registry::content::SchemaVersion;
-use crate::schema::registry::error::RegistryError;
-use crate::schema::registry::record::VersionKey;
-use crate::schema::registry::subject::Subject;
-use crate::schema::registry::terms::{Deleted, Page, Version};
-use crate::schema::registry::versions::{Entry, Stored};
+use crate::registry::Registry;
+use crate::registry::content::SchemaVersion;
+use crate::registry::error::RegistryError;
+use crate::registry::record::VersionKey;
+use crate::registry::subject::Subject;
+use crate::registry::terms::{Deleted, Page, Version};
+use crate::registry::versions::{Entry, Stored};
 
 impl Registry {
     /// The numbers of a subject's versions.
@@ -111,7 +111,7 @@ impl Registry {
     }
 
     /// A version of exactly this subject.
-    pub(in crate::schema::registry) fn find_in(
+    pub(in crate::registry) fn find_in(
         &self,
         subject: &Subject,
         version: Version,
@@ -126,7 +126,7 @@ impl Registry {
         found.filter(|(_, stored)| deleted || !stored.deleted)
     }
 
-    pub(in crate::schema::registry) fn not_registered(
+    pub(in crate::registry) fn not_registered(
         &self,
         subject: &Subject,
         deleted: bool,

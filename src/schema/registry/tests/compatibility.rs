@@ -1,7 +1,7 @@
 //! The seven levels.
 
 use super::{Bench, schema};
-use crate::schema::registry::{CompatibilityLevel, Version};
+use crate::registry::{CompatibilityLevel, Version};
 
 /// May the schema come after versions with the fields `a b=` and `a`?
 #[test]

@@ -1,7 +1,7 @@
 //! Versions and subjects are first hidden and then forgotten, but never their ids.
 
 use super::{Bench, compact, replay};
-use crate::schema::registry::Deleted;
+use crate::registry::Deleted;
 
 #[test]
 fn version_needs_a_soft_delete_before_a_permanent_delete() {

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::{Bench, compact, replay};
-use crate::schema::document::Document;
-use crate::schema::registry::{NewSchema, Record, Version};
+use crate::document::Document;
+use crate::registry::{NewSchema, Record, Version};
 
 #[test]
 fn imported_schemas_keep_their_ids_and_versions() {

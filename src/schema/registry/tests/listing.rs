@@ -1,7 +1,7 @@
 //! Lists with prefixes, pages and filters.
 
 use super::Bench;
-use crate::schema::registry::{Deleted, Page, SchemaFilter, SubjectVersion};
+use crate::registry::{Deleted, Page, SchemaFilter, SubjectVersion};
 
 fn bench() -> Bench {
     Bench::play(&[

@@ -21,7 +21,7 @@ use super::{
     Change, ChangeResponse, Config, Deleted, Mode, NewSchema, Page, Record, Reference, Registry,
     Version,
 };
-use crate::schema::document::Document;
+use crate::document::Document;
 
 /// A registry and everything that it has written.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::{Bench, compact, replay};
-use crate::schema::registry::{Page, SchemaFilter};
+use crate::registry::{Page, SchemaFilter};
 
 fn lines() -> impl Strategy<Value = Vec<String>> {
     let registrations = [

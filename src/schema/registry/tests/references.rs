@@ -1,7 +1,7 @@
 //! Schemas that refer to others.
 
 use super::{Bench, schema};
-use crate::schema::registry::{Page, Version};
+use crate::registry::{Page, Version};
 
 #[test]
 fn referenced_versions_cannot_be_deleted() {

@@ -1,8 +1,8 @@
 //! Ids, versions and the lookup of registered schemas.
 
 use super::{Bench, schema};
-use crate::schema::document::Document;
-use crate::schema::registry::{SchemaVersion, Version};
+use crate::document::Document;
+use crate::registry::{SchemaVersion, Version};
 
 #[test]
 fn equal_schemas_share_an_id_and_are_registered_once() {

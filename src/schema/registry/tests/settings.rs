@@ -1,7 +1,7 @@
 //! Configurations and modes, and where they hold.
 
 use super::{Bench, level};
-use crate::schema::registry::Version;
+use crate::registry::Version;
 
 #[test]
 fn subject_config_overrides_context_and_global_config() {

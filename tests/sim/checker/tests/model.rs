@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use ottla::types::{Offset, ProducerId};
+use ottla_types::{Offset, ProducerId};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 

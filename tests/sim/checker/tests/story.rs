@@ -23,7 +23,7 @@
 
 use std::time::Duration;
 
-use ottla::types::{Offset, ProducerId};
+use ottla_types::{Offset, ProducerId};
 
 use crate::checker::history::{
     Acks, Action, FinalRead, Group, History, Key, Log, Operation, Outcome, Polled, Process, Send,

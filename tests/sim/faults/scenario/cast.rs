@@ -1,9 +1,9 @@
 //! The nodes that play the parts of a scenario.
 
-use ottla::metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
-use ottla::metadata::{Image, Partition};
-use ottla::protocol::own::SCHEMAS;
-use ottla::types::{NodeId, Random, TopicPartition};
+use ottla_metadata::topic_name::{REMOTE_LOG_METADATA, SHARE_GROUP_STATE};
+use ottla_metadata::{Image, Partition};
+use ottla_protocol::own::SCHEMAS;
+use ottla_types::{NodeId, Random, TopicPartition};
 
 use super::cue::World;
 use crate::workload::TOPIC;

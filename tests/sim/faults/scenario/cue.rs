@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::broker::Server;
-use ottla::metadata::Image;
-use ottla::replication::{Partition, PartitionDescription};
-use ottla::types::{NodeId, Offset};
+use ottla_broker::Server;
+use ottla_metadata::Image;
+use ottla_replication::{Partition, PartitionDescription};
+use ottla_types::{NodeId, Offset};
 
 use super::cast::Cast;
 use crate::world::machine::Machine;

@@ -15,7 +15,7 @@ mod scripts;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use ottla::types::{Offset, Random};
+use ottla_types::{Offset, Random};
 
 use super::kind::Kind;
 use cast::Cast;

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use ottla::types::Random;
+use ottla_types::Random;
 
 use super::Act::{Begin, End};
 use super::cast::Cast;

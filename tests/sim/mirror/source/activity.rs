@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::types::{Offset, ProducerIdAndEpoch};
+use ottla_types::{Offset, ProducerIdAndEpoch};
 use parking_lot::Mutex;
 
 use super::log::{Author, Remainder};

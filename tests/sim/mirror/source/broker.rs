@@ -4,16 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla::net::transport::BoxStream;
-use ottla::net::{HostPort, Network};
-use ottla::protocol::header::{
+use ottla_net::transport::BoxStream;
+use ottla_net::{HostPort, Network};
+use ottla_protocol::header::{
     RequestHeader, decode_request_header, encode_response_header, encode_unsupported_api_versions,
 };
-use ottla::protocol::messages::api_versions::{
-    ApiVersion, ApiVersionsRequest, ApiVersionsResponse,
-};
-use ottla::protocol::messages::fetch::{FetchRequest, FetchResponse};
-use ottla::protocol::{ApiKey, Message, Part, Reader, Request, Writer};
+use ottla_protocol::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use ottla_protocol::messages::fetch::{FetchRequest, FetchResponse};
+use ottla_protocol::{ApiKey, Message, Part, Reader, Request, Writer};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout_at};

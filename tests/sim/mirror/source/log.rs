@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use ottla::record::{
+use ottla_record::{
     Batch, BatchBuilder, BatchHeader, Compression, EndTransactionMarker, assign, emptied,
 };
-use ottla::types::{LeaderEpoch, Offset, ProducerId, ProducerIdAndEpoch, TimestampMs};
+use ottla_types::{LeaderEpoch, Offset, ProducerId, ProducerIdAndEpoch, TimestampMs};
 
 use crate::checker::history::Value;
 use crate::workload::recorder::{read, written};

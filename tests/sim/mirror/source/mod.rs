@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::record::Compression;
-use ottla::types::{Offset, Random, TimestampMs};
+use ottla_record::Compression;
+use ottla_types::{Offset, Random, TimestampMs};
 use tokio::sync::Notify;
 use uuid::Uuid;
 

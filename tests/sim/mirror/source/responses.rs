@@ -1,37 +1,37 @@
 //! What Kafka would answer to a consumer and an administrator who may do everything.
 
-use ottla::protocol::Str;
-use ottla::protocol::messages::describe_cluster::{
+use ottla_protocol::Str;
+use ottla_protocol::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
-use ottla::protocol::messages::describe_configs::{
+use ottla_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResourceResult, DescribeConfigsResponse,
     DescribeConfigsResult,
 };
-use ottla::protocol::messages::describe_groups::{
+use ottla_protocol::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup,
 };
-use ottla::protocol::messages::fetch::{
+use ottla_protocol::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData,
 };
-use ottla::protocol::messages::find_coordinator::{
+use ottla_protocol::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
-use ottla::protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
-use ottla::protocol::messages::list_offsets::{
+use ottla_protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
+use ottla_protocol::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopicResponse,
 };
-use ottla::protocol::messages::metadata::{
+use ottla_protocol::messages::metadata::{
     MetadataRequest, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition,
     MetadataResponseTopic,
 };
-use ottla::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchResponse, OffsetFetchResponseGroup,
     OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
     OffsetFetchResponseTopics,
 };
-use ottla::types::{ErrorCode, Offset};
+use ottla_types::{ErrorCode, Offset};
 
 use super::{BROKERS, COMPACTED, MACHINE, Source, SourcePartition, SourceTopic, port};
 use crate::workload::consumer::{EARLIEST, LATEST};

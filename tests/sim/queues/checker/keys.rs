@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ottla::types::TimestampMs;
+use ottla_types::TimestampMs;
 
 use super::times::clock_limit_ms;
 use super::trail::{Acquired, Era, Trails};

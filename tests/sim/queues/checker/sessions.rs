@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ottla::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 use super::{Anomaly, Findings};
 use crate::queues::history::{Exchange, History, NO_SESSION, NOT_HELD, Reply, Response};

@@ -15,7 +15,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla::types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use ottla_types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::Anomaly::{self, *};
 use crate::checker::history::Value;

@@ -3,9 +3,9 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
-use ottla::types::ErrorCode;
+use ottla_net::HostPort;
+use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use ottla_types::ErrorCode;
 
 use super::member::{AGAIN, Member};
 use crate::client::{A_GROUP_KEY, Client};

@@ -6,8 +6,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::types::Random;
+use ottla_net::HostPort;
+use ottla_types::Random;
 use parking_lot::Mutex;
 use uuid::Uuid;
 

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ottla::net::client::{ClientError, ClientOptions, Connection};
-use ottla::record::RecordError;
-use ottla::types::ErrorCode;
+use ottla_net::client::{ClientError, ClientOptions, Connection};
+use ottla_record::RecordError;
+use ottla_types::ErrorCode;
 
 use super::member::{AGAIN, Member, address};
 use super::wire;

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use ottla::protocol::messages::share_acknowledge::{
+use ottla_protocol::messages::share_acknowledge::{
     AcknowledgementBatch, ShareAcknowledgePartition, ShareAcknowledgeRequest,
     ShareAcknowledgeResponse, ShareAcknowledgeTopic,
 };
-use ottla::protocol::messages::share_fetch::{
+use ottla_protocol::messages::share_fetch::{
     ShareFetchPartition, ShareFetchRequest, ShareFetchResponse, ShareFetchTopic,
     ShareForgottenTopic,
 };
-use ottla::record::RecordError;
-use ottla::types::{ErrorCode, Offset};
+use ottla_record::RecordError;
+use ottla_types::{ErrorCode, Offset};
 
 use super::member::Member;
 use crate::checker::history::Value;

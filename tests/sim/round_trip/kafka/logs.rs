@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
-use ottla::record::{Batch, EndTransactionMarker, batches};
-use ottla::storage::{Disk, MemoryDisk};
-use ottla::types::{ProducerId, Random};
+use ottla_record::{Batch, EndTransactionMarker, batches};
+use ottla_storage::{Disk, MemoryDisk};
+use ottla_types::{ProducerId, Random};
 
 use super::Failure;
 use crate::round_trip::files::{DATA, Files};

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla::record::{BatchBuilder, batches};
-use ottla::storage::Disk;
-use ottla::types::{LeaderEpoch, Offset, Random, TimestampMs};
+use ottla_record::{BatchBuilder, batches};
+use ottla_storage::Disk;
+use ottla_types::{LeaderEpoch, Offset, Random, TimestampMs};
 use uuid::Uuid;
 
 use super::Failure;

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use ottla::net::HostPort;
-use ottla::protocol::consumer_protocol::{
+use ottla_net::HostPort;
+use ottla_protocol::consumer_protocol::{
     CONSUMER, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
     ConsumerProtocolTopicPartitions, decode_versioned, encode_versioned,
 };
-use ottla::protocol::messages::heartbeat::HeartbeatRequest;
-use ottla::protocol::messages::join_group::{
+use ottla_protocol::messages::heartbeat::HeartbeatRequest;
+use ottla_protocol::messages::join_group::{
     JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse,
 };
-use ottla::protocol::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
-use ottla::protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
-use ottla::types::ErrorCode;
+use ottla_protocol::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
+use ottla_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
+use ottla_types::ErrorCode;
 
 use super::{Member, REBALANCE, SESSION, Setback, TOPIC};
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use ottla::net::HostPort;
-use ottla::protocol::messages::consumer_group_heartbeat::{
+use ottla_net::HostPort;
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, HeartbeatRequestTopicPartitions,
 };
 use uuid::Uuid;

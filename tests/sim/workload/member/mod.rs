@@ -13,9 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla::net::HostPort;
-use ottla::protocol::messages::find_coordinator::FindCoordinatorRequest;
-use ottla::types::{ErrorCode, Offset, Random};
+use ottla_net::HostPort;
+use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
+use ottla_types::{ErrorCode, Offset, Random};
 use uuid::Uuid;
 
 use super::consumer::Reader;

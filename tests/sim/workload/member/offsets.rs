@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use ottla::protocol::messages::offset_commit::{
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use ottla::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
-use ottla::types::{ErrorCode, Offset};
+use ottla_types::{ErrorCode, Offset};
 
 use super::{Member, Setback, TOPIC};
 use crate::checker::history::{Action, Outcome};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::*;
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::record::GroupRecord;
+use crate::group::rebalance::RebalanceCause;
+use crate::group::record::GroupRecord;
 
 #[test]
 fn first_join_group_gets_member_id_required_and_then_leads_the_group() {

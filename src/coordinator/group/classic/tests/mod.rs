@@ -9,27 +9,27 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::command::{Command, GroupResponse};
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::tests::Bench;
-use crate::coordinator::group::{GroupConfig, classic::ClassicGroup};
-use crate::coordinator::shard::RequestId;
-use crate::protocol::Str;
-use crate::protocol::consumer_protocol::{
+use crate::group::command::{Command, GroupResponse};
+use crate::group::state::Group;
+use crate::group::tests::Bench;
+use crate::group::{GroupConfig, classic::ClassicGroup};
+use crate::shard::RequestId;
+use ottla_protocol::Str;
+use ottla_protocol::consumer_protocol::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, ConsumerProtocolTopicPartitions,
     encode_versioned,
 };
-use crate::protocol::messages::heartbeat::HeartbeatRequest;
-use crate::protocol::messages::join_group::{
+use ottla_protocol::messages::heartbeat::HeartbeatRequest;
+use ottla_protocol::messages::join_group::{
     JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse,
 };
-use crate::protocol::messages::leave_group::{
+use ottla_protocol::messages::leave_group::{
     LeaveGroupRequest, LeaveGroupResponse, MemberIdentity,
 };
-use crate::protocol::messages::sync_group::{
+use ottla_protocol::messages::sync_group::{
     SyncGroupRequest, SyncGroupRequestAssignment, SyncGroupResponse,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// The group of all these tests.
 pub(super) const GROUP: &str = "g";

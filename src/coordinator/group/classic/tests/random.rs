@@ -8,8 +8,8 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::*;
-use crate::coordinator::group::classic::{Phase, State};
-use crate::coordinator::group::state::GroupMachine;
+use crate::group::classic::{Phase, State};
+use crate::group::state::GroupMachine;
 
 const SEEDS: std::ops::Range<u64> = 0..60;
 const STEPS: usize = 300;

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::world::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::assignor::Partitions;
-use crate::metadata::ConfigResource;
-use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
-use crate::types::NodeId;
+use crate::group::GroupConfig;
+use crate::group::assignor::Partitions;
+use ottla_metadata::ConfigResource;
+use ottla_protocol::Str;
+use ottla_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use ottla_types::NodeId;
 
 #[test]
 fn members_joining_within_the_assignment_interval_share_one_assignment() {

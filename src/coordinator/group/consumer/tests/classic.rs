@@ -5,32 +5,32 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::world::*;
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::classic::State;
-use crate::coordinator::group::command::{Command, GroupResponse};
-use crate::coordinator::group::consumer::embedded::{by_id, by_name, encoded};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::{GroupConfig, MigrationPolicy};
-use crate::coordinator::shard::RequestId;
-use crate::protocol::Str;
-use crate::protocol::consumer_protocol::{
+use crate::group::assignor::Partitions;
+use crate::group::classic::State;
+use crate::group::command::{Command, GroupResponse};
+use crate::group::consumer::embedded::{by_id, by_name, encoded};
+use crate::group::rebalance::RebalanceCause;
+use crate::group::state::Group;
+use crate::group::{GroupConfig, MigrationPolicy};
+use crate::shard::RequestId;
+use ottla_protocol::Str;
+use ottla_protocol::consumer_protocol::{
     CONSUMER, ConsumerProtocolAssignment, ConsumerProtocolSubscription, decode_versioned,
     encode_versioned,
 };
-use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
-use crate::protocol::messages::heartbeat::HeartbeatRequest;
-use crate::protocol::messages::join_group::{
+use ottla_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use ottla_protocol::messages::heartbeat::HeartbeatRequest;
+use ottla_protocol::messages::join_group::{
     JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse,
 };
-use crate::protocol::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
-use crate::protocol::messages::offset_commit::{
+use ottla_protocol::messages::leave_group::{LeaveGroupRequest, MemberIdentity};
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use crate::protocol::messages::sync_group::{
+use ottla_protocol::messages::sync_group::{
     SyncGroupRequest, SyncGroupRequestAssignment, SyncGroupResponse,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 pub fn config(migration_policy: MigrationPolicy) -> GroupConfig {
     let initial_rebalance_delay = Duration::ZERO;

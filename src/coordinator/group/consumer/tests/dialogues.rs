@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use super::world::*;
-use crate::coordinator::group::GroupMachine;
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{Command, GroupResponse};
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::coordinator::shard::ShardMachine;
-use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
-use crate::types::ErrorCode;
+use crate::group::GroupMachine;
+use crate::group::assignor::Partitions;
+use crate::group::command::{Command, GroupResponse};
+use crate::group::rebalance::RebalanceCause;
+use crate::shard::ShardMachine;
+use ottla_protocol::Str;
+use ottla_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use ottla_types::ErrorCode;
 
 fn of(world: &World, topic: &str, partitions: &[i32]) -> Partitions {
     Partitions::of([(world.id(topic), partitions.to_vec())])

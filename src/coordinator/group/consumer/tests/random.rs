@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use super::classic::{classic_beat, config, has, rejoined, syncs};
 use super::world::*;
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::{GroupConfig, MigrationPolicy};
-use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_heartbeat::{
+use crate::group::assignor::Partitions;
+use crate::group::state::Group;
+use crate::group::{GroupConfig, MigrationPolicy};
+use ottla_protocol::Str;
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use crate::types::random::next_mixed;
-use crate::types::{ErrorCode, TopicIdPartition};
+use ottla_types::random::next_mixed;
+use ottla_types::{ErrorCode, TopicIdPartition};
 
 const TOPICS: [&str; 3] = ["t", "u", "v"];
 

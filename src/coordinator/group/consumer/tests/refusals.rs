@@ -1,13 +1,13 @@
 //! Refused requests, with error codes and messages.
 
 use super::world::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::commit_check::CommitCheck;
-use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_heartbeat::{
+use crate::group::GroupConfig;
+use crate::group::commit_check::CommitCheck;
+use ottla_protocol::Str;
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, HeartbeatRequestTopicPartitions,
 };
-use crate::types::ErrorCode::{
+use ottla_types::ErrorCode::{
     self, FencedMemberEpoch, GroupIdNotFound, GroupMaxSizeReached, InvalidRegularExpression,
     InvalidRequest, StaleMemberEpoch, UnknownMemberId, UnsupportedAssignor, UnsupportedVersion,
 };

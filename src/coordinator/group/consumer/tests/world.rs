@@ -5,26 +5,26 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::coordinator::group::assignor::Partitions;
-use crate::coordinator::group::command::{Client, Command, Effect, GroupRequest, GroupResponse};
-use crate::coordinator::group::consumer::member::{Current, Member, Metadata};
-use crate::coordinator::group::consumer::state::{ConsumerGroup, Resolved};
-use crate::coordinator::group::ids::{GroupId, MemberId};
-use crate::coordinator::group::rebalance::Rebalance;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::Group;
-use crate::coordinator::group::{GroupConfig, GroupMachine};
-use crate::coordinator::shard::RequestId;
-use crate::metadata::{
+use crate::group::assignor::Partitions;
+use crate::group::command::{Client, Command, Effect, GroupRequest, GroupResponse};
+use crate::group::consumer::member::{Current, Member, Metadata};
+use crate::group::consumer::state::{ConsumerGroup, Resolved};
+use crate::group::ids::{GroupId, MemberId};
+use crate::group::rebalance::Rebalance;
+use crate::group::record::GroupRecord;
+use crate::group::state::Group;
+use crate::group::{GroupConfig, GroupMachine};
+use crate::shard::RequestId;
+use ottla_metadata::{
     Cause, ConfigResource, Image, LeaderRecoveryState, MetadataRecord, Partition,
 };
-use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_heartbeat::{
+use ottla_protocol::Str;
+use ottla_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, HeartbeatRequestTopicPartitions,
 };
-use crate::types::clock::{Monotonic, TimestampMs};
-use crate::types::machine::{Machine, Now};
-use crate::types::{
+use ottla_types::clock::{Monotonic, TimestampMs};
+use ottla_types::machine::{Machine, Now};
+use ottla_types::{
     DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, PartitionId, TopicId,
     TopicName,
 };

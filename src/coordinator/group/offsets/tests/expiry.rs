@@ -5,11 +5,11 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::offsets::expiry::is_expired;
-use crate::coordinator::group::offsets::store::Committed;
-use crate::coordinator::group::offsets::sweep::RetentionFrom;
-use crate::coordinator::group::stored::OffsetCommitValue;
+use crate::group::GroupConfig;
+use crate::group::offsets::expiry::is_expired;
+use crate::group::offsets::store::Committed;
+use crate::group::offsets::sweep::RetentionFrom;
+use crate::group::stored::OffsetCommitValue;
 
 const RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 const CHECK: Duration = Duration::from_secs(600);

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::stored::{GroupMetadataValue, StoredMember};
-use crate::protocol::consumer_protocol::{ConsumerProtocolSubscription, encode_versioned};
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use crate::types::ErrorCode;
+use crate::group::GroupConfig;
+use crate::group::ids::GroupId;
+use crate::group::record::GroupRecord;
+use crate::group::stored::{GroupMetadataValue, StoredMember};
+use ottla_protocol::consumer_protocol::{ConsumerProtocolSubscription, encode_versioned};
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use ottla_types::ErrorCode;
 
 const RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);

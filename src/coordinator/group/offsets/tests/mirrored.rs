@@ -2,7 +2,7 @@
 
 use super::groups::store;
 use super::*;
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// Commits `offset` for t-0 of group `g`; as a client if `mirror_version` is -1. Returns the error, and the
 /// number of records that were written.

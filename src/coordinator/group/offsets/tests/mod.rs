@@ -13,25 +13,23 @@ use std::time::Duration;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::coordinator::group::command::{
-    Client, Command, GroupRequest, GroupResponse, RequireStable,
-};
-use crate::coordinator::group::{GroupConfig, GroupMachine};
-use crate::coordinator::shard::{RequestId, ShardMachine};
-use crate::metadata::{Image, MetadataRecord};
-use crate::protocol::messages::offset_commit::{
+use crate::group::command::{Client, Command, GroupRequest, GroupResponse, RequireStable};
+use crate::group::{GroupConfig, GroupMachine};
+use crate::shard::{RequestId, ShardMachine};
+use ottla_metadata::{Image, MetadataRecord};
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
     OffsetCommitResponse,
 };
-use crate::protocol::messages::offset_delete::{
+use ottla_protocol::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
     OffsetDeleteResponse,
 };
-use crate::protocol::messages::offset_fetch::{
+use ottla_protocol::messages::offset_fetch::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponseGroup,
 };
-use crate::types::machine::{Machine, Now};
-use crate::types::{Monotonic, TimestampMs, TopicId, TopicName};
+use ottla_types::machine::{Machine, Now};
+use ottla_types::{Monotonic, TimestampMs, TopicId, TopicName};
 
 pub const START: TimestampMs = TimestampMs(1_700_000_000_000);
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::ids::GroupId;
-use crate::coordinator::group::offsets::store::Committed;
-use crate::types::TopicPartition;
+use crate::group::GroupConfig;
+use crate::group::ids::GroupId;
+use crate::group::offsets::store::Committed;
+use ottla_types::TopicPartition;
 
 const RETENTION: Duration = Duration::from_secs(3600);
 const TOPICS: [&str; 3] = ["a", "b", "t"];

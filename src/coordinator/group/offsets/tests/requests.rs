@@ -3,9 +3,9 @@
 use uuid::Uuid;
 
 use super::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::ids::GroupId;
-use crate::types::{ErrorCode, Offset, TopicPartition};
+use crate::group::GroupConfig;
+use crate::group::ids::GroupId;
+use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 fn codes(response: &OffsetCommitResponse) -> Vec<ErrorCode> {
     let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
@@ -176,8 +176,8 @@ fn offset_delete_removes_offsets_and_refuses_unknown_groups() {
 
 #[test]
 fn lag_is_end_minus_committed_and_never_negative() {
-    use crate::coordinator::group::lag;
-    use crate::types::Offset;
+    use crate::group::lag;
+    use ottla_types::Offset;
     for (committed, end, expected) in
         [(0, 0, 0), (3, 10, 7), (10, 10, 0), (12, 10, 0), (i64::MIN, i64::MAX, i64::MAX)]
     {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::coordinator::group::assignor::{Partitions, Subscriber};
-use crate::coordinator::group::share::assignor::assign;
-use crate::types::TopicId;
-use crate::types::random::next_mixed;
+use crate::group::assignor::{Partitions, Subscriber};
+use crate::group::share::assignor::assign;
+use ottla_types::TopicId;
+use ottla_types::random::next_mixed;
 
 fn topic(number: u64) -> TopicId {
     TopicId(Uuid::from_u128(u128::from(number)))

@@ -1,10 +1,10 @@
 //! Members come and go. A response reads `epoch interval assignment`.
 
 use super::world::*;
-use crate::coordinator::group::command::{Command, GroupResponse, ListFilter};
-use crate::metadata::{ConfigResource, MetadataRecord};
-use crate::protocol::Str;
-use crate::protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use crate::group::command::{Command, GroupResponse, ListFilter};
+use ottla_metadata::{ConfigResource, MetadataRecord};
+use ottla_protocol::Str;
+use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 
 /// Member `a` reads both partitions of `t`, in epoch 3.
 fn with_one_member() -> World {

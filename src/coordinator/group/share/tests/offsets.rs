@@ -1,7 +1,7 @@
 //! An operator alters and deletes offsets, and deletes the group.
 
 use super::world::*;
-use crate::types::ErrorCode::{
+use ottla_types::ErrorCode::{
     self, CoordinatorLoadInProgress, CoordinatorNotAvailable, GroupIdNotFound, InvalidRequest,
     NonEmptyGroup, UnknownTopicOrPartition,
 };

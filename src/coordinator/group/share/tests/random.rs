@@ -5,13 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::world::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::encoding::{decode, encode};
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::share::job::JobOutcome;
-use crate::coordinator::group::tests::Bench;
-use crate::types::random::next_mixed;
-use crate::types::{TopicId, TopicIdPartition};
+use crate::group::GroupConfig;
+use crate::group::encoding::{decode, encode};
+use crate::group::record::GroupRecord;
+use crate::group::share::job::JobOutcome;
+use crate::group::tests::Bench;
+use ottla_types::random::next_mixed;
+use ottla_types::{TopicId, TopicIdPartition};
 
 const TOPICS: [&str; 3] = ["t", "u", "v"];
 const MEMBERS: [&str; 3] = ["a", "b", "c"];

@@ -1,20 +1,20 @@
 //! Heartbeats that are refused, and the APIs of other groups that meet a share group.
 
 use super::world::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::command::{Command, GroupResponse};
-use crate::coordinator::group::record::GroupRecord;
-use crate::protocol::Str;
-use crate::protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use crate::protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestTopic};
-use crate::protocol::messages::offset_delete::OffsetDeleteRequest;
-use crate::protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
-use crate::types::ErrorCode::{
+use crate::group::GroupConfig;
+use crate::group::command::{Command, GroupResponse};
+use crate::group::record::GroupRecord;
+use ottla_protocol::Str;
+use ottla_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use ottla_protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitRequestTopic};
+use ottla_protocol::messages::offset_delete::OffsetDeleteRequest;
+use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use ottla_types::ErrorCode::{
     FencedMemberEpoch, GroupIdNotFound, GroupMaxSizeReached, InconsistentGroupProtocol,
     InvalidRequest, UnknownMemberId,
 };
-use crate::types::ProducerIdAndEpoch;
+use ottla_types::ProducerIdAndEpoch;
 
 #[test]
 fn refused_heartbeats_have_kafkas_codes_and_change_nothing() {

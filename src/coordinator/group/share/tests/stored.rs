@@ -4,14 +4,14 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::world::*;
-use crate::coordinator::group::encoding::{decode, encode};
-use crate::coordinator::group::record::{GroupRecord, ShareRecord};
-use crate::coordinator::group::stored::{
+use crate::group::encoding::{decode, encode};
+use crate::group::record::{GroupRecord, ShareRecord};
+use crate::group::stored::{
     OffsetCommitValue, ShareGroupStatePartitionMetadataValue, StoredNamedPartitions,
     StoredTopicName,
 };
-use crate::protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
-use crate::types::{ErrorCode, TopicPartition};
+use ottla_protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use ottla_types::{ErrorCode, TopicPartition};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]).map(|it| format!("{it:x}")).collect()

@@ -4,30 +4,28 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::command::{
-    Command, Effect, GroupRequest, GroupResponse, ShareCommand,
-};
-use crate::coordinator::group::share::job::{JobOutcome, StateJob};
-use crate::coordinator::group::share::state::{ShareGroup, Soft};
-use crate::coordinator::group::state::GroupMachine;
-use crate::coordinator::group::tests::Bench;
-use crate::coordinator::group::tests::topics::topic_records;
-use crate::coordinator::shard::RequestId;
-use crate::metadata::{Image, MetadataRecord};
-use crate::protocol::Str;
-use crate::protocol::messages::alter_share_group_offsets::{
+use crate::group::GroupConfig;
+use crate::group::command::{Command, Effect, GroupRequest, GroupResponse, ShareCommand};
+use crate::group::share::job::{JobOutcome, StateJob};
+use crate::group::share::state::{ShareGroup, Soft};
+use crate::group::state::GroupMachine;
+use crate::group::tests::Bench;
+use crate::group::tests::topics::topic_records;
+use crate::shard::RequestId;
+use ottla_metadata::{Image, MetadataRecord};
+use ottla_protocol::Str;
+use ottla_protocol::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition,
     AlterShareGroupOffsetsRequestTopic,
 };
-use crate::protocol::messages::delete_share_group_offsets::{
+use ottla_protocol::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
 };
-use crate::protocol::messages::share_group_heartbeat::{
+use ottla_protocol::messages::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
-use crate::types::share::StateEpoch;
-use crate::types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
+use ottla_types::share::StateEpoch;
+use ottla_types::{ErrorCode, Offset, PartitionId, TopicId, TopicIdPartition};
 
 pub const GROUP: &str = "g";
 pub const SECOND: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::spec::Spec;
-use crate::coordinator::group::streams::task::TaskId;
+use crate::group::streams::task::TaskId;
 
 pub(super) type Task = usize;
 pub(super) type Member = usize;

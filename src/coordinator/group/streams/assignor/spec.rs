@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::coordinator::group::streams::task::{Assignment, TaskCounts, TaskId, Tasks};
+use crate::group::streams::task::{Assignment, TaskCounts, TaskId, Tasks};
 
 /// A group, as far as it matters for its next target.
-pub(in crate::coordinator::group::streams) struct Spec<'a> {
+pub(in crate::group::streams) struct Spec<'a> {
     pub tasks: &'a TaskCounts,
     /// In the order of their ids.
     pub members: Vec<MemberSpec<'a>>,
@@ -21,7 +21,7 @@ pub(in crate::coordinator::group::streams) struct Spec<'a> {
 }
 
 /// One stream thread.
-pub(in crate::coordinator::group::streams) struct MemberSpec<'a> {
+pub(in crate::group::streams) struct MemberSpec<'a> {
     /// The threads of a process share a state directory.
     pub process_id: &'a str,
     pub rack_id: Option<&'a str>,

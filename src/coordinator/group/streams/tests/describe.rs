@@ -1,20 +1,20 @@
 //! StreamsGroupDescribe, and the descriptions of topologies that it returns.
 
-use crate::coordinator::group::command::{Command, GroupResponse, StreamsCommand};
-use crate::coordinator::group::streams::member::key_value;
-use crate::coordinator::group::streams::tests::world::{
+use crate::group::command::{Command, GroupResponse, StreamsCommand};
+use crate::group::streams::member::key_value;
+use crate::group::streams::tests::world::{
     GROUP, SECOND, World, at_once, beat, join, join_reporting, reporting, topology,
 };
-use crate::protocol::Estimate;
-use crate::protocol::messages::streams_group_describe::DescribedStreamsGroup as Described;
-use crate::protocol::messages::streams_group_heartbeat::{
+use ottla_protocol::Estimate;
+use ottla_protocol::messages::streams_group_describe::DescribedStreamsGroup as Described;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest as Heartbeat, StreamsTaskOffset, StreamsTopology,
 };
-use crate::protocol::messages::streams_group_topology_description_update::{
+use ottla_protocol::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest as Update, TopologyDescription,
     TopologyDescriptionGlobalStore, TopologyDescriptionNode, TopologyDescriptionSubtopology,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 fn describe(world: &mut World, id: &str, with_description: bool) -> Described {
     match world.call(1, vec![id.into()], Command::Describe) {

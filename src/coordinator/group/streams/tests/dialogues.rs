@@ -1,9 +1,9 @@
 //! Members join, leave and fall silent; topics and settings change.
 
 use super::world::*;
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::rebalance::RebalanceCause;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::GroupConfig;
+use crate::group::rebalance::RebalanceCause;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsEndpoint, StreamsGroupHeartbeatRequest, StreamsTopology,
 };
 

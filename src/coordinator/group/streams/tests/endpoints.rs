@@ -1,8 +1,8 @@
 //! The hosts for interactive queries.
 
-use crate::coordinator::group::streams::endpoints::partitions_by_endpoint;
-use crate::coordinator::group::streams::tests::world::{World, at_once, beat, join, owning};
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::streams::endpoints::partitions_by_endpoint;
+use crate::group::streams::tests::world::{World, at_once, beat, join, owning};
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsEndpoint, StreamsGroupHeartbeatRequest, StreamsTopicPartitions,
 };
 

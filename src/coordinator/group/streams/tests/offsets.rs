@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use super::dialogues::two_members;
 use super::world::*;
-use crate::coordinator::group::command::{Command, GroupResponse};
-use crate::coordinator::group::record::GroupRecord;
-use crate::coordinator::group::state::Group;
-use crate::protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
-use crate::protocol::messages::offset_commit::{
+use crate::group::command::{Command, GroupResponse};
+use crate::group::record::GroupRecord;
+use crate::group::state::Group;
+use ottla_protocol::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
+use ottla_protocol::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use crate::types::ErrorCode::{self, StaleMemberEpoch, UnknownMemberId};
-use crate::types::ProducerIdAndEpoch;
+use ottla_types::ErrorCode::{self, StaleMemberEpoch, UnknownMemberId};
+use ottla_types::ProducerIdAndEpoch;
 
 fn commit(world: &mut World, member: &str, epoch: i32, partition: i32, is_txn: bool) -> ErrorCode {
     let partitions =

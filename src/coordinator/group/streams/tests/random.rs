@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::world::*;
-use crate::coordinator::group::encoding::{decode, encode};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::coordinator::group::tests::Bench;
-use crate::protocol::messages::streams_group_heartbeat::StreamsTaskIds;
-use crate::types::random::next_mixed;
+use crate::group::encoding::{decode, encode};
+use crate::group::streams::state::StreamsGroup;
+use crate::group::tests::Bench;
+use ottla_protocol::messages::streams_group_heartbeat::StreamsTaskIds;
+use ottla_types::random::next_mixed;
 
 const TASKS: usize = 7;
 const THREADS: [&str; 5] = ["a1", "a2", "b1", "b2", "c1"];

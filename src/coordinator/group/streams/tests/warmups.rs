@@ -1,7 +1,7 @@
 //! A task with state moves only when its next owner is ready.
 
 use super::world::*;
-use crate::coordinator::group::rebalance::RebalanceCause;
+use crate::group::rebalance::RebalanceCause;
 
 const UNKNOWN: i64 = i64::MAX;
 const MILLION: i64 = 1_000_000;

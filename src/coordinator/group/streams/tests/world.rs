@@ -6,20 +6,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::coordinator::group::GroupConfig;
-use crate::coordinator::group::command::{
+use crate::group::GroupConfig;
+use crate::group::command::{
     ChangelogEnds, Command, GroupRequest, GroupResponse, StreamsCommand, StreamsHeartbeatOutcome,
 };
-use crate::coordinator::group::state::{Group, GroupMachine};
-use crate::coordinator::group::streams::state::StreamsGroup;
-use crate::coordinator::group::tests::Bench;
-use crate::coordinator::group::tests::topics::topic_records;
-use crate::metadata::{ConfigResource, Image, MetadataRecord};
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::state::{Group, GroupMachine};
+use crate::group::streams::state::StreamsGroup;
+use crate::group::tests::Bench;
+use crate::group::tests::topics::topic_records;
+use ottla_metadata::{ConfigResource, Image, MetadataRecord};
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsSubtopology,
     StreamsTaskIds, StreamsTaskOffset, StreamsTopicInfo, StreamsTopology,
 };
-use crate::types::{ErrorCode, Offset, TopicName, TopicPartition};
+use ottla_types::{ErrorCode, Offset, TopicName, TopicPartition};
 
 pub const GROUP: &str = "g";
 pub const SECOND: Duration = Duration::from_secs(1);

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::coordinator::group::streams::topology::graph::{Topology, encoded, picked};
-use crate::coordinator::group::streams::topology::repartition;
-use crate::metadata::topic_name;
-use crate::protocol::Str;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::streams::topology::graph::{Topology, encoded, picked};
+use crate::group::streams::topology::repartition;
+use ottla_metadata::topic_name;
+use ottla_protocol::Str;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsSubtopology, StreamsTopicInfo, StreamsTopology,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// Its record shares a batch of `__consumer_offsets` with those of the first member. This is enough
 /// for about two thousand internal topics.

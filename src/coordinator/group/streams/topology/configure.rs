@@ -3,25 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::coordinator::group::streams::task::{SubtopologyTasks, TaskCounts};
-use crate::coordinator::group::streams::topology::graph::{
-    InternalTopic, Names, Subtopology, Topology,
-};
-use crate::coordinator::group::streams::topology::problem::Problem;
-use crate::coordinator::group::streams::topology::repartition::{self, Counts, Visits};
-use crate::metadata::Image;
-use crate::protocol::Str;
-use crate::protocol::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
-use crate::protocol::messages::streams_group_describe::{
+use crate::group::streams::task::{SubtopologyTasks, TaskCounts};
+use crate::group::streams::topology::graph::{InternalTopic, Names, Subtopology, Topology};
+use crate::group::streams::topology::problem::Problem;
+use crate::group::streams::topology::repartition::{self, Counts, Visits};
+use ottla_metadata::Image;
+use ottla_protocol::Str;
+use ottla_protocol::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
+use ottla_protocol::messages::streams_group_describe::{
     DescribedStreamsTopology, DescribedSubtopology,
 };
-use crate::protocol::messages::streams_group_heartbeat::{StreamsKeyValue, StreamsTopicInfo};
+use ottla_protocol::messages::streams_group_heartbeat::{StreamsKeyValue, StreamsTopicInfo};
 
 /// The most tasks of one group. They are assigned while its shard is locked.
 const MAX_TASKS: i64 = 100_000;
 
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::coordinator::group::streams) struct Configured {
+pub(in crate::group::streams) struct Configured {
     /// Empty if there is a problem.
     pub tasks: TaskCounts,
     pub problem: Option<Problem>,
@@ -41,7 +39,7 @@ enum Deciding {
 }
 
 impl Topology {
-    pub(in crate::coordinator::group::streams) fn configure(&self, image: &Image) -> Configured {
+    pub(in crate::group::streams) fn configure(&self, image: &Image) -> Configured {
         self.configure_with(&|name| {
             image.topic(name).map(|topic| i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))
         })
@@ -79,7 +77,7 @@ impl Topology {
     }
 
     /// As in Kafka, internal topics have their derived counts only if the group can have tasks.
-    pub(in crate::coordinator::group::streams) fn describe(
+    pub(in crate::group::streams) fn describe(
         &self,
         configured: &Configured,
     ) -> DescribedStreamsTopology {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::coordinator::group::fnv::Fnv;
-use crate::metadata::Image;
-use crate::protocol::codec::{Field, Form};
-use crate::protocol::messages::streams_group_heartbeat::{StreamsSubtopology, StreamsTopicInfo};
-use crate::protocol::{Reader, Writer};
+use crate::group::fnv::Fnv;
+use ottla_metadata::Image;
+use ottla_protocol::codec::{Field, Form};
+use ottla_protocol::messages::streams_group_heartbeat::{StreamsSubtopology, StreamsTopicInfo};
+use ottla_protocol::{Reader, Writer};
 
 /// The encoding of subtopologies, in requests and in records.
 const FORM: Form = Form { version: 0, flexible: true };
@@ -18,7 +18,7 @@ pub(super) type Names = BTreeSet<Arc<str>>;
 
 /// Two are equal if they differ only in the order of their lists.
 #[derive(Debug)]
-pub(in crate::coordinator::group) struct Topology {
+pub(in crate::group) struct Topology {
     epoch: i32,
     /// As the client sent them. Kafka compares the lists in order, should it get the record back.
     stored: Vec<StreamsSubtopology>,

@@ -19,4 +19,4 @@ mod repartition;
 mod tests;
 
 pub(super) use configure::Configured;
-pub(in crate::coordinator::group) use graph::Topology;
+pub(in crate::group) use graph::Topology;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::protocol::messages::streams_group_heartbeat::StreamsStatus;
-use crate::types::text::first_of;
+use ottla_protocol::messages::streams_group_heartbeat::StreamsStatus;
+use ottla_types::text::first_of;
 
 /// The most topics that Kafka names as missing.
 const MISSING_NAMED: usize = 3;
@@ -15,7 +15,7 @@ const COUNTS_NAMED: usize = 50;
 const SENTENCE_NAMED: usize = 10;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::coordinator::group::streams) struct Problem {
+pub(in crate::group::streams) struct Problem {
     pub status_code: i8,
     /// Kafka's text, for the members.
     pub detail: String,

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::coordinator::group::streams::topology::graph::{Subtopology, Topology};
+use crate::group::streams::topology::graph::{Subtopology, Topology};
 
 /// Numbers of partitions, by topic.
 pub(super) type Counts = BTreeMap<Arc<str>, i32>;

@@ -2,13 +2,13 @@
 //! otherwise.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use crate::coordinator::group::streams::topology::{Configured, Topology};
-use crate::protocol::Str;
-use crate::protocol::messages::streams_group_heartbeat::{
+use crate::group::streams::topology::{Configured, Topology};
+use ottla_protocol::Str;
+use ottla_protocol::messages::streams_group_heartbeat::{
     StreamsCopartitionGroup, StreamsKeyValue, StreamsStatus, StreamsSubtopology, StreamsTopicInfo,
     StreamsTopology,
 };
-use crate::types::ErrorCode;
+use ottla_types::ErrorCode;
 
 /// Subtopologies 0, 1, ... are separated by `;`. In each, `a` is a source topic, `<r` and `>r` read
 /// and write a repartition topic, `<r:4` fixes its count, `+c` is a changelog, and `a&r` a join.

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use super::world::{END, World};
-use crate::coordinator::group::streams::task::{Assignment, Tasks};
-use crate::types::random::next_mixed;
+use crate::group::streams::task::{Assignment, Tasks};
+use ottla_types::random::next_mixed;
 
 const SEEDS: u64 = 100;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::coordinator::group::streams::assignor::{MemberSpec, Spec};
-use crate::coordinator::group::streams::task::{Assignment, TaskId, Tasks};
+use crate::group::streams::assignor::{MemberSpec, Spec};
+use crate::group::streams::task::{Assignment, TaskId, Tasks};
 
 pub fn check(spec: &Spec<'_>, tasks: &Tasks, targets: &[Assignment]) {
     assert_eq!(targets.len(), spec.members.len());

@@ -5,7 +5,7 @@
 use std::time::Instant;
 
 use super::world::{STATEFUL, STATELESS, World};
-use crate::coordinator::group::streams::assignor::assign;
+use crate::group::streams::assignor::assign;
 
 /// Assigns, without the slow checks, and prints the best time of three. Then all state catches up.
 fn measure(world: &mut World, what: &str) {

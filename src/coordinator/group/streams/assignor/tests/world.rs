@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::rules;
-use crate::coordinator::group::streams::assignor::{MemberSpec, Spec, assign};
-use crate::coordinator::group::streams::task::{
-    Assignment, SubtopologyTasks, TaskCounts, TaskId, Tasks,
-};
+use crate::group::streams::assignor::{MemberSpec, Spec, assign};
+use crate::group::streams::task::{Assignment, SubtopologyTasks, TaskCounts, TaskId, Tasks};
 
 pub const STATEFUL: bool = true;
 pub const STATELESS: bool = false;

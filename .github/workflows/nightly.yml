@@ -1,0 +1,25 @@
+# Runs the parts of `./scripts/test.sh long`, each on a machine of its own.
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [seeds, planted, takeover, mirror, docs, kubernetes, installs, modules, kafka_suite]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      # Only root may install system packages, and boot a system.
+      - run: sudo --preserve-env=HOME env "PATH=$PATH" ./.ci/run ${{ matrix.part }}

@@ -1,0 +1,29 @@
+//! Requests about the records that leaders keep in remote storage. `broker::tiering` does the work.
+//!
+//! - `describe_remote_logs`: what lies where; `verify_remote_log`: checks one object
+//! - `guards`: the rights that each API needs
+
+mod describe_remote_logs;
+mod guards;
+mod verify_remote_log;
+
+use std::sync::Arc;
+
+use crate::dispatch::DispatchRow;
+use crate::leadership::while_leading;
+use crate::parts::{BrokerWork, Parts};
+
+use describe_remote_logs::DescribeRemoteLogs;
+use verify_remote_log::VerifyRemoteLog;
+
+/// Returns the rows that only brokers serve.
+pub(super) fn rows(parts: &Parts, work: &BrokerWork<'_>) -> Vec<DispatchRow> {
+    let replicas = || Arc::clone(work.replicas);
+    let tiering = || work.remote.tiering.clone();
+    let describe = DescribeRemoteLogs { replicas: replicas(), tiering: tiering() };
+    let rows = vec![
+        DispatchRow::describing(describe, &parts.large),
+        DispatchRow::new(VerifyRemoteLog::new(parts, replicas(), tiering())),
+    ];
+    while_leading(work.lifecycle, rows)
+}

@@ -1,0 +1,158 @@
+//! The service behind a listener: finds the row of a request in the dispatch table, and refuses
+//! requests that have none.
+//!
+//! A broker's listener serves every API, a controller's only those for administration. Peers of the
+//! quorum are known by their first bytes. They use the controller's listener, or the broker's if
+//! the node is no controller.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+
+use crate::cluster::api_versions::ApiVersions;
+use crate::dispatch::{Bounds, DispatchRow};
+use ottla_controller::Controller;
+use ottla_controller::peer::MAGIC;
+use ottla_net::BoxStream;
+use ottla_net::server::{Handled, RequestContext, Service, ServiceResponse};
+use ottla_node::gate::Gate;
+use ottla_node::security::{Authority, Limits};
+use ottla_protocol::ApiKey;
+use ottla_protocol::header::{RequestHeader, encode_unsupported_api_versions};
+use ottla_security::acl::Operation;
+
+/// The APIs of one kind of listener.
+pub struct KafkaService {
+    entries: BTreeMap<i16, DispatchRow>,
+    api_versions: Arc<ApiVersions>,
+    /// None if everybody may do everything.
+    authority: Option<Arc<Authority>>,
+    limits: Arc<Limits>,
+}
+
+impl KafkaService {
+    /// Serves `entries`. `api_versions` answers ApiVersions requests of unknown versions.
+    pub fn new(
+        entries: Vec<DispatchRow>,
+        api_versions: Arc<ApiVersions>,
+        authority: Option<Arc<Authority>>,
+        limits: Arc<Limits>,
+    ) -> KafkaService {
+        let mut by_key = BTreeMap::new();
+        for entry in entries {
+            let api = entry.api;
+            let other = by_key.insert(api.code(), entry);
+            assert!(other.is_none(), "{api:?} stands in the table twice");
+        }
+        KafkaService { entries: by_key, api_versions, authority, limits }
+    }
+
+    fn entry(&self, api_key: i16) -> Option<&DispatchRow> {
+        self.entries.get(&api_key)
+    }
+
+    fn refuse(&self, header: &RequestHeader) -> Handled {
+        let (key, version) = (header.api_key, header.api_version);
+        if key == ApiKey::ApiVersions as i16 {
+            let served = self.api_versions.response(0);
+            return Handled::Now(
+                match encode_unsupported_api_versions(header.correlation_id, served) {
+                    Ok(parts) => ServiceResponse::Frame(parts),
+                    Err(error) => {
+                        ServiceResponse::Close(format!("what is served cannot be told: {error}"))
+                    }
+                },
+            );
+        }
+        let reason = match (ApiKey::from_i16(key), self.entry(key)) {
+            (None, _) => format!("no API has the key {key}"),
+            (Some(api), None) => format!("{api:?} (key {key}) is not served on this listener"),
+            (Some(api), Some(entry)) => format!(
+                "{api:?} (key {key}) is served in versions {} to {}, not in {version}",
+                entry.advertised.start(),
+                entry.advertised.end(),
+            ),
+        };
+        Handled::Now(ServiceResponse::Close(reason))
+    }
+}
+
+impl KafkaService {
+    fn handle(
+        &self,
+        context: Arc<RequestContext>,
+        header: RequestHeader,
+        body: Bytes,
+    ) -> BoxFuture<'static, Handled> {
+        let entry = self.entry(header.api_key);
+        match entry.filter(|entry| entry.advertised.contains(&header.api_version)) {
+            Some(entry) => {
+                let rights = self.authority.as_ref().map(|authority| authority.rights(&context));
+                let charge = self.limits.begin(&context, entry.api, body.len());
+                entry.run(context, header, body, Bounds { rights, charge })
+            }
+            None => std::future::ready(self.refuse(&header)).boxed(),
+        }
+    }
+}
+
+/// A listener's service: Kafka's protocol behind a gate, and peers of the quorum if it serves them.
+pub struct NodeService {
+    kafka: Arc<KafkaService>,
+    gate: Gate,
+    peers: Option<Arc<Controller>>,
+}
+
+impl NodeService {
+    /// Serves `kafka` once `gate` is open, and peers at any time if `peers` is given.
+    pub fn new(kafka: KafkaService, gate: Gate, peers: Option<Arc<Controller>>) -> NodeService {
+        NodeService { kafka: Arc::new(kafka), gate, peers }
+    }
+}
+
+impl Service for NodeService {
+    fn handle(
+        &self,
+        context: Arc<RequestContext>,
+        header: RequestHeader,
+        body: Bytes,
+    ) -> BoxFuture<'static, Handled> {
+        if self.gate.is_open() {
+            return self.kafka.handle(context, header, body);
+        }
+        let (kafka, passed) = (Arc::clone(&self.kafka), self.gate.passed());
+        async move {
+            if !passed.await {
+                return Handled::Now(ServiceResponse::Close("the broker stops".to_owned()));
+            }
+            kafka.handle(context, header, body).await
+        }
+        .boxed()
+    }
+
+    fn peer_magic(&self) -> Option<&'static [u8]> {
+        self.peers.as_ref().map(|_| &MAGIC[..])
+    }
+
+    fn serve_peer(
+        &self,
+        stream: BoxStream,
+        peer: SocketAddr,
+        principal: &str,
+    ) -> BoxFuture<'static, ()> {
+        if let Some(authority) = &self.kafka.authority
+            && !authority.rights_of(principal.into(), peer.ip()).cluster(Operation::ClusterAction)
+        {
+            // The line about the missing right says who it was.
+            return std::future::ready(()).boxed();
+        }
+        match self.peers.clone() {
+            Some(controller) => async move { controller.accept_peer(stream).await }.boxed(),
+            None => std::future::ready(()).boxed(),
+        }
+    }
+}

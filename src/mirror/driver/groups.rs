@@ -1,0 +1,502 @@
+//! Copies the committed offsets of a source's groups.
+//!
+//! An offset is never ahead of the records that are here: a consumer would find it out of range, and jump. The
+//! coordinators here decide which groups are in use, and left alone (`coordinator::group::offsets::mirrored`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::driver::parts::MirrorDriver;
+use crate::driver::source_view::{Listing, SourceView, topics_from, within};
+use crate::driver::words::sentence;
+use ottla_client::ClientFailure;
+use ottla_client::groups::listing::AnyGroup;
+use ottla_client::groups::positions::{PerPartition, Position, Positions};
+use ottla_client::mirrors::{GroupState, MirrorStatus, PartitionStatus};
+use ottla_metadata::{Image, Mirror, MirrorPhase, NamePatterns};
+use ottla_protocol::own::describe_mirrors::DescribedMirroredGroup;
+use ottla_types::{ErrorCode, Monotonic, Offset, TopicId, TopicName, TopicPartition};
+
+/// The time after which unchanged offsets are sent again: somebody may have deleted them here.
+const RESEND: Duration = Duration::from_secs(30);
+/// The time for which an error that may pass is not reported. Coordinators move, and load their groups.
+const PASSING: Duration = Duration::from_secs(10);
+/// The most groups that are asked for at once, so that each step ends within its time.
+const GROUPS_PER_STEP: usize = 500;
+/// The longest wait for the coordinators here.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// The longest wait for the list of the groups here. The next round tries again.
+const LIST_PATIENCE: Duration = Duration::from_secs(1);
+
+/// How far offsets may go in each mirrored partition. None while that is not known.
+type Limits = BTreeMap<TopicPartition, (TopicId, Option<Offset>)>;
+
+/// What the driver remembers of a source's groups.
+#[derive(Debug, Default)]
+pub(super) struct Groups {
+    by_id: BTreeMap<String, Group>,
+    /// The patterns for which the groups of this cluster were looked through.
+    recalled_for: Option<NamePatterns>,
+}
+
+#[derive(Debug, Default)]
+struct Group {
+    /// True if the source's last list has it.
+    is_listed: bool,
+    /// True if it is known only from this cluster. The source may never have had it.
+    is_guessed: bool,
+    /// True if the source neither lists it nor has offsets of it.
+    is_gone: bool,
+    is_active_at_source: bool,
+    /// The number of mirrored partitions in which it has offsets.
+    partitions: usize,
+    is_behind: bool,
+    /// What the coordinator here has answered for last.
+    sent: BTreeMap<TopicPartition, Sent>,
+    /// The error since the last success.
+    failure: Option<Failure>,
+}
+
+#[derive(Debug)]
+struct Sent {
+    topic_id: TopicId,
+    position: Position,
+    at: Monotonic,
+    is_in_use: bool,
+}
+
+#[derive(Debug)]
+struct Failure {
+    reason: String,
+    /// From this time on it is reported.
+    lasts_at: Monotonic,
+}
+
+/// One pass through the groups.
+struct Pass<'a> {
+    source: &'a SourceView,
+    cluster_id: &'a str,
+    limits: Limits,
+    /// True at a promotion: only stable offsets will do, and all are sent.
+    is_last: bool,
+    version: i64,
+    now: Monotonic,
+}
+
+/// True if a group may have committed offsets, and the mirror wants them.
+pub(super) fn is_copied(mirror: &Mirror, group: &AnyGroup) -> bool {
+    !is_share_group(group) && mirror.groups.matches(&group.group_id)
+}
+
+/// The groups that the mirror's patterns name without a `*`.
+pub(super) fn named_in_full(mirror: &Mirror) -> Vec<&String> {
+    let patterns = &mirror.groups;
+    patterns.included.iter().filter(|id| !id.contains('*') && patterns.matches(id)).collect()
+}
+
+fn is_being_forced(image: &Image, source: &str) -> bool {
+    let mut topics = image.mirrors.topics_of(source);
+    topics.any(|(_, it)| matches!(it.phase, MirrorPhase::Sealing { is_forced: true, .. }))
+}
+
+pub(super) fn is_share_group(group: &AnyGroup) -> bool {
+    group.group_type.eq_ignore_ascii_case("share")
+}
+
+impl MirrorDriver {
+    /// Copies the offsets that have changed. With `last_for`, copies all those of these topics, up to the
+    /// ends that their leaders have reported.
+    ///
+    /// # Errors
+    /// The source or this cluster does not answer. What goes wrong with single groups is noted in `groups`.
+    pub(super) async fn copy_groups(
+        &self,
+        (source, mirror, listing): (&SourceView, &Mirror, &Listing),
+        groups: &mut Groups,
+        last_for: Option<(&BTreeSet<TopicName>, &MirrorStatus)>,
+    ) -> Result<(), String> {
+        if mirror.groups.included.is_subset(&mirror.groups.excluded) {
+            *groups = Groups::default();
+            return Ok(());
+        }
+        let image = self.metadata.image();
+        let listed = source.groups().await?;
+        self.recall_groups(mirror, groups).await;
+        let ids = groups.take_listed(mirror, listed);
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let is_mirroring =
+            image.mirrors.topics_of(&mirror.cluster_id).any(|(_, it)| it.is_read_only());
+        let status = match last_for {
+            Some((_, status)) => status.clone(),
+            None if is_mirroring => self.status().await?,
+            None => MirrorStatus::default(),
+        };
+        let mut limits = limits(&image, &mirror.cluster_id, listing, &status);
+        limits.retain(|partition, _| {
+            last_for.is_none_or(|(topics, _)| topics.contains(&partition.topic))
+        });
+        let version = i64::try_from(image.version()).unwrap_or(i64::MAX);
+        let pass = Pass {
+            source,
+            cluster_id: &mirror.cluster_id,
+            limits,
+            is_last: last_for.is_some(),
+            version,
+            now: self.clock.monotonic(),
+        };
+        for some in ids.chunks(GROUPS_PER_STEP) {
+            self.copy_some(&pass, some, groups).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds the groups that an earlier driver may have copied: the source may list them no longer.
+    async fn recall_groups(&self, mirror: &Mirror, groups: &mut Groups) {
+        if groups.recalled_for.as_ref() == Some(&mirror.groups) {
+            return;
+        }
+        let Ok(own) = self.own_cluster() else { return };
+        let Ok(Ok(here)) = tokio::time::timeout(LIST_PATIENCE, own.list_all_groups()).await else {
+            return;
+        };
+        // One that has had members here gets no offsets anyway.
+        for group in here.into_iter().filter(|it| it.protocol.is_empty()) {
+            let guessed = Group { is_guessed: true, ..Group::default() };
+            groups.by_id.entry(group.group_id).or_insert(guessed);
+        }
+        groups.recalled_for = Some(mirror.groups.clone());
+    }
+
+    async fn copy_some(
+        &self,
+        pass: &Pass<'_>,
+        ids: &[String],
+        groups: &mut Groups,
+    ) -> Result<(), String> {
+        let ids = BTreeSet::from_iter(ids.to_vec());
+        let found = pass.source.cluster.positions_of(&ids, pass.is_last);
+        let found = within("the offsets of its groups", found).await?;
+        // Only now: the offsets may be those of a transaction that was aborted here meanwhile.
+        let image = self.metadata.image();
+        if is_being_forced(&image, pass.cluster_id) {
+            return match pass.is_last {
+                true => Err("a forced promotion is under way".to_owned()),
+                false => Ok(()),
+            };
+        }
+        let Some(mirror) = image.mirrors.sources.get(pass.cluster_id) else { return Ok(()) };
+        let mut due = BTreeMap::new();
+        for (id, found) in found {
+            if !mirror.groups.matches(&id) {
+                continue;
+            }
+            let Some(group) = groups.by_id.get_mut(&id) else { continue };
+            match found.and_then(|found| group.plan(found, &pass.limits, pass.now, pass.is_last)) {
+                Ok(positions) if positions.is_empty() => group.failure = None,
+                Ok(positions) => {
+                    due.insert(id, positions);
+                }
+                Err(failure) if group.is_unknown_at_source(&failure) => {
+                    *group = Group { is_gone: true, ..Group::default() }
+                }
+                Err(failure) => {
+                    group.fail("the source does not tell its offsets", &failure, pass.now)
+                }
+            }
+        }
+        let own = self.own_cluster()?;
+        let committed =
+            tokio::time::timeout(PATIENCE, own.commit_mirrored(&due, pass.version)).await;
+        let committed =
+            committed.map_err(|_| "the coordinators of groups here do not answer".to_owned())?;
+        for (id, outcomes) in
+            committed.map_err(|failure| format!("offsets cannot be committed here: {failure}"))?
+        {
+            let (Some(group), Some(positions)) = (groups.by_id.get_mut(&id), due.remove(&id))
+            else {
+                continue;
+            };
+            match outcomes
+                .and_then(|outcomes| group.settle(positions, outcomes, &pass.limits, pass.now))
+            {
+                Ok(()) => group.failure = None,
+                Err(failure) => {
+                    group.fail("its offsets cannot be committed here", &failure, pass.now)
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Groups {
+    /// Notes the source's groups, and returns those to copy. A list lacks the groups whose coordinator is
+    /// changing, and some services list only those with members. So a group that is named in full is always
+    /// copied, and one that was listed for as long as it has offsets.
+    fn take_listed(&mut self, mirror: &Mirror, listed: Vec<AnyGroup>) -> Vec<String> {
+        self.by_id.retain(|id, group| !group.is_gone && mirror.groups.matches(id));
+        for group in self.by_id.values_mut() {
+            (group.is_listed, group.is_active_at_source) = (false, false);
+        }
+        for id in named_in_full(mirror) {
+            self.by_id.entry(id.clone()).or_default().is_guessed = false;
+        }
+        for listed in listed {
+            if !is_copied(mirror, &listed) {
+                self.by_id.remove(&listed.group_id);
+                continue;
+            }
+            let group = self.by_id.entry(listed.group_id).or_default();
+            (group.is_listed, group.is_guessed) = (true, false);
+            group.is_active_at_source = !matches!(listed.state.as_str(), "" | "Empty" | "Dead");
+        }
+        self.by_id.keys().cloned().collect()
+    }
+
+    /// Says which groups the last pass has failed for, if it has for any.
+    pub fn failures(&self) -> Option<String> {
+        let failed = self
+            .by_id
+            .iter()
+            .filter_map(|(id, group)| Some(format!("{id} ({})", group.failure.as_ref()?.reason)));
+        sentence("the offsets of groups are not copied", failed, "")
+    }
+
+    /// The groups that have offsets in mirrored topics, or may have.
+    pub fn describe(&self, now: Monotonic) -> Vec<DescribedMirroredGroup> {
+        let described = self.by_id.iter().filter_map(|(id, group)| {
+            let state = group.state(now);
+            (group.partitions > 0 || state == GroupState::Failed).then(|| DescribedMirroredGroup {
+                group_id: id.into(),
+                state: state as i8,
+                partitions: i32::try_from(group.partitions).unwrap_or(i32::MAX),
+                is_active_at_source: group.is_active_at_source,
+                problem: group.failure.as_ref().map(|failure| (&failure.reason).into()),
+            })
+        });
+        described.collect()
+    }
+}
+
+impl Group {
+    /// A user who may describe only some groups is refused for all others, whether they exist or not.
+    fn is_unknown_at_source(&self, failure: &ClientFailure) -> bool {
+        failure.code() == Some(ErrorCode::GroupIdNotFound)
+            || (self.is_guessed && failure.code() == Some(ErrorCode::GroupAuthorizationFailed))
+    }
+
+    /// Returns the positions to send, from those `found` at the source. `is_last`: only some topics are
+    /// looked at, and all their positions are sent.
+    fn plan(
+        &mut self,
+        found: PerPartition<Position>,
+        limits: &Limits,
+        now: Monotonic,
+        is_last: bool,
+    ) -> Result<Positions, ClientFailure> {
+        let (mut due, mut partitions, mut is_behind) = (Positions::new(), 0, false);
+        if !is_last {
+            self.sent.retain(|partition, _| found.contains_key(partition));
+            self.is_gone = !self.is_listed && found.is_empty();
+        }
+        for (partition, position) in found {
+            let Some(&(topic_id, limit)) = limits.get(&partition) else { continue };
+            let position = position?;
+            partitions += 1;
+            let sent = self.sent.get(&partition).filter(|sent| sent.topic_id == topic_id);
+            // A new leader's high watermark may be below one that was seen before. The records are there.
+            let reached = sent.filter(|_| !is_last).map(|sent| sent.position.offset);
+            let Some(limit) = limit.max(reached) else {
+                is_behind = true;
+                continue;
+            };
+            is_behind |= position.offset > limit;
+            let position = Position { offset: position.offset.min(limit), ..position };
+            let is_settled = |sent: &Sent| {
+                (sent.is_in_use || sent.position == position) && now.since(sent.at) < RESEND
+            };
+            if is_last || !sent.is_some_and(is_settled) {
+                due.insert(partition, position);
+            }
+        }
+        if !is_last {
+            (self.partitions, self.is_behind) = (partitions, is_behind);
+        }
+        Ok(due)
+    }
+
+    /// Notes what the coordinator has answered for `positions`. Returns the first error.
+    fn settle(
+        &mut self,
+        positions: Positions,
+        mut outcomes: PerPartition<()>,
+        limits: &Limits,
+        now: Monotonic,
+    ) -> Result<(), ClientFailure> {
+        let mut first_error = None;
+        for (partition, position) in positions {
+            let outcome = outcomes.remove(&partition);
+            let is_in_use = match outcome
+                .unwrap_or(Err(ClientFailure::Unsupported("an answer for every partition")))
+            {
+                Ok(()) => false,
+                Err(failure) if failure.code() == Some(ErrorCode::NonEmptyGroup) => true,
+                Err(failure) => {
+                    first_error.get_or_insert(failure);
+                    continue;
+                }
+            };
+            if let Some(&(topic_id, _)) = limits.get(&partition) {
+                self.sent.insert(partition, Sent { topic_id, position, at: now, is_in_use });
+            }
+        }
+        first_error.map_or(Ok(()), Err)
+    }
+
+    fn fail(&mut self, what: &str, failure: &ClientFailure, now: Monotonic) {
+        let may_pass =
+            failure.is_retriable() || failure.code() == Some(ErrorCode::StaleMemberEpoch);
+        let lasts_at = if may_pass { now.plus(PASSING) } else { now };
+        let lasts_at =
+            self.failure.as_ref().map_or(lasts_at, |earlier| earlier.lasts_at.min(lasts_at));
+        let reason = match failure.code() {
+            Some(ErrorCode::GroupAuthorizationFailed) => {
+                "the source's user lacks DESCRIBE on it".to_owned()
+            }
+            Some(ErrorCode::OffsetMetadataTooLarge) => {
+                "the metadata of its offsets are longer than offset.metadata.max.bytes allows here"
+                    .to_owned()
+            }
+            _ => format!("{what}: {failure}"),
+        };
+        self.failure = Some(Failure { reason, lasts_at });
+    }
+
+    fn state(&self, now: Monotonic) -> GroupState {
+        match &self.failure {
+            Some(failure) if failure.lasts_at <= now => GroupState::Failed,
+            _ if self.sent.values().any(|sent| sent.is_in_use) => GroupState::InUseHere,
+            None if !self.is_behind => GroupState::Copied,
+            _ => GroupState::Behind,
+        }
+    }
+}
+
+/// Leaves out topics that the source has made again: its groups' offsets are about other records.
+fn limits(image: &Image, source: &str, listing: &Listing, status: &MirrorStatus) -> Limits {
+    let mut limits = Limits::new();
+    for (topic, mirrored) in topics_from(image, source) {
+        if listing.original_of(mirrored).is_none() {
+            continue;
+        }
+        for partition in topic.partitions.keys() {
+            let limit = match mirrored.phase {
+                MirrorPhase::Promoted { .. } => image.mirrors.mirrored_end(topic.id, *partition),
+                MirrorPhase::Mirroring | MirrorPhase::Sealing { .. } => {
+                    let status =
+                        status.topics.get(&topic.name).and_then(|it| it.partitions.get(partition));
+                    status.and_then(limit_of)
+                }
+            };
+            limits.insert(TopicPartition::new(topic.name.clone(), partition.0), (topic.id, limit));
+        }
+    }
+    limits
+}
+
+fn limit_of(status: &PartitionStatus) -> Option<Offset> {
+    let compared = status.is_compared.then_some(status.high_watermark);
+    status.mirrored_end.or(compared).filter(|_| !status.is_halted)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    fn at(seconds: u64) -> Monotonic {
+        Monotonic(Duration::from_secs(seconds))
+    }
+
+    /// One round for t-0, with the coordinator's `answer`. Returns the offset that was sent.
+    fn round(
+        group: &mut Group,
+        (seconds, offset, limit): (u64, i64, Option<i64>),
+        answer: ErrorCode,
+    ) -> Option<i64> {
+        let partition = TopicPartition::new("t", 0);
+        let limits = Limits::from([(partition.clone(), (TopicId::ZERO, limit.map(Offset)))]);
+        let position = || Ok(Position { offset: Offset(offset), metadata: String::new() });
+        let found =
+            [(partition.clone(), position()), (TopicPartition::new("unmirrored", 0), position())];
+        let due = group.plan(found.into(), &limits, at(seconds), false).unwrap();
+        let sent = due.values().map(|position| position.offset.0).next();
+        let outcomes = [(partition, ClientFailure::check(answer.code(), None))];
+        match group.settle(due, outcomes.into(), &limits, at(seconds)) {
+            Ok(()) => group.failure = None,
+            Err(failure) => group.fail("refused", &failure, at(seconds)),
+        }
+        sent
+    }
+
+    #[test]
+    fn offsets_are_sent_when_they_change_and_never_ahead_of_the_records() {
+        use GroupState::{Behind, Copied, Failed, InUseHere};
+        let (ok, loading) = (ErrorCode::None, ErrorCode::CoordinatorLoadInProgress);
+        let mut group = Group::default();
+        for (step, answer, sent, state) in [
+            ((0, 9, None), ok, None, Behind),
+            ((1, 9, Some(5)), ok, Some(5), Behind),
+            // Another leader, with a lower high watermark for the moment.
+            ((2, 9, Some(3)), ok, None, Behind),
+            ((3, 9, Some(20)), ok, Some(9), Copied),
+            ((4, 9, Some(20)), ok, None, Copied),
+            // Somebody has reset the group at the source.
+            ((5, 2, Some(20)), ok, Some(2), Copied),
+            ((35, 2, Some(20)), ok, Some(2), Copied),
+            ((36, 7, Some(20)), loading, Some(7), Behind),
+            ((46, 7, Some(20)), loading, Some(7), Failed),
+            ((47, 7, Some(20)), ErrorCode::NonEmptyGroup, Some(7), InUseHere),
+            ((48, 8, Some(20)), ok, None, InUseHere),
+            // Somebody has deleted the group here.
+            ((77, 8, Some(20)), ok, Some(8), Copied),
+        ] {
+            let outcome =
+                (round(&mut group, step, answer), group.state(at(step.0)), group.partitions);
+            assert_eq!(outcome, (sent, state, 1), "{step:?}");
+        }
+    }
+
+    #[test]
+    fn unlisted_group_is_copied_if_it_is_named_and_else_while_it_has_offsets() {
+        let mirror = Mirror {
+            cluster_id: "old".to_owned(),
+            connection: ottla_metadata::SourceConnection {
+                bootstrap_servers: String::new(),
+                properties: BTreeMap::new(),
+                files: BTreeMap::new(),
+            },
+            topics: NamePatterns::default(),
+            groups: NamePatterns {
+                included: ["b*", "named", "unwanted"].map(str::to_owned).into(),
+                excluded: ["unwanted".to_owned()].into(),
+            },
+            replication_factor: None,
+        };
+        let listed = AnyGroup {
+            group_id: "billing".to_owned(),
+            group_type: String::new(),
+            protocol: String::new(),
+            state: "Stable".to_owned(),
+        };
+        let mut groups = Groups::default();
+        assert_eq!(groups.take_listed(&mirror, vec![listed]), ["billing", "named"]);
+        assert_eq!(groups.take_listed(&mirror, Vec::new()), ["billing", "named"]);
+        for group in groups.by_id.values_mut() {
+            group.plan(PerPartition::new(), &Limits::new(), at(0), false).unwrap();
+        }
+        assert_eq!(groups.take_listed(&mirror, Vec::new()), ["named"]);
+    }
+}

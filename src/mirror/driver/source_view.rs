@@ -1,0 +1,199 @@
+//! The questions to a source, each with a limit of time and a sentence if it fails.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::driver::settings::{SourceSetting, SourceSettings};
+use crate::source::{check_cluster_id, explain};
+use ottla_client::configs::ResourceType;
+use ottla_client::groups::listing::AnyGroup;
+use ottla_client::log_offsets::LogPoint;
+use ottla_client::{ClientFailure, Cluster};
+use ottla_metadata::{Image, MirroredTopic, Topic, topic_name};
+use ottla_net::client::ClientError;
+use ottla_protocol::messages::describe_configs::{
+    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
+};
+use ottla_protocol::messages::metadata::{MetadataRequest, MetadataResponseTopic};
+use ottla_types::{Offset, TopicId, TopicName, TopicPartition};
+
+/// The longest wait for one answer. The link may be slow, and full of records.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// The most topics in one request for settings. Each takes 2 KB of the response.
+const TOPICS_PER_REQUEST: usize = 100;
+/// The beginning of the names of the topics to which Amazon MSK writes its health checks, without a pause.
+const MSK_CANARY: &str = "__amazon_msk_canary";
+
+/// A source, as a client sees it.
+pub(super) struct SourceView {
+    pub cluster: Arc<Cluster>,
+}
+
+/// The topics of a source that its user may see.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    pub cluster_id: Option<String>,
+    pub topics: BTreeMap<TopicName, SourceTopic>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct SourceTopic {
+    /// None if the source is too old to tell.
+    pub id: Option<TopicId>,
+    /// Zero while the source cannot tell.
+    pub partitions: i32,
+    pub replication_factor: usize,
+    pub is_marked_internal: bool,
+}
+
+/// Where a partition of the source ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Ends {
+    pub last_stable: Offset,
+    pub end: Offset,
+}
+
+/// The settings of each topic, or the reason why the source does not tell them.
+pub(super) type SettingsByTopic = BTreeMap<TopicName, Result<SourceSettings, ClientFailure>>;
+
+impl Listing {
+    /// True for the topics in which brokers keep their own state. Applications begin names with `__` too.
+    pub fn is_internal(&self, name: &str) -> bool {
+        let is_marked = self.topics.get(name).is_some_and(|it| it.is_marked_internal);
+        topic_name::is_reserved(name)
+            || name.starts_with(MSK_CANARY)
+            || (is_marked && name.starts_with("__"))
+    }
+
+    /// The topic that `mirrored` is a copy of, unless that was deleted.
+    pub fn original_of(&self, mirrored: &MirroredTopic) -> Option<&SourceTopic> {
+        let topic = self.topics.get(&mirrored.source_topic)?;
+        let ids = topic.id.zip(mirrored.source_topic_id);
+        ids.is_none_or(|(now, then)| now == then).then_some(topic)
+    }
+}
+
+/// The topics here that come from a source, or came.
+pub(super) fn topics_from<'a>(
+    image: &'a Image,
+    source: &'a str,
+) -> Vec<(&'a Topic, &'a MirroredTopic)> {
+    let with_topic = |(id, mirrored)| Some((&**image.topic_by_id(id)?, mirrored));
+    image.mirrors.topics_of(source).filter_map(with_topic).collect()
+}
+
+/// Waits for the source's `answer` about `what`.
+pub(super) async fn within<T>(
+    what: &str,
+    answer: impl Future<Output = Result<T, ClientFailure>>,
+) -> Result<T, String> {
+    match tokio::time::timeout(PATIENCE, answer).await {
+        Ok(Ok(answer)) => Ok(answer),
+        Ok(Err(failure @ ClientFailure::Unreachable { .. })) => Err(explain(&failure)),
+        Ok(Err(ClientFailure::Connection(error @ ClientError::NotAdmitted { .. }))) => {
+            Err(format!("signing in at the source fails: {error}"))
+        }
+        Ok(Err(failure)) => Err(format!("the source does not tell {what}: {}", explain(&failure))),
+        Err(_) => Err(format!("the source has not told {what} within {} s", PATIENCE.as_secs())),
+    }
+}
+
+impl SourceView {
+    pub fn new(cluster: Arc<Cluster>) -> Self {
+        Self { cluster }
+    }
+
+    /// Lists the topics of whichever cluster answers.
+    pub async fn list_any(&self) -> Result<Listing, String> {
+        let request = MetadataRequest {
+            topics: None,
+            allow_auto_topic_creation: false,
+            ..Default::default()
+        };
+        let response =
+            within("its topics", self.cluster.call_any(&request, "its topics", Ok)).await?;
+        let topics = response.topics.iter().filter_map(|topic| {
+            Some((TopicName::new(topic.name.as_deref()?), source_topic(topic)))
+        });
+        let cluster_id = response.cluster_id.as_deref().map(str::to_owned);
+        Ok(Listing { cluster_id, topics: topics.collect() })
+    }
+
+    /// Lists the topics, if the cluster that answers has this id.
+    pub async fn list(&self, cluster_id: &str) -> Result<Listing, String> {
+        let listing = self.list_any().await?;
+        check_cluster_id(cluster_id, listing.cluster_id.as_deref())?;
+        Ok(listing)
+    }
+
+    /// The settings that are in effect for `topics`.
+    pub async fn settings(&self, topics: &[TopicName]) -> Result<SettingsByTopic, String> {
+        let mut all = SettingsByTopic::new();
+        for some in topics.chunks(TOPICS_PER_REQUEST) {
+            let request = settings_request(some);
+            let what = "the settings of its topics";
+            let response = within(what, self.cluster.call_any(&request, what, Ok)).await?;
+            for result in &response.results {
+                all.insert(TopicName::new(&result.resource_name), settings_in(result));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The groups of every kind.
+    pub async fn groups(&self) -> Result<Vec<AnyGroup>, String> {
+        within("its groups", self.cluster.list_all_groups()).await
+    }
+
+    /// The ends of those `partitions` that have a leader. A fetch would not do: after an election it tells a
+    /// high watermark below records that were acknowledged.
+    pub async fn ends(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<BTreeMap<TopicPartition, Ends>, String> {
+        let what = "where its partitions end";
+        // In this order: if the two are equal, no transaction was open and nothing came in between.
+        let stable =
+            within(what, self.cluster.log_offsets(partitions, LogPoint::End, true)).await?;
+        let ends = within(what, self.cluster.log_offsets(partitions, LogPoint::End, false)).await?;
+        let both = ends.into_iter().filter_map(|(partition, end)| {
+            let last_stable = *stable.get(&partition)?;
+            Some((partition, Ends { last_stable, end }))
+        });
+        Ok(both.collect())
+    }
+}
+
+fn source_topic(topic: &MetadataResponseTopic) -> SourceTopic {
+    SourceTopic {
+        id: Some(TopicId(topic.topic_id)).filter(|id| *id != TopicId::ZERO),
+        partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
+        // A partition that is being moved has more.
+        replication_factor: topic
+            .partitions
+            .iter()
+            .map(|it| it.replica_nodes.len())
+            .min()
+            .unwrap_or(0),
+        is_marked_internal: topic.is_internal,
+    }
+}
+
+fn settings_request(topics: &[TopicName]) -> DescribeConfigsRequest {
+    let resources = topics.iter().map(|topic| DescribeConfigsResource {
+        resource_type: ResourceType::Topic.number(),
+        resource_name: topic.as_str().into(),
+        configuration_keys: None,
+    });
+    DescribeConfigsRequest { resources: resources.collect(), ..Default::default() }
+}
+
+fn settings_in(result: &DescribeConfigsResult) -> Result<SourceSettings, ClientFailure> {
+    ClientFailure::check(result.error_code, None)?;
+    let settings = result.configs.iter().filter_map(|config| {
+        let setting = SourceSetting::new(config.value.as_deref()?, config.config_source);
+        Some((config.name.to_string(), setting))
+    });
+    Ok(settings.collect())
+}

@@ -1,0 +1,349 @@
+//! A mirrored partition that this broker leads, and what each of the source's answers means for it.
+
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Notify;
+
+use super::lost_markers;
+use super::progress::{Halt, Progress, Step};
+use crate::compare::{Difference, Scope, Tally, compare, whole_batches};
+use crate::link::{Fetched, Link, Route, refusal};
+use ottla_log::{Log, UnfitBatch};
+use ottla_metadata::MirroredTopic;
+use ottla_metadata::timeline::MIRROR_NOTICE;
+use ottla_node::security::Notices;
+use ottla_record::{Batch, BatchHeader};
+use ottla_replication::{MirrorError, Partition, SourceRecords};
+use ottla_storage::{Offload, offload};
+use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, TimestampMs};
+
+/// What people can do about logs that differ.
+const MEND: &str = "to mirror the topic anew, delete it here; to keep what is here, run 'ottla \
+                    mirror promote --now --topic NAME'";
+
+/// The parts of the node that all partitions use.
+pub struct Surroundings {
+    pub clock: Arc<dyn Clock>,
+    pub offload: Arc<dyn Offload>,
+    pub notices: Arc<Notices>,
+}
+
+/// A partition, for one leader epoch here.
+pub struct LedPartition {
+    pub partition: Arc<Partition>,
+    pub leader_epoch: LeaderEpoch,
+    pub topic: Arc<MirroredTopic>,
+    pub progress: Mutex<Progress>,
+    pub around: Arc<Surroundings>,
+}
+
+impl LedPartition {
+    fn now(&self) -> Monotonic {
+        self.around.clock.monotonic()
+    }
+
+    /// Halts the partition, and says so once.
+    pub fn halt(&self, progress: &mut Progress, kind: Halt, reason: &str) {
+        let reason = match kind {
+            Halt::Diverged | Halt::MadeAgain => format!("{reason}; {MEND}"),
+            Halt::Unfit => reason.to_owned(),
+        };
+        if progress.halt(self.now(), kind, &reason) {
+            let text = format!("{} is halted: {reason}", self.partition.topic_partition());
+            tracing::error!("the mirror of {text}");
+            self.around.notices.post(&format!("{MIRROR_NOTICE}{text}"));
+        }
+    }
+
+    fn lift(&self, progress: &mut Progress, kind: Halt) {
+        if progress.lift(kind) {
+            self.announce("is no longer halted");
+        }
+    }
+
+    fn announce(&self, news: &str) {
+        let text = format!("{} {news}", self.partition.topic_partition());
+        tracing::warn!("the mirror of {text}");
+        self.around.notices.post(&format!("{MIRROR_NOTICE}{text}"));
+    }
+}
+
+/// One partition's part of a request. Its answer counts only if the partition has not begun again since.
+pub struct Ticket {
+    pub led: Arc<LedPartition>,
+    pub generation: u64,
+    pub route: Route,
+    pub step: Step,
+    /// Our log's end when the request was made.
+    pub log_end: Offset,
+}
+
+/// What holds for a whole response.
+#[derive(Debug, Clone, Copy)]
+pub struct Round {
+    pub number: u64,
+    /// True if any partition has records in it. If not, none has lacked room.
+    pub has_records: bool,
+    pub tells_of_elections: bool,
+}
+
+impl Ticket {
+    fn progress(&self) -> Option<MutexGuard<'_, Progress>> {
+        Some(self.led.progress.lock()).filter(|it| it.generation == self.generation)
+    }
+
+    /// The offset that is fetched.
+    pub fn offset(&self) -> Offset {
+        match self.step {
+            Step::Compare => self.log_end.plus(-1),
+            Step::Probe => self.log_end,
+            Step::Copy { from: offset } | Step::Locate { refused: offset, .. } => offset,
+        }
+    }
+
+    /// Takes an error of the source. `wants_routes` is notified if a leader may have moved.
+    pub fn refused(&self, code: ErrorCode, wants_routes: &Notify) {
+        let Some(mut progress) = self.progress() else { return };
+        if code == ErrorCode::OffsetOutOfRange && !matches!(self.step, Step::Locate { .. }) {
+            let was_copying = matches!(self.step, Step::Copy { .. });
+            progress.step = Step::Locate { refused: self.offset(), was_copying };
+            progress.is_compared = false;
+            return;
+        }
+        wants_routes.notify_one();
+        if code.is_retriable() {
+            progress.restart();
+            progress.wait(self.led.now(), || refusal(code));
+        } else {
+            progress.fail(self.led.now(), &refusal(code));
+        }
+    }
+
+    /// Takes the start of the source's log.
+    pub fn located(&self, start: Offset) {
+        let Some(mut progress) = self.progress() else { return };
+        progress.source_start = start;
+        let Step::Locate { refused, was_copying } = self.step else { return };
+        if start > refused {
+            progress.copy_from(start, self.led.now());
+        } else if was_copying {
+            // Some releases of Kafka refuse a good offset while a segment rolls. A comparison tells.
+            progress.restart();
+            progress.wait(self.led.now(), || refusal(ErrorCode::OffsetOutOfRange));
+        } else {
+            let reason = format!(
+                "the source has lost records that are here: its log ends before offset {}, as after \
+                 an unclean election or in a topic that was made again",
+                self.log_end
+            );
+            self.led.halt(&mut progress, Halt::Diverged, &reason);
+        }
+    }
+
+    /// Takes a response without an error. Returns what is to be appended.
+    pub async fn fetched(&self, fetched: Fetched, round: Round) -> Option<SourceRecords> {
+        self.progress()?.hear(&fetched, self.led.now());
+        match self.step {
+            Step::Copy { from } => return self.copy(from, fetched, round),
+            Step::Compare => self.compare(&fetched, round).await,
+            Step::Probe => self.probed(),
+            Step::Locate { .. } => {}
+        }
+        None
+    }
+
+    fn probed(&self) {
+        let Some(mut progress) = self.progress() else { return };
+        if self.led.partition.log().log_start_offset() >= self.log_end {
+            progress.copy_from(self.log_end, self.led.now());
+        } else {
+            progress.step = Step::Compare;
+            progress.wait(self.led.now(), || {
+                "the source's new leader has not yet committed the records that are here".to_owned()
+            });
+        }
+    }
+
+    /// Notes a response without a batch, although the source has one.
+    fn got_nothing(&self, progress: &mut Progress, round: Round) {
+        progress.is_starved = true;
+        if !round.has_records {
+            let offset = self.offset();
+            progress.wait(self.led.now(), || {
+                format!("the source sends nothing from offset {offset}, although its log goes on")
+            });
+        }
+    }
+
+    async fn compare(&self, fetched: &Fetched, round: Round) {
+        let end = self.log_end;
+        let first = whole_batches(&fetched.records).map(|all| all.into_iter().next());
+        let compared = match first {
+            Ok(Some(theirs)) => {
+                let log = self.led.partition.log();
+                let job = move || compare_last(&log, end, &theirs);
+                let done = offload(&*self.led.around.offload, job).await;
+                done.unwrap_or_else(|error| Err(error.to_string()))
+            }
+            Ok(None) => {
+                match self.progress() {
+                    Some(mut it) if fetched.high_watermark < end => it.step = Step::Probe,
+                    Some(mut it) => self.got_nothing(&mut it, round),
+                    None => {}
+                }
+                return;
+            }
+            Err(error) => {
+                let what = format!("the batch at the source cannot be read: {error}");
+                Ok(Err(Difference { offset: self.offset(), what }))
+            }
+        };
+        let Some(mut progress) = self.progress() else { return };
+        (progress.served_in, progress.is_starved) = (round.number, false);
+        match compared {
+            Ok(Ok(same)) => {
+                if same.tally.equal > 0 {
+                    self.led.lift(&mut progress, Halt::Diverged);
+                }
+                progress.batch_epoch = progress.batch_epoch.max(same.source_epoch);
+                progress.last_timestamp = same.last_timestamp;
+                progress.is_compared = true;
+                progress.reach(end);
+                progress.copy_from(end, self.led.now());
+            }
+            Ok(Err(difference)) => {
+                let reason = format!(
+                    "the source has other records than this cluster, as after an unclean election or \
+                     in a topic that was made again: {difference}"
+                );
+                self.led.halt(&mut progress, Halt::Diverged, &reason);
+            }
+            Err(error) => {
+                progress
+                    .fail(self.led.now(), &format!("the last batch here cannot be read: {error}"));
+            }
+        }
+    }
+
+    fn copy(&self, from: Offset, fetched: Fetched, round: Round) -> Option<SourceRecords> {
+        let batches = whole_batches(&fetched.records);
+        let last = batches.as_ref().ok().and_then(|all| all.last()).map(|it| &it.header);
+        let last = last.filter(|header| header.next_offset() > from);
+        let log = self.led.partition.log();
+        let mut progress = self.progress()?;
+        // An old source does not refuse us after an election, but its batches show one.
+        let epoch = last.map_or(LeaderEpoch::NONE, |header| header.partition_leader_epoch);
+        let had_election = !round.tells_of_elections && epoch > progress.batch_epoch;
+        progress.batch_epoch = progress.batch_epoch.max(epoch);
+        // The last append may have stopped at a damaged batch, or one for an earlier route may have ended
+        // after the comparison.
+        let log_end = log.log_end_offset();
+        if had_election || !(log_end..=log_end.max(progress.source_start)).contains(&from) {
+            progress.restart();
+            return None;
+        }
+        progress.is_compared = true;
+        let has_batch = last.is_some() || batches.is_err();
+        if has_batch {
+            let next = last.map_or(from, BatchHeader::next_offset);
+            progress.step = Step::Copy { from: next };
+            (progress.served_in, progress.is_starved) = (round.number, false);
+            if let Some(header) = last.filter(|header| header.max_timestamp.0 >= 0) {
+                progress.last_timestamp = header.max_timestamp;
+            }
+        } else if fetched.high_watermark > from {
+            self.got_nothing(&mut progress, round);
+        } else {
+            progress.succeed();
+            progress.reach(from);
+        }
+        let log_start = progress.source_start;
+        (has_batch || log_start > log.log_start_offset()).then_some(SourceRecords {
+            fetch_offset: from,
+            records: fetched.records,
+            log_start,
+            high_watermark: fetched.high_watermark,
+        })
+    }
+
+    /// Completes what [`Ticket::fetched`] has returned. None if it has to be fetched again.
+    pub async fn with_lost_markers(
+        &self,
+        link: &Link,
+        records: SourceRecords,
+    ) -> Option<SourceRecords> {
+        let (log, now) = (self.led.partition.log(), self.led.around.clock.wall());
+        match lost_markers::restore((link, &self.route), &log, now, records).await {
+            Ok(records) => Some(records),
+            Err(reason) => {
+                self.progress()?.fail(self.led.now(), &reason);
+                None
+            }
+        }
+    }
+
+    /// Appends what [`Ticket::with_lost_markers`] has returned.
+    pub async fn append(&self, records: &SourceRecords) {
+        if self.progress().is_none() {
+            return;
+        }
+        let led = &self.led;
+        let before = led.partition.log().log_end_offset();
+        let appended = led.partition.append_mirrored(led.leader_epoch, records).await;
+        let Some(mut progress) = self.progress() else { return };
+        match appended {
+            Ok(position) if position.log_end > before => {
+                led.lift(&mut progress, Halt::Unfit);
+                progress.succeed();
+                progress.reach(position.log_end);
+                if before > Offset::ZERO && records.fetch_offset > before {
+                    progress.missed = Some(before..records.fetch_offset);
+                    led.announce(&format!(
+                        "lacks the offsets {before} to {}: the source deleted them before they were \
+                         mirrored",
+                        records.fetch_offset.plus(-1)
+                    ));
+                }
+            }
+            Ok(_) => {}
+            Err(
+                error @ (MirrorError::NotLeader | MirrorError::NotMirroring | MirrorError::Again),
+            ) => {
+                progress.restart();
+                progress.wait(led.now(), || error.to_string());
+            }
+            Err(error @ MirrorError::Unfit(UnfitBatch::Overlaps { .. })) => {
+                led.halt(&mut progress, Halt::Diverged, &error.to_string());
+            }
+            Err(error @ MirrorError::Unfit(_)) => {
+                led.halt(&mut progress, Halt::Unfit, &error.to_string());
+            }
+            Err(error @ MirrorError::Storage(_)) => progress.fail(led.now(), &error.to_string()),
+        }
+    }
+}
+
+/// The result of a comparison that found no difference.
+struct Same {
+    tally: Tally,
+    source_epoch: LeaderEpoch,
+    last_timestamp: TimestampMs,
+}
+
+/// Compares the batch that ends at `end` with the source's first from there on. Blocks.
+fn compare_last(
+    log: &Log,
+    end: Offset,
+    theirs: &Batch,
+) -> Result<Result<Same, Difference>, String> {
+    let slice = log.read(end.plus(-1), end, 0, true).map_err(|error| error.to_string())?;
+    let ours = whole_batches(&slice.records).map_err(|error| error.to_string())?;
+    let header = ours.first().map_or(&theirs.header, |batch| &batch.header);
+    let scope = Scope { offsets: header.base_offset..end, is_compacted_here: true };
+    Ok(compare(&ours, std::slice::from_ref(theirs), &scope).map(|tally| Same {
+        tally,
+        source_epoch: theirs.header.partition_leader_epoch,
+        last_timestamp: header.max_timestamp,
+    }))
+}

@@ -1,0 +1,287 @@
+//! The task that compacts logs. It picks the due log with the largest dirty ratio, and compacts up
+//! to `log.cleaner.threads` logs at once. The work runs in slices, away from the async workers; it
+//! can stop between two slices.
+
+use std::collections::BTreeMap;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+
+use ottla_config::{CleanerConfig, LiveConfig};
+use ottla_log::{CleanError, Cleaned, Cleaning, Log, PassLimits, StorageError};
+use ottla_replication::Replicas;
+use ottla_storage::{Offload, OffloadError, offload};
+use ottla_types::{Clock, Monotonic, Random, RateLimiter, TopicPartition};
+
+/// At most this many slices run at once, however many threads are configured: half of the threads
+/// for blocking work stay free for fetches, flushes and checkpoints.
+const MOST_AT_ONCE: usize = 4;
+/// The most that is read and written in one slice.
+const SLICE_BYTES: u64 = 8 << 20;
+/// The approximate length of a slice of a throttled cleaner.
+const SLICE_SECONDS: f64 = 0.1;
+/// The pause before a log that could not be compacted is tried again.
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(600);
+
+/// Compacts the logs of this node.
+#[derive(Debug)]
+pub struct Cleaner {
+    pub replicas: Arc<Replicas>,
+    pub clock: Arc<dyn Clock>,
+    pub random: Arc<dyn Random>,
+    pub offload: Arc<dyn Offload>,
+    pub live: LiveConfig,
+    /// The end of `log.initial.task.delay.ms`. In an old backup, tombstones and compaction lags have run out.
+    pub compacts_from: Monotonic,
+}
+
+/// A pass that is under way.
+type Pass = Pin<Box<dyn Future<Output = Ended> + Send>>;
+
+/// The end of a pass. `Ok(None)`: there was nothing to do after all.
+struct Ended {
+    log: Arc<Log>,
+    began: Monotonic,
+    result: Result<Option<Cleaned>, PassError>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum PassError {
+    #[error(transparent)]
+    Clean(#[from] CleanError),
+    #[error(transparent)]
+    Job(#[from] OffloadError),
+    #[error("the cleaner was switched off")]
+    SwitchedOff,
+}
+
+impl Cleaner {
+    /// Runs until the node stops. If it is dropped, the slices under way still finish.
+    pub async fn run(self) {
+        let this = Arc::new(self);
+        let throttle = Arc::new(Throttle::default());
+        let mut passes: FuturesUnordered<Pass> = FuturesUnordered::new();
+        let mut busy: Vec<TopicPartition> = Vec::new();
+        let mut paused: BTreeMap<TopicPartition, Monotonic> = BTreeMap::new();
+        loop {
+            let config = this.live.current().cleaner.clone();
+            let now = this.clock.monotonic();
+            paused.retain(|_, until| *until > now);
+            let may_compact = config.is_enabled && now >= this.compacts_from;
+            let threads = if may_compact { config.threads.min(MOST_AT_ONCE) } else { 0 };
+            let logs = if threads > 0 { this.compacted_logs().await } else { Vec::new() };
+            this.roll_what_is_overdue(&logs).await;
+            while passes.len() < threads {
+                let Some(log) = this.filthiest(&logs, &busy, &paused) else { break };
+                busy.push(log.topic_partition().clone());
+                passes.push(Box::pin(Arc::clone(&this).clean(log, Arc::clone(&throttle))));
+            }
+            tokio::select! {
+                biased;
+                Some(ended) = passes.next() => {
+                    let name = ended.log.topic_partition().clone();
+                    busy.retain(|busy| *busy != name);
+                    if let Some(pause) = this.report(&ended, &config) {
+                        paused.insert(name, this.clock.monotonic().plus(pause));
+                    }
+                }
+                () = tokio::time::sleep(config.backoff.max(Duration::from_millis(1))) => {}
+            }
+        }
+    }
+
+    /// Finds the logs of compacted topics, off the async workers: there may be many thousands of others.
+    async fn compacted_logs(&self) -> Vec<Arc<Log>> {
+        let replicas = Arc::clone(&self.replicas);
+        let find = move || {
+            let logs = replicas.online().into_iter().map(|partition| partition.log());
+            logs.filter(|log| log.config().cleanup_compact).collect()
+        };
+        offload(&*self.offload, find).await.unwrap_or_default()
+    }
+
+    /// Returns the due log with the largest dirty ratio.
+    fn filthiest(
+        &self,
+        logs: &[Arc<Log>],
+        busy: &[TopicPartition],
+        paused: &BTreeMap<TopicPartition, Monotonic>,
+    ) -> Option<Arc<Log>> {
+        let now = self.clock.wall();
+        let mut filthiest: Option<(f64, Arc<Log>)> = None;
+        for log in logs {
+            let name = log.topic_partition();
+            if busy.contains(name) || paused.contains_key(name) {
+                continue;
+            }
+            let Some(part) = log.cleanable(now) else { continue };
+            let ratio = part.dirty_ratio();
+            if part.is_due(log.config().min_cleanable_dirty_ratio)
+                && filthiest.as_ref().is_none_or(|(largest, _)| ratio > *largest)
+            {
+                filthiest = Some((ratio, Arc::clone(log)));
+            }
+        }
+        filthiest.map(|(_, log)| log)
+    }
+
+    /// Seals active segments whose records are overdue by `max.compaction.lag.ms`: only sealed
+    /// segments are compacted.
+    async fn roll_what_is_overdue(&self, logs: &[Arc<Log>]) {
+        let now = self.clock.wall();
+        for log in logs.iter().filter(|log| log.must_roll_for_compaction(now)) {
+            let (name, log) = (log.topic_partition().clone(), Arc::clone(log));
+            let roll = move || log.roll_for_compaction_blocking(now);
+            match offload(&*self.offload, roll).await.map_err(StorageError::from) {
+                Ok(Ok(_)) => {}
+                Ok(Err(error)) | Err(error) => {
+                    tracing::warn!(log = %name, %error, "cannot close the active segment, so it is not compacted yet");
+                }
+            }
+        }
+    }
+
+    async fn clean(self: Arc<Self>, log: Arc<Log>, throttle: Arc<Throttle>) -> Ended {
+        let began = self.clock.monotonic();
+        let result = self.pass(Arc::clone(&log), &throttle).await;
+        Ended { log, began, result }
+    }
+
+    async fn pass(&self, log: Arc<Log>, throttle: &Throttle) -> Result<Option<Cleaned>, PassError> {
+        let config = self.live.current().cleaner.clone();
+        let limits = PassLimits {
+            map_bytes: config.dedupe_buffer_bytes / config.threads.clamp(1, MOST_AT_ONCE),
+            load_factor: config.load_factor,
+            read_bytes: config.io_buffer_bytes.max(4 << 10),
+            hash_key: [self.random.bits(), self.random.bits()],
+        };
+        let now = self.clock.wall();
+        let begin = move || Cleaning::begin(&log, limits, now);
+        let Some(mut cleaning) = offload(&*self.offload, begin).await? else { return Ok(None) };
+        loop {
+            let rate = self.rate()?;
+            let slice_bytes = slice_bytes(rate);
+            let job = move || {
+                let step = cleaning.step(slice_bytes);
+                (cleaning, step)
+            };
+            let (returned, step) = offload(&*self.offload, job).await?;
+            cleaning = returned;
+            match step? {
+                ottla_log::Step::Done(_) => return Ok(Some(cleaning.cleaned())),
+                ottla_log::Step::More(bytes) => {
+                    let wait = throttle.note(bytes, rate, self.clock.monotonic());
+                    if !wait.is_zero() {
+                        tokio::time::sleep(wait).await;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the bytes per second that are allowed now.
+    fn rate(&self) -> Result<f64, PassError> {
+        let current = self.live.current();
+        if current.cleaner.is_enabled {
+            Ok(current.cleaner.max_bytes_per_second)
+        } else {
+            Err(PassError::SwitchedOff)
+        }
+    }
+
+    /// Logs how a pass ended. Returns how long the log is to be left alone.
+    fn report(&self, ended: &Ended, config: &CleanerConfig) -> Option<Duration> {
+        let log = ended.log.topic_partition();
+        match &ended.result {
+            Ok(None) => Some(config.backoff),
+            Ok(Some(cleaned)) => {
+                let took = self.clock.monotonic().since(ended.began);
+                tracing::info!(
+                    %log,
+                    through = %ended.log.compacted_to(),
+                    read_bytes = cleaned.mapped_bytes + cleaned.old_bytes,
+                    kept_bytes = cleaned.new_bytes,
+                    removed_bytes = cleaned.old_bytes.saturating_sub(cleaned.new_bytes),
+                    records = cleaned.records.read,
+                    kept_records = cleaned.records.kept,
+                    removed_records = cleaned.records.read - cleaned.records.kept,
+                    keys = cleaned.keys,
+                    segments = cleaned.old_segments,
+                    segments_now = cleaned.new_segments,
+                    buffer_was_full = cleaned.map_was_full,
+                    took_ms = took.as_millis(),
+                    "compacted"
+                );
+                None
+            }
+            Err(PassError::Clean(CleanError::Interrupted(reason))) => {
+                tracing::debug!(%log, reason, "the compaction begins again later");
+                Some(config.backoff)
+            }
+            Err(PassError::SwitchedOff | PassError::Job(OffloadError::Stopped)) => {
+                Some(config.backoff)
+            }
+            Err(error @ (PassError::Clean(_) | PassError::Job(OffloadError::Panicked(_)))) => {
+                tracing::error!(%log, %error, "the log could not be compacted");
+                Some(PAUSE_AFTER_FAILURE)
+            }
+        }
+    }
+}
+
+/// Returns the size of a slice at this rate.
+fn slice_bytes(bytes_per_second: f64) -> u64 {
+    let slice = (bytes_per_second * SLICE_SECONDS).clamp(1.0, SLICE_BYTES as f64);
+    slice as u64
+}
+
+/// Limits the rate of all passes together. It counts seconds, so a slice is charged at the rate that it was cut for.
+#[derive(Debug, Default)]
+struct Throttle(Mutex<RateLimiter>);
+
+impl Throttle {
+    /// Records work, and returns how long to wait before the next slice.
+    fn note(&self, bytes: u64, bytes_per_second: f64, now: Monotonic) -> Duration {
+        let mut limiter = self.0.lock();
+        limiter.record(bytes as f64 / bytes_per_second.max(1.0), 1.0, now);
+        limiter.throttle_time(1.0, 0.0, now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cleaner_throttle_is_shared_by_all_passes() {
+        let throttle = Throttle::default();
+        let start = Monotonic::default();
+        let mut now = start;
+        for _ in 0..50 {
+            now = now.plus(throttle.note(1_000, 10_000.0, now));
+        }
+        assert_eq!(now.since(start), Duration::from_secs(5));
+        // Two passes at the same moment wait one after the other.
+        let first = throttle.note(10_000, 10_000.0, now);
+        let second = throttle.note(10_000, 10_000.0, now);
+        assert_eq!((first.as_secs(), second.as_secs()), (1, 2));
+        // Idle time is not saved up.
+        let later = now.plus(Duration::from_secs(100));
+        assert_eq!(throttle.note(10_000, 10_000.0, later).as_secs(), 1);
+    }
+
+    #[test]
+    fn cleaner_throttle_without_a_limit_never_waits() {
+        let throttle = Throttle::default();
+        let now = Monotonic::default();
+        assert!(throttle.note(SLICE_BYTES, f64::MAX, now).is_zero());
+        assert_eq!(slice_bytes(f64::MAX), SLICE_BYTES);
+        assert_eq!(slice_bytes(1_000_000.0), 100_000);
+        assert_eq!(slice_bytes(0.0), 1);
+    }
+}

@@ -1,0 +1,89 @@
+//! Deletes segments that are past their retention, at regular intervals.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_config::{BrokerConfig, LiveConfig};
+use ottla_controller::Controller;
+use ottla_replication::Replicas;
+
+/// Longer pauses are cut to this, which is as good as never.
+pub const LONGEST_PAUSE: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// Runs until the node stops. The first round begins after `log.initial.task.delay.ms`.
+pub async fn run(replicas: Arc<Replicas>, controller: Arc<Controller>, live: LiveConfig) {
+    pause(&live, |config| config.initial_task_delay).await;
+    loop {
+        apply_retention(&replicas, &controller).await;
+        pause(&live, |config| config.retention_check_interval).await;
+    }
+}
+
+/// Sleeps for the configured time. If that changes, the present pause does too.
+async fn pause(live: &LiveConfig, length: impl Fn(&BrokerConfig) -> Duration) {
+    let mut changes = live.subscribe();
+    let first = length(&live.current()).min(LONGEST_PAUSE);
+    let pause = tokio::time::sleep(first);
+    tokio::pin!(pause);
+    let begin = pause.deadline() - first;
+    loop {
+        tokio::select! {
+            biased;
+            () = &mut pause => return,
+            Ok(()) = changes.changed() => {
+                pause.as_mut().reset(begin + length(&live.current()).min(LONGEST_PAUSE));
+            }
+        }
+    }
+}
+
+async fn apply_retention(replicas: &Replicas, controller: &Controller) {
+    for partition in replicas.online() {
+        let name = partition.topic_partition();
+        match partition.apply_retention(controller.retention_time()).await {
+            Ok(0) => {}
+            Ok(removed) => tracing::info!(log = %name, removed, "old segments removed"),
+            Err(error) => tracing::warn!(log = %name, %error, "old segments could not be removed"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+    use super::*;
+    use crate::testing::CONFIG;
+    use ottla_metadata::{ConfigResource, Image, MetadataRecord};
+
+    fn config(interval_ms: u64) -> Arc<BrokerConfig> {
+        let interval = ("log.retention.check.interval.ms".to_owned(), interval_ms.to_string());
+        Arc::new(BrokerConfig::load(CONFIG, &[interval], |_| None).unwrap())
+    }
+
+    fn image_with_interval(interval_ms: &str) -> Image {
+        let mut image = Image::default();
+        let record = MetadataRecord::Config {
+            resource: ConfigResource::DefaultBroker,
+            key: "log.retention.check.interval.ms".to_owned(),
+            value: Some(interval_ms.to_owned()),
+        };
+        let offset = image.offset().plus(1);
+        image.apply_entry([&record], offset).unwrap();
+        image
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn shorter_retention_check_interval_applies_to_the_running_pause() {
+        let live = LiveConfig::new(config(600_000));
+        let whole = tokio::time::sleep(Duration::from_secs(7));
+        let end = whole.deadline();
+        let pausing = pause(&live, |config| config.retention_check_interval);
+        let changing = async {
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            live.at(&image_with_interval("7000"));
+        };
+        tokio::join!(pausing, changing);
+        let now = tokio::time::sleep(Duration::ZERO).deadline();
+        assert_eq!(now - end, Duration::ZERO);
+    }
+}

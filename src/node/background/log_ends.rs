@@ -1,0 +1,128 @@
+//! Tells the controller where this broker's logs of lost partitions end. A partition is lost when
+//! it has neither ISR nor ELR. Its next leader is the replica with the most complete log, once
+//! every member of the last ISR and ELR has reported. A broker without the log reports an empty
+//! one, unless it was in sync: then there should be a log. After a takeover from Kafka
+//! this is how all partitions get their first leaders.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_controller::lifecycle::BrokerLifecycle;
+use ottla_controller::machine::{Command, LogEnd, Reply, awaited_brokers, awaits_log_end};
+use ottla_controller::{Controller, Submitter};
+use ottla_log::LogDirectory;
+use ottla_metadata::{Image, MetadataSource};
+use ottla_types::{BrokerEpoch, Clock, LeaderEpoch, NodeId, Offset, TopicPartition};
+
+/// The controller's time to answer, and the pause before the next try.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The most logs in one report, so that it stays far below the size of a frame.
+const LOGS_IN_REPORT: usize = 10_000;
+
+/// Interval at which a broker says what its lost partitions still wait for.
+const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
+
+/// Reports the log ends of lost partitions.
+pub struct LogEndReports {
+    pub node_id: NodeId,
+    pub directories: Vec<Arc<LogDirectory>>,
+    pub metadata: Arc<dyn MetadataSource>,
+    pub controller: Arc<Controller>,
+    /// Has the broker epoch that the reports carry.
+    pub lifecycle: Arc<BrokerLifecycle>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl LogEndReports {
+    /// Reports this broker's lost partitions until they are recovered.
+    pub async fn run(self) {
+        let mut versions = self.metadata.subscribe();
+        let mut explained = self.clock.monotonic();
+        loop {
+            versions.borrow_and_update();
+            let logs = self.awaited(&self.metadata.image());
+            if logs.is_empty() {
+                if versions.changed().await.is_err() {
+                    return;
+                }
+                continue;
+            }
+            if let Some(broker_epoch) = self.lifecycle.broker_epoch() {
+                for logs in logs.chunks(LOGS_IN_REPORT) {
+                    self.report(broker_epoch, logs.to_vec()).await;
+                }
+            }
+            if self.clock.monotonic().since(explained) >= EXPLAIN_EVERY {
+                explained = self.clock.monotonic();
+                self.explain(&logs);
+            }
+            // The controller keeps reports only in memory, so they are repeated while a partition
+            // stays lost.
+            let _ = tokio::time::timeout(PATIENCE, versions.changed()).await;
+        }
+    }
+
+    fn explain(&self, logs: &[LogEnd]) {
+        let image = self.metadata.image();
+        let is_blank_member = |log: &&LogEnd| {
+            let partition =
+                image.topic_by_id(log.topic_id).and_then(|it| it.partition(log.partition));
+            log.last_epoch == LeaderEpoch::NONE
+                && partition.is_some_and(|it| it.last_known_elr.contains(&self.node_id))
+        };
+        let blank = logs.iter().filter(is_blank_member).count();
+        if blank > 0 {
+            tracing::warn!(
+                "this broker was last in sync for {blank} partitions, and has no records of them: is log.dirs \
+                 right, and the disk mounted? They have no leader until their other replicas run. If those are \
+                 lost, `ottla leader-election --election-type unclean` goes on without the records"
+            );
+        }
+        let awaited = awaited_brokers(&image);
+        for (node, partitions) in awaited.iter().filter(|(node, _)| **node != self.node_id) {
+            tracing::warn!(
+                "{partitions} partitions from Kafka have no leader until broker {node} runs: its logs may \
+                 be the longest. If it is lost, `ottla cluster unregister --id {node}` goes on without \
+                 it; partitions that only it had in sync then need `ottla leader-election \
+                 --election-type unclean`"
+            );
+        }
+    }
+
+    fn awaited(&self, image: &Image) -> Vec<LogEnd> {
+        let ends = awaits_log_end(image, self.node_id).filter_map(|(topic, index, partition)| {
+            let topic_partition = TopicPartition { topic: topic.name.clone(), partition: index };
+            let mut online = self.directories.iter().filter(|directory| !directory.is_offline());
+            let hosting = online.find_map(|directory| {
+                let log =
+                    directory.log(&topic_partition).filter(|log| log.topic_id() == topic.id)?;
+                Some((directory.directory_id(), log))
+            });
+            let (directory, last_epoch, log_end) = match hosting {
+                Some((directory, log)) => match log.salvageable_end() {
+                    // Without an epoch it loses to every whole log, whose older records it would delete.
+                    Some(end) => (directory, None, end),
+                    None => (directory, log.latest_epoch(), log.log_end_offset()),
+                },
+                None if partition.last_known_elr.contains(&self.node_id) => return None,
+                None => (partition.directory_of(self.node_id)?, None, Offset::ZERO),
+            };
+            let last_epoch = last_epoch.unwrap_or(LeaderEpoch::NONE);
+            let (topic_id, partition) = (topic.id, index);
+            Some(LogEnd { topic_id, partition, directory, last_epoch, log_end })
+        });
+        ends.collect()
+    }
+
+    async fn report(&self, broker_epoch: BrokerEpoch, logs: Vec<LogEnd>) {
+        let command = Command::ReportLogEnds { node_id: self.node_id, broker_epoch, logs };
+        let deadline = self.clock.monotonic().plus(PATIENCE);
+        match self.controller.submit(command, Submitter::internal(deadline)).await {
+            Ok(Reply::Done) => {}
+            other => {
+                tracing::debug!(?other, "the log ends of lost partitions are not reported yet")
+            }
+        }
+    }
+}

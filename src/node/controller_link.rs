@@ -1,0 +1,98 @@
+//! A broker's link to the active controller, wherever that runs.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_controller::machine::{Command, ControllerRefusal, Reply};
+use ottla_controller::{Controller, QuorumChange, Submitter};
+use ottla_metadata::{Image, MetadataSource};
+use ottla_net::server::RequestContext;
+use ottla_types::{BrokerEpoch, Clock, ErrorCode, Monotonic, NodeId};
+
+/// Returns a request's own timeout, within bounds that keep a broken client from waiting for ever.
+pub fn timeout(timeout_ms: i32) -> Duration {
+    Duration::from_millis(timeout_ms.clamp(0, 300_000).unsigned_abs().into())
+}
+
+/// Submits commands on behalf of clients.
+pub struct ControllerLink {
+    node_id: NodeId,
+    controller: Arc<Controller>,
+    metadata: Arc<dyn MetadataSource>,
+    clock: Arc<dyn Clock>,
+}
+
+impl ControllerLink {
+    /// For the broker `node_id`.
+    pub fn new(node_id: NodeId, controller: Arc<Controller>, clock: Arc<dyn Clock>) -> Self {
+        let metadata = controller.metadata();
+        Self { node_id, controller, metadata, clock }
+    }
+
+    pub fn node_id(&self) -> NodeId {
+        self.node_id
+    }
+
+    pub fn now(&self) -> Monotonic {
+        self.clock.monotonic()
+    }
+
+    /// Returns this broker's epoch as in the metadata; [`BrokerEpoch::NONE`] before it is
+    /// registered.
+    pub fn broker_epoch(&self) -> BrokerEpoch {
+        let image = self.metadata.image();
+        image.broker(self.node_id).map_or(BrokerEpoch::NONE, |broker| broker.broker_epoch)
+    }
+
+    /// Has the active controller decide `command`, on behalf of the client of `context`.
+    ///
+    /// # Errors
+    /// NOT_CONTROLLER or REQUEST_TIMED_OUT if none could be asked within `wait`.
+    pub async fn submit(
+        &self,
+        command: Command,
+        context: &RequestContext,
+        wait: Duration,
+    ) -> Result<Reply, ErrorCode> {
+        let origin = Submitter {
+            principal: context.principal.to_string(),
+            client_id: context.client_id.clone(),
+            client_address: context.peer.to_string(),
+            listener: context.listener.to_string(),
+            deadline: self.clock.monotonic().plus(wait),
+        };
+        self.controller.submit(command, origin).await
+    }
+
+    /// Has the quorum's leader change the voters or forget a member.
+    ///
+    /// # Errors
+    /// The leader refuses, or could not be asked within `wait`.
+    pub async fn change_quorum(
+        &self,
+        change: QuorumChange,
+        wait: Duration,
+    ) -> Result<(), ControllerRefusal> {
+        self.controller.change_quorum(change, self.clock.monotonic().plus(wait)).await
+    }
+
+    /// The number of registered brokers that may get replicas. Some may be down at the moment.
+    pub fn uncordoned_brokers(&self) -> usize {
+        self.metadata.image().brokers.values().filter(|broker| !broker.is_cordoned()).count()
+    }
+
+    /// Waits at most `wait` until this node has applied metadata for which `is_there` is true: a
+    /// client that was told of a change must find it here.
+    pub async fn await_image(&self, wait: Duration, is_there: impl Fn(&Image) -> bool + Send) {
+        let mut versions = self.metadata.subscribe();
+        let seen = async {
+            while !is_there(&self.metadata.image()) {
+                if versions.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        // The caller need not know whether it came in time: the change is made either way.
+        let _ = tokio::time::timeout(wait, seen).await;
+    }
+}

@@ -1,0 +1,39 @@
+//! What the features and the handlers of a node share. Nothing here knows a handler.
+//!
+//! - [`seams`]: access to disks, sockets, clocks and randomness; [`open_files`]: the limit on open files
+//! - [`directories`]: the open data directories; [`bootstrap_file`]: keeps a new cluster's id and users until the cluster
+//!   has them; [`gate`]: holds requests back during a start
+//! - [`controller_link`]: the link to the active controller; [`connections`]: to other brokers; [`coordinator_route`]: to
+//!   the coordinator of a key; [`own_client`]: a whole client
+//! - [`security`]: who may connect, and do what
+//! - [`background`]: tasks that run without a request
+//! - [`logging`]: the node's own log; [`activity`]: its traffic of the last half hour
+//! - [`history`]: writes and reads the rebalances of groups
+//! - [`search`]: searches logs for records
+//! - [`schemas`]: the schema registry's state, and its changes
+//! - [`auto_create`], [`reported_deletions`]: topics that are created on first use; [`producer_ids`]: ids for idempotent
+//!   producers
+//! - [`transactions`]: the part of brokers in transactions beside their coordinator's
+
+pub mod activity;
+pub mod auto_create;
+pub mod background;
+pub mod bootstrap_file;
+pub mod connections;
+pub mod controller_link;
+pub mod coordinator_route;
+pub mod directories;
+pub mod gate;
+pub mod history;
+pub mod logging;
+pub mod open_files;
+pub mod own_client;
+pub mod producer_ids;
+pub mod reported_deletions;
+pub mod schemas;
+pub mod seams;
+pub mod search;
+pub mod security;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+pub mod transactions;

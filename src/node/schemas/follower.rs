@@ -1,0 +1,88 @@
+//! Reads the topic `_schemas` into this node's view of the registry.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Schemas;
+use crate::gate::Gate;
+use ottla_client::ClientFailure;
+use ottla_client::consumer::{Consumer, Start};
+use ottla_client::options::ConsumerOptions;
+use ottla_client::properties::Properties;
+use ottla_metadata::topic_name::SCHEMAS;
+use ottla_schema::registry::{Record, Registry};
+use ottla_types::{Offset, TopicId, TopicPartition};
+
+/// The pause before the topic is read again after an error.
+const PAUSE: Duration = Duration::from_millis(200);
+
+impl Schemas {
+    /// Follows the topic until the node stops, once `gate` is open: then the metadata are recent.
+    pub async fn follow(self: Arc<Self>, gate: Gate) {
+        gate.opened().await;
+        let mut versions = self.metadata.subscribe();
+        loop {
+            versions.borrow_and_update();
+            let Some(topic) = self.topic() else {
+                if self.applied.borrow().is_none() {
+                    self.publish(Registry::default(), Offset::ZERO);
+                }
+                if versions.changed().await.is_err() {
+                    return;
+                }
+                continue;
+            };
+            let gone = async {
+                while self.topic() == Some(topic) && versions.changed().await.is_ok() {
+                    versions.borrow_and_update();
+                }
+            };
+            tokio::select! {
+                biased;
+                () = gone => {}
+                Err(error) = self.read() => {
+                    tracing::warn!(%error, "the topic _schemas is read again from its start");
+                    tokio::time::sleep(PAUSE).await;
+                }
+            }
+            // What was read before stays visible until the new state is complete.
+            self.applied.send_replace(None);
+        }
+    }
+
+    fn topic(&self) -> Option<TopicId> {
+        self.metadata.image().topic(SCHEMAS).map(|topic| topic.id)
+    }
+
+    /// Reads the whole topic, and then what is added to it.
+    async fn read(&self) -> Result<std::convert::Infallible, ClientFailure> {
+        let topic_partition = TopicPartition::new(SCHEMAS, 0);
+        let cluster = self.client.cluster()?;
+        let options = ConsumerOptions::from_properties(&Properties::default())
+            .map_err(|error| ClientFailure::Batch(error.to_string()))?;
+        let Range { start: mut position, end } = cluster.span_of_schemas().await?;
+        let mut registry = Registry::default();
+        let start = vec![(topic_partition.clone(), Start::At(position))];
+        let mut consumer = Consumer::start(cluster, options, start).await?;
+        loop {
+            if position >= end {
+                self.publish(registry.clone(), position);
+            }
+            consumer.fill().await?;
+            for record in consumer.take_ready() {
+                let key = record.key.unwrap_or_default();
+                let (offset, record) = (record.offset, Record { key, value: record.value });
+                if let Err(error) = registry.apply(&record) {
+                    tracing::warn!(%offset, %error, "a record of _schemas is skipped");
+                }
+            }
+            position = consumer.position(&topic_partition).unwrap_or(position);
+        }
+    }
+
+    fn publish(&self, registry: Registry, end: Offset) {
+        self.view.store(Arc::new(registry));
+        self.applied.send_replace(Some(end));
+    }
+}

@@ -1,0 +1,256 @@
+//! Who may do what. The rules are those of the committed metadata, arranged anew whenever they have
+//! changed, and read without a lock.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+
+use crate::security::Notices;
+use crate::security::refusals::{Refusals, Refused};
+use ottla_config::security::AccessConfig;
+use ottla_metadata::topic_name::is_unlisted;
+use ottla_metadata::{Access, Image, MetadataSource};
+use ottla_net::server::RequestContext;
+use ottla_security::acl::{AccessRequest, Acl, AclIndex, Operation, ResourceType, Ruling};
+use ottla_types::{Clock, TopicId, TopicName};
+
+/// Keeps the rules of access.
+pub struct Authority {
+    config: AccessConfig,
+    metadata: Arc<dyn MetadataSource>,
+    clock: Arc<dyn Clock>,
+    arranged: ArcSwap<Arranged>,
+    arranging: Mutex<()>,
+    refusals: Refusals,
+    notices: Arc<Notices>,
+}
+
+#[derive(Default)]
+struct Arranged {
+    rules: AclIndex,
+    source: Arc<Access>,
+}
+
+impl Authority {
+    pub fn new(
+        config: AccessConfig,
+        metadata: Arc<dyn MetadataSource>,
+        clock: Arc<dyn Clock>,
+        notices: Arc<Notices>,
+    ) -> Authority {
+        Authority {
+            config,
+            metadata,
+            clock,
+            arranged: ArcSwap::default(),
+            arranging: Mutex::default(),
+            refusals: Refusals::new(Arc::clone(&notices)),
+            notices,
+        }
+    }
+
+    /// Returns what a client may do.
+    pub fn rights(self: &Arc<Self>, context: &RequestContext) -> Rights {
+        self.rights_of(Arc::clone(&context.principal), context.peer.ip())
+    }
+
+    pub fn rights_of(self: &Arc<Self>, principal: Arc<str>, address: IpAddr) -> Rights {
+        let image = self.metadata.image();
+        Rights {
+            arranged: self.arranged(&image.access),
+            is_super: self.config.super_users.contains(&*principal),
+            authority: Arc::clone(self),
+            principal,
+            host: host(address).into(),
+            image,
+        }
+    }
+
+    fn arranged(&self, access: &Arc<Access>) -> Arc<Arranged> {
+        let present = self.arranged.load_full();
+        if Arc::ptr_eq(&present.source, access) {
+            return present;
+        }
+        let _turn = self.arranging.lock();
+        let present = self.arranged.load_full();
+        if Arc::ptr_eq(&present.source, access) {
+            return present;
+        }
+        // Quotas and passwords stand beside the rules, and change too.
+        let rules = match present.source.acls == access.acls {
+            true => present.rules.clone(),
+            false => {
+                self.warn_of_ranges(&present.source, access);
+                AclIndex::new(access.acls.iter())
+            }
+        };
+        let next = Arc::new(Arranged { rules, source: Arc::clone(access) });
+        self.arranged.store(Arc::clone(&next));
+        next
+    }
+
+    /// Names the new rules that apply to nobody, since their range of addresses is not valid. Only
+    /// 0.2.0 took such rules.
+    fn warn_of_ranges(&self, known: &Access, access: &Access) {
+        let new = access.acls.iter().filter(|acl| !known.acls.contains(*acl));
+        for (acl, mistake) in new.filter_map(|acl| Some((acl, acl.check_range().err()?))) {
+            let text = format!("a rule applies to nobody: {acl}. {mistake}");
+            tracing::warn!("{text}; replace it (ottla acls --remove, then --add)");
+            self.notices.post(&text);
+        }
+    }
+}
+
+/// Returns an address as Java writes it, and rules with it: IPv6 in full.
+fn host(address: IpAddr) -> String {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.to_string(),
+        IpAddr::V6(address) => {
+            let parts = address.segments().map(|part| format!("{part:x}"));
+            parts.join(":")
+        }
+    }
+}
+
+/// What one client may do, by the rules of the moment in which its request came.
+#[derive(Clone)]
+pub struct Rights {
+    authority: Arc<Authority>,
+    arranged: Arc<Arranged>,
+    is_super: bool,
+    principal: Arc<str>,
+    host: Arc<str>,
+    image: Arc<Image>,
+}
+
+impl Rights {
+    /// True if the client may do it. A refusal is logged.
+    pub fn may(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        let may = self.sees(operation, resource_type, name);
+        // Ottla's own tools ask for the unlisted topic whenever they list topics.
+        if !may && !is_unlisted(name) {
+            let refused = Refused {
+                principal: Arc::clone(&self.principal),
+                operation,
+                resource_type,
+                name: name.to_owned(),
+            };
+            self.authority.refusals.note(refused, &self.host, self.authority.clock.monotonic());
+        }
+        may
+    }
+
+    /// As [`Rights::may`], for lists that leave out what a client may not see: nothing is refused.
+    pub fn sees(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        self.is_super
+            || match self.ruling(operation, resource_type, name) {
+                Ruling::Allowed(_) => true,
+                Ruling::Denied(_) | Ruling::NotAllowed => false,
+                Ruling::NoRules => self.authority.config.allows_without_rules,
+            }
+    }
+
+    /// True if a rule denies it, as opposed to none allowing it.
+    pub fn is_denied(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        !self.is_super && matches!(self.ruling(operation, resource_type, name), Ruling::Denied(_))
+    }
+
+    fn ruling(&self, operation: Operation, resource_type: ResourceType, name: &str) -> Ruling<'_> {
+        self.arranged.rules.rule(&AccessRequest {
+            principal: &self.principal,
+            host: &self.host,
+            operation,
+            resource_type,
+            name,
+        })
+    }
+
+    /// What the same client may do by the rules of this moment.
+    pub fn current(&self) -> Rights {
+        let image = self.authority.metadata.image();
+        Rights { arranged: self.authority.arranged(&image.access), image, ..self.clone() }
+    }
+
+    /// True if the client may do it with some resource of that type.
+    pub fn may_somewhere(&self, operation: Operation, resource_type: ResourceType) -> bool {
+        self.is_super
+            || self.authority.config.allows_without_rules
+            || self.arranged.rules.allows_somewhere(
+                &self.principal,
+                &self.host,
+                operation,
+                resource_type,
+            )
+    }
+
+    /// Who the client is, such as `User:ada`.
+    pub fn principal(&self) -> &str {
+        &self.principal
+    }
+
+    pub fn topic(&self, operation: Operation, name: &str) -> bool {
+        self.may(operation, ResourceType::Topic, name)
+    }
+
+    pub fn group(&self, operation: Operation, name: &str) -> bool {
+        self.may(operation, ResourceType::Group, name)
+    }
+
+    pub fn transaction(&self, operation: Operation, id: &str) -> bool {
+        self.may(operation, ResourceType::TransactionalId, id)
+    }
+
+    pub fn cluster(&self, operation: Operation) -> bool {
+        self.may(operation, ResourceType::Cluster, Acl::CLUSTER)
+    }
+
+    /// As [`Rights::cluster`], without a trace.
+    pub fn sees_cluster(&self, operation: Operation) -> bool {
+        self.sees(operation, ResourceType::Cluster, Acl::CLUSTER)
+    }
+
+    /// Returns the topic with that id.
+    pub fn topic_name(&self, id: uuid::Uuid) -> Option<&TopicName> {
+        self.image.topic_name(TopicId(id))
+    }
+
+    pub fn has_topic(&self, name: &str) -> bool {
+        self.image.topic(name).is_some()
+    }
+
+    /// The set of operations that the client may do with a resource, as answers carry it: bit n stands
+    /// for the operation numbered n.
+    pub fn operations(&self, resource_type: ResourceType, name: &str) -> i32 {
+        let all = resource_type.operations().iter();
+        let allowed = all.filter(|operation| self.sees(**operation, resource_type, name));
+        allowed.fold(0, |set, operation| set | (1 << operation.code()))
+    }
+
+    /// The same for the cluster: none for those who may not describe it.
+    pub fn cluster_operations(&self) -> i32 {
+        match self.sees_cluster(Operation::Describe) {
+            true => self.operations(ResourceType::Cluster, Acl::CLUSTER),
+            false => 0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn acl_host_addresses_are_formatted_as_in_java() {
+        for (address, written) in [
+            ("127.0.0.1", "127.0.0.1"),
+            ("::ffff:10.0.0.7", "10.0.0.7"),
+            ("::1", "0:0:0:0:0:0:0:1"),
+            ("2001:db8::a", "2001:db8:0:0:0:0:0:a"),
+        ] {
+            assert_eq!(host(address.parse().unwrap()), written);
+        }
+    }
+}

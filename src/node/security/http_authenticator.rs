@@ -1,0 +1,238 @@
+//! Users who come over HTTP: programs show a password or a token with each request, people sign in once
+//! and then show a session. They are the users of the Kafka listeners, with the same rights.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use parking_lot::Mutex;
+use ring::digest;
+use tokio::sync::Semaphore;
+
+use crate::security::accounts::ListenerAccounts;
+use crate::security::{Authority, Rights};
+use ottla_security::sasl::scram::is_password;
+use ottla_security::sasl::{Accounts, Identity, Mechanism};
+use ottla_storage::{Offload, offload};
+use ottla_types::{Clock, Monotonic, Random};
+
+/// Checking a password is hard work, so a right one is remembered for so long.
+const REMEMBERED: Duration = Duration::from_secs(60);
+/// The time after which people have to sign in again.
+pub const SESSION: Duration = Duration::from_secs(8 * 3600);
+/// The most passwords, and the most sessions, that are remembered.
+const MAX_REMEMBERED: usize = 1_000;
+/// Whoever is wrong waits so long for the news: guessing takes time.
+const REFUSAL_DELAY: Duration = Duration::from_millis(100);
+
+/// A digest of a request's credentials with this process's secret.
+type Digest = [u8; digest::SHA256_OUTPUT_LEN];
+
+pub struct HttpAuthenticator {
+    authority: Arc<Authority>,
+    accounts: Arc<ListenerAccounts>,
+    clock: Arc<dyn Clock>,
+    offload: Arc<dyn Offload>,
+    random: Arc<dyn Random>,
+    known: Mutex<BTreeMap<Digest, (String, Monotonic)>>,
+    sessions: Mutex<BTreeMap<Digest, Session>>,
+    /// One password is checked at a time, so that guessers leave the threads to others.
+    turn: Semaphore,
+}
+
+/// Somebody who has signed in. Sessions are found by the digests of their ids, so that nothing here lets
+/// anybody in.
+struct Session {
+    user: String,
+    /// Of the password as it was; none if the user came with a token.
+    password: Option<Digest>,
+    ends_at: Monotonic,
+}
+
+/// What somebody shows.
+pub enum HttpCredentials {
+    Password { user: String, password: String },
+    Token(String),
+}
+
+impl HttpAuthenticator {
+    pub fn new(
+        authority: Arc<Authority>,
+        accounts: Arc<ListenerAccounts>,
+        clock: Arc<dyn Clock>,
+        offload: Arc<dyn Offload>,
+        random: Arc<dyn Random>,
+    ) -> HttpAuthenticator {
+        let (known, sessions) = (Mutex::default(), Mutex::default());
+        let turn = Semaphore::new(1);
+        HttpAuthenticator { authority, accounts, clock, offload, random, known, sessions, turn }
+    }
+
+    /// Returns what the client may do who shows this in `Authorization`, or else one of these ids of
+    /// sessions, or else the certificate of the user `certified`.
+    ///
+    /// # Errors
+    /// A sentence for the client.
+    pub async fn admit(
+        &self,
+        shown: Option<&str>,
+        sessions: &[&str],
+        certified: Option<&str>,
+        address: IpAddr,
+    ) -> Result<Rights, &'static str> {
+        let Some(shown) = shown else {
+            let user = sessions.iter().find_map(|id| self.user_of(id));
+            let user = user.or_else(|| certified.map(str::to_owned));
+            let user =
+                user.ok_or("sign in with a user's name and password, or with a bearer token")?;
+            return Ok(self.rights(&user, address));
+        };
+        let digest = self.digest(shown);
+        let now = self.clock.monotonic();
+        let known = self.known.lock().get(&digest).cloned();
+        let user = match known.filter(|(_, since)| now.since(*since) < REMEMBERED) {
+            Some((user, _)) => user,
+            None => {
+                let user = self.check(read(shown).ok_or(WRONG)?, address).await?.name;
+                self.remember(digest, user.clone(), now);
+                user
+            }
+        };
+        Ok(self.rights(&user, address))
+    }
+
+    /// Begins a session. Returns its id, and what the user may do.
+    ///
+    /// # Errors
+    /// A sentence for the client.
+    pub async fn sign_in(
+        &self,
+        shown: HttpCredentials,
+        address: IpAddr,
+    ) -> Result<(String, Rights), &'static str> {
+        let is_token = matches!(shown, HttpCredentials::Token(_));
+        let identity = self.check(shown, address).await?;
+        let left = identity.expires_at_ms.map(|end_ms| {
+            let left_ms = end_ms.saturating_sub(self.clock.wall().0);
+            Duration::from_millis(u64::try_from(left_ms).unwrap_or(0))
+        });
+        let now = self.clock.monotonic();
+        let rights = self.rights(&identity.name, address);
+        let session = Session {
+            password: (!is_token).then(|| self.password_of(&identity.name)),
+            user: identity.name,
+            ends_at: now.plus(left.map_or(SESSION, |left| left.min(SESSION))),
+        };
+        let id: String = (0..4).map(|_| format!("{:016x}", self.random.bits())).collect();
+        let mut sessions = self.sessions.lock();
+        if sessions.len() >= MAX_REMEMBERED {
+            sessions.retain(|_, session| session.ends_at > now);
+        }
+        if sessions.len() >= MAX_REMEMBERED {
+            return Err("too many people have signed in; end another session first");
+        }
+        sessions.insert(self.digest(&id), session);
+        Ok((id, rights))
+    }
+
+    /// Ends a session.
+    pub fn sign_out(&self, id: &str) {
+        self.sessions.lock().remove(&self.digest(id));
+    }
+
+    /// Returns whose session that is. It ends when its time is up, or the password has changed.
+    fn user_of(&self, id: &str) -> Option<String> {
+        let (id, now) = (self.digest(id), self.clock.monotonic());
+        let mut sessions = self.sessions.lock();
+        let session = sessions.get(&id)?;
+        let has_changed =
+            session.password.is_some_and(|was| was != self.password_of(&session.user));
+        if session.ends_at <= now || has_changed {
+            sessions.remove(&id);
+            return None;
+        }
+        Some(session.user.clone())
+    }
+
+    /// Returns a digest that changes with the user's password.
+    fn password_of(&self, user: &str) -> Digest {
+        let mut context = digest::Context::new(&digest::SHA256);
+        context.update(&self.accounts.secret);
+        if let Some(password) = self.accounts.config.plain_users.get(user) {
+            context.update(password.0.as_bytes());
+        }
+        for mechanism in [Mechanism::ScramSha256, Mechanism::ScramSha512] {
+            let stored = self.accounts.scram(mechanism, user);
+            context.update(&stored.map(|it| it.stored_key).unwrap_or_default());
+        }
+        context.finish().as_ref().try_into().unwrap_or_default()
+    }
+
+    fn rights(&self, user: &str, address: IpAddr) -> Rights {
+        self.authority.rights_of(format!("User:{user}").into(), address)
+    }
+
+    /// Returns who shows this.
+    async fn check(
+        &self,
+        shown: HttpCredentials,
+        address: IpAddr,
+    ) -> Result<Identity, &'static str> {
+        let identity = self.identify(shown).await;
+        if identity.is_none() {
+            tracing::info!("did not let in the HTTP client at {address}: {WRONG}");
+            tokio::time::sleep(REFUSAL_DELAY).await;
+        }
+        identity.ok_or(WRONG)
+    }
+
+    async fn identify(&self, shown: HttpCredentials) -> Option<Identity> {
+        match shown {
+            HttpCredentials::Token(token) => self.accounts.bearer(&token).ok(),
+            HttpCredentials::Password { user, password } => {
+                // The semaphore is never closed.
+                let _turn = self.turn.acquire().await.ok()?;
+                let accounts = Arc::clone(&self.accounts);
+                let checked = offload(&*self.offload, move || {
+                    is_password(&*accounts, &user, &password).then(|| Identity::lasting(&user))
+                });
+                checked.await.ok()?
+            }
+        }
+    }
+
+    fn digest(&self, shown: &str) -> Digest {
+        let mut context = digest::Context::new(&digest::SHA256);
+        context.update(&self.accounts.secret);
+        context.update(shown.as_bytes());
+        context.finish().as_ref().try_into().unwrap_or_default()
+    }
+
+    fn remember(&self, digest: Digest, user: String, now: Monotonic) {
+        let mut known = self.known.lock();
+        if known.len() >= MAX_REMEMBERED {
+            known.retain(|_, (_, since)| now.since(*since) < REMEMBERED);
+        }
+        if known.len() < MAX_REMEMBERED {
+            known.insert(digest, (user, now));
+        }
+    }
+}
+
+const WRONG: &str = "the user is not known, or the password or token is wrong";
+
+fn read(shown: &str) -> Option<HttpCredentials> {
+    let (scheme, rest) = shown.split_once(' ')?;
+    if scheme.eq_ignore_ascii_case("bearer") {
+        return Some(HttpCredentials::Token(rest.trim().to_owned()));
+    }
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return None;
+    }
+    let text = String::from_utf8(BASE64.decode(rest.trim()).ok()?).ok()?;
+    let (user, password) = text.split_once(':')?;
+    Some(HttpCredentials::Password { user: user.to_owned(), password: password.to_owned() })
+}

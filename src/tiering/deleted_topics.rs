@@ -1,0 +1,158 @@
+//! Removes the objects of deleted topics. They have no leader any more, so their coordinator's broker does it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::StreamExt;
+
+use super::context::TieringContext;
+use super::{owner, sweep};
+use ottla_coordinator::remote::command::{Operation, Response};
+use ottla_coordinator::remote_coordinator::RemoteCoordinator;
+use ottla_remote_store::{Bucket, StoreError};
+use ottla_types::remote::{RemoteSegment, RemoteSegmentId};
+use ottla_types::{ErrorCode, Monotonic, TopicIdPartition};
+
+/// The objects that are removed at the same time.
+const REMOVALS_AT_ONCE: usize = 8;
+
+/// The reason why a partition is not cleaned up in this round.
+enum Failure {
+    Coordinator(ErrorCode),
+    /// The store keeps the object with this key.
+    Store(String, StoreError),
+}
+
+/// Looks for deleted topics once in every `remote.log.manager.task.interval.ms`, until it is dropped.
+pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinator) {
+    let parts = &context.parts;
+    // The deleted partitions whose folders are still to be swept, and when. The coordinator forgets them, and
+    // nothing else proves their deletion.
+    let mut unswept: BTreeMap<TopicIdPartition, Monotonic> = BTreeMap::new();
+    let mut is_reported = false;
+    let mut reported_lost = BTreeSet::new();
+    loop {
+        tokio::time::sleep(parts.live.current().remote.task_interval).await;
+        for (topic_id, topic) in coordinator.lost_topics() {
+            if reported_lost.insert(topic_id) {
+                tracing::warn!(
+                    %topic,
+                    %topic_id,
+                    "the metadata has neither this tiered topic nor its deletion, so its objects stay in \
+                     the store. If nobody needs them, remove the folder with the topic's id"
+                );
+            }
+        }
+        if context.is_in_initial_delay() {
+            continue;
+        }
+        let (deleted, now) = (coordinator.deleted_partitions(), parts.clock.monotonic());
+        for partition in &deleted {
+            unswept.insert(*partition, now.plus(sweep::pause(context, true)));
+        }
+        let due: Vec<TopicIdPartition> =
+            unswept.iter().filter(|(_, at)| **at <= now).map(|(it, _)| *it).collect();
+        let failure = clean_up(context, coordinator, deleted).await;
+        if let Some(reason) = &failure
+            && !is_reported
+        {
+            tracing::warn!(
+                "objects of a deleted topic cannot be removed; it is tried again: {reason}"
+            );
+        }
+        is_reported = failure.is_some();
+        for partition in due {
+            if let Err(error) = sweep::sweep_deleted(context, partition).await {
+                tracing::debug!(topic_id = %partition.topic_id, %error, "a deleted topic cannot be swept");
+                break;
+            }
+            unswept.remove(&partition);
+        }
+    }
+}
+
+/// One round over all deleted partitions. Returns the reason if objects stay in the store.
+async fn clean_up(
+    context: &TieringContext,
+    coordinator: &RemoteCoordinator,
+    deleted: Vec<TopicIdPartition>,
+) -> Option<String> {
+    if !deleted.is_empty()
+        && let Err(reason) = owner::check(context).await
+    {
+        return Some(reason);
+    }
+    let (bucket, mut kept) = (&context.parts.bucket, None);
+    for partition in deleted {
+        let (topic_id, index) = (partition.topic_id, partition.partition);
+        match clean_up_partition(coordinator, bucket, partition).await {
+            Ok(0) => {}
+            Ok(objects) => {
+                tracing::info!(%topic_id, partition = %index, objects, "removed the objects of a deleted topic");
+            }
+            Err(Failure::Coordinator(error)) => {
+                tracing::debug!(%topic_id, partition = %index, error = error.name(), "the cleanup of a deleted topic is put off");
+            }
+            Err(Failure::Store(key, error)) => {
+                kept = Some(format!("{key}: {error}"));
+                if concerns_all(&error) {
+                    break;
+                }
+            }
+        }
+    }
+    kept
+}
+
+/// True if the next object would fare no better.
+fn concerns_all(error: &StoreError) -> bool {
+    matches!(error, StoreError::Unavailable(_) | StoreError::NoBucket(_))
+}
+
+/// Returns the number of objects that were removed.
+async fn clean_up_partition(
+    coordinator: &RemoteCoordinator,
+    bucket: &Bucket,
+    partition: TopicIdPartition,
+) -> Result<usize, Failure> {
+    let submit = |operation| coordinator.submit(partition, operation);
+    let (mut after, mut count, mut kept) = (None, 0, None);
+    loop {
+        let started = submit(Operation::StartCleanup { after }).await;
+        let Response::Page(page) = started.map_err(Failure::Coordinator)? else {
+            return Err(Failure::Coordinator(ErrorCode::UnknownServerError));
+        };
+        after = page.next_after();
+        let (removed, failure) = remove(bucket, partition, page.segments).await;
+        // A store that refuses a whole page would refuse the others too, and each request costs money.
+        let goes_on =
+            !removed.is_empty() && !failure.as_ref().is_some_and(|it| concerns_all(&it.1));
+        count += removed.len();
+        submit(Operation::FinishCleanup(removed)).await.map_err(Failure::Coordinator)?;
+        kept = failure.or(kept);
+        if after.is_none() || !goes_on {
+            return kept.map_or(Ok(count), |(key, error)| Err(Failure::Store(key, error)));
+        }
+    }
+}
+
+/// Returns the segments whose objects are gone, and one that the store has kept.
+async fn remove(
+    bucket: &Bucket,
+    partition: TopicIdPartition,
+    segments: Vec<RemoteSegment>,
+) -> (Vec<RemoteSegmentId>, Option<(String, StoreError)>) {
+    let removals = futures::stream::iter(segments).map(|segment| async move {
+        let key = segment.key(partition);
+        (key, bucket.remove(&key, segment.upload_id.as_deref()).await)
+    });
+    let mut removals = removals.buffered(REMOVALS_AT_ONCE);
+    let (mut removed, mut kept) = (Vec::new(), None);
+    while let Some((key, result)) = removals.next().await {
+        match result {
+            Ok(()) => removed.push(key.id),
+            Err(error) if concerns_all(&error) => return (removed, Some((key.to_string(), error))),
+            Err(error) => kept = Some((key.to_string(), error)),
+        }
+    }
+    (removed, kept)
+}
