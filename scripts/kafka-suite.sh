@@ -13,11 +13,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-skip() { echo "skipped: kafka: $*"; exit 99; }
-for program in java javac mvn; do
-  command -v "$program" >/dev/null || skip "no $program on this machine"
-done
-[ "$(javac -version 2>&1 | sed 's/^javac \([0-9]*\).*/\1/')" -ge 17 ] || skip 'the JDK on this machine is older than 17'
+. tests/system_packages.sh
+need_java kafka
 
 keep='' patterns=()
 for argument in "$@"; do
@@ -32,14 +29,8 @@ done
 
 . tests/three_brokers.sh
 suite=$target/kafka-suite
-mkdir -p "$suite"
-if ! cmp -s tests/kafka/pom.xml "$suite/fetched.xml"; then
-  rm -rf "$suite/jars"
-  mvn --quiet --batch-mode -Dstyle.color=never --file tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory="$suite/jars" ||
-    skip "Maven cannot fetch Kafka's tests"
-  cp tests/kafka/pom.xml "$suite/fetched.xml"
-fi
-if is_outdated "$suite/built" tests/kafka/src "$suite/fetched.xml"; then
+use_kafka || { echo "skipped: kafka: Maven cannot fetch Kafka's tests"; exit 99; }
+if is_outdated "$suite/built" tests/kafka/src "$jars/fetched.xml"; then
   rm -rf "$suite/classes"
   mkdir "$suite/classes"
   cp -r tests/kafka/src/main/resources/. "$suite/classes"

@@ -1,9 +1,11 @@
 # shellcheck shell=bash
-# For scripts that test from outside: a binary, a Python environment, and three brokers of `ottla dev`.
+# For scripts that test from outside: a binary, libraries, the launcher on Python's path, and three brokers of `ottla dev`.
 #
 #   use_python PATH_OF_REQUIREMENTS MODULE...    sets $venv
-#   start_brokers LINE [COUNT]                   waits until `ottla dev` has printed a line that begins so;
-#                                                sets $work, $port and CONSOLES; stops all when the script ends
+#   use_jars POM FOLDER [GOAL...]                fetches the pom's libraries into the folder, unless they are there; sets $jars
+#   use_kafka                                    does so for Kafka 4.4, with its tests
+#   use_queues                                   builds tests/queues/go, which uses share groups with franz-go; sets $queues
+#   start_brokers [COUNT]                        sets $work, BOOTSTRAP and CONSOLES; stops the brokers when the script ends
 #   is_outdated FILE PATH...                     true if a path is newer than the file, or the file is not there
 #   attempt NAME COMMAND...                      runs a program; what the failed ones said is shown once more in the end
 #   run_programs SECONDS PATTERN WANTED...       attempts the programs that match, or only those wanted; sets $failed
@@ -19,7 +21,7 @@ if [ -z "${OTTLA:-}" ]; then
   cargo build --locked --quiet --bin ottla --test tidy
   OTTLA=$target/debug/ottla
 fi
-export OTTLA
+export OTTLA PYTHONPATH=$PWD/tests/clients
 
 use_python() {
   local requirements=$1; shift
@@ -30,15 +32,33 @@ use_python() {
   fi
 }
 
+use_jars() {
+  jars=$2
+  cmp -s "$1" "$jars/fetched.xml" && return
+  rm -rf "$jars"
+  mvn --quiet --batch-mode -Dstyle.color=never --file "$1" dependency:copy-dependencies "${@:3}" -DoutputDirectory="$jars" >&2 &&
+    cp "$1" "$jars/fetched.xml"
+}
+
+use_kafka() { use_jars tests/kafka/pom.xml "$target/kafka-suite/jars"; }
+
+use_queues() {
+  queues=$target/queues/queues
+  GOMODCACHE=$target/queues/go/modules go build -C tests/queues/go -modcacherw -o "$queues" .
+}
+
 is_outdated() { [ ! -e "$1" ] || [ -n "$(find "${@:2}" -newer "$1")" ]; }
 
 finish() {
   local status=$?
-  kill -TERM "$dev" 2>/dev/null || true
-  wait "$dev" 2>/dev/null || true
+  kill -TERM "$launcher" 2>/dev/null || true
+  wait "$launcher" 2>/dev/null || true
   if [ "$status" -ne 0 ]; then
     echo "--- ottla dev said"; tail -n 30 "$work/dev.log"
-    for log in "$work"/data/*.log; do echo "--- $log"; tail -n 30 "$log"; done
+    for log in "$work"/data/*.log "$work"/*/node-*/node.log; do
+      [ -e "$log" ] || continue
+      echo "--- $log"; tail -n 30 "$log"
+    done
     for said in "$work"/*.failed; do
       [ -e "$said" ] || continue
       echo "--- $(basename "$said" .failed) FAILED"
@@ -52,22 +72,12 @@ finish() {
 
 start_brokers() {
   work=$(mktemp -d)
-  port=$(python3 tests/clients/free_ports.py 3)
-  "$OTTLA" dev --brokers "${2:-3}" --port "$port" --data-dir "$work/data" >"$work/dev.log" 2>&1 &
-  dev=$!
+  coproc LAUNCHER { exec python3 -m launcher dev "$work" --count "${1:-3}"; }
+  launcher=$!
   trap finish EXIT
-  for _ in $(seq 600); do
-    if grep -q "^$1" "$work/dev.log"; then
-      # Every node's console is a schema registry and a REST proxy, too.
-      CONSOLES=$(awk '/^broker / { print $NF }' "$work/dev.log" | paste -sd,)
-      export CONSOLES
-      return 0
-    fi
-    kill -0 "$dev" || { echo "ottla dev has ended"; exit 1; }
-    sleep 0.1
-  done
-  echo "ottla dev did not print '$1' in 60 s"
-  exit 1
+  # Every node's console is a schema registry and a REST proxy, too.
+  read -r BOOTSTRAP CONSOLES <&"${LAUNCHER[0]}" || exit 1
+  export BOOTSTRAP CONSOLES
 }
 
 attempt() {

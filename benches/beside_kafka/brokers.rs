@@ -29,7 +29,7 @@ pub enum Product {
 impl Product {
     /// Fetches Kafka's jars if they are not there yet.
     pub fn kafka() -> Product {
-        let script = r#"set -e; . scripts/bench_setup.sh; use_kafka; printf %s "$jars/*""#;
+        let script = r#"set -e; . tests/three_brokers.sh; use_kafka; printf %s "$jars/*""#;
         let mut bash = Command::new("bash");
         bash.args(["-c", script]).current_dir(env!("CARGO_MANIFEST_DIR")).env("OTTLA", "unused");
         let found = bash.stderr(Stdio::inherit()).output().expect("bash");

@@ -1,11 +1,15 @@
-"""Prints the first of N adjacent ports on 127.0.0.1 that nothing listens on.
+"""Free ports of 127.0.0.1. As a program, prints the first of N adjacent ones."""
 
-The tests on real clusters, which may run at the same time, take theirs below 21,000.
-"""
-
+import itertools
 import os
 import socket
 import sys
+
+# Rust's cluster tests, which may run at the same time, take theirs below 21,000. From 32,768 on the system gives ports to
+# connections, and one could be taken while its node is down.
+FIRST, SPAN = 21_000, 10_000
+# Programs that begin at the same moment look in different places. None gets a port twice, as its node may be down.
+_numbers = itertools.count(os.getpid() * 101)
 
 
 def is_free(port: int) -> bool:
@@ -17,13 +21,14 @@ def is_free(port: int) -> bool:
             return False
 
 
-count = int(sys.argv[1])
-# Programs that begin at the same moment, with ids side by side, look in different places.
-start = 21_000 + os.getpid() * 13 % 6_000
-for first in range(start, start + 4_000, count):
-    # `ottla dev` puts its controllers 1000 above its brokers.
-    if all(is_free(first + index) and is_free(first + 1000 + index) for index in range(count)):
-        print(first)
-        break
-else:
-    sys.exit("no adjacent free ports")
+def free_ports(count: int) -> list[int]:
+    """Adjacent ones. Those 1000 above are free too: `ottla dev` has its controllers there."""
+    for _ in range(SPAN // count):
+        ports = [FIRST + next(_numbers) % SPAN for _ in range(count)]
+        if ports[-1] - ports[0] == count - 1 and all(is_free(port) and is_free(port + 1000) for port in ports):
+            return ports
+    raise AssertionError(f"found no {count} adjacent free ports")
+
+
+if __name__ == "__main__":
+    print(free_ports(int(sys.argv[1]))[0])

@@ -20,9 +20,8 @@ export OTTLA_LOG_RETENTION_CHECK_INTERVAL_MS=500 OTTLA_LOG_CLEANER_BACKOFF_MS=50
 # Share groups in seconds: short locks are allowed, and members hear of their partitions soon.
 export OTTLA_GROUP_SHARE_MIN_RECORD_LOCK_DURATION_MS=1000
 export OTTLA_GROUP_SHARE_MIN_HEARTBEAT_INTERVAL_MS=500 OTTLA_GROUP_SHARE_HEARTBEAT_INTERVAL_MS=500
-start_brokers 'ready: '
+start_brokers
 
-export BOOTSTRAP="127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))"
 export DATA="$work/data"
 run_programs 120 'tests/clients/with_*.py' "$@"
 # shellcheck source=tests/clients/releases/run.sh
@@ -32,8 +31,7 @@ if [[ " ${*:-with_kcat} " == *" with_kcat "* && -n $has_kcat ]]; then
   attempt with_kcat timeout 120 tests/clients/with_kcat.sh || failed=98
 fi
 if [[ " ${*:-with_franz_go} " == *" with_franz_go "* ]]; then
-  . tests/queues/build.sh
-  if build_queues; then
+  if use_queues; then
     attempt with_franz_go timeout 120 "$queues" modes || failed=98
   else
     echo "skipped: the program with franz-go cannot be built"

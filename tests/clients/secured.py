@@ -1,33 +1,19 @@
-"""Certificates, and nodes whose listeners are secured, for programs that test these."""
+"""Certificates, tokens and passwords for nodes whose listeners are secured."""
 
 import base64
-import contextlib
 import datetime
 import ipaddress
 import json
-import os
 import pathlib
-import subprocess
-import sys
 import time
-import urllib.error
-import urllib.request
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 
-from waiting import PATIENCE_S, until
-
 PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule"
 DAY = datetime.timedelta(days=1)
-
-
-def free_ports(count: int) -> list[int]:
-    program = pathlib.Path(__file__).with_name("free_ports.py")
-    first = int(subprocess.run([sys.executable, program, str(count)], capture_output=True, check=True).stdout)
-    return list(range(first, first + count))
 
 
 class Authority:
@@ -115,16 +101,6 @@ def plain_users(own: str, users: dict) -> str:
     return f'{PLAIN_MODULE} required username="{own}" password="{users[own]}" {known};'
 
 
-def combined(index: int, controllers: list[int]) -> dict:
-    """What makes a node one of several that are brokers and controllers; `controllers` are the ports of these."""
-    return {
-        "process.roles": "broker,controller",
-        "node.id": index + 1,
-        "controller.quorum.voters": ",".join(f"{number + 1}@localhost:{port}" for number, port in enumerate(controllers)),
-        "controller.listener.names": "CONTROLLER",
-    }
-
-
 def stores(authority: Authority, index: int) -> dict:
     """The certificate of a node, and the authority that it trusts."""
     return {
@@ -133,72 +109,3 @@ def stores(authority: Authority, index: int) -> dict:
         "ssl.truststore.type": "PEM",
         "ssl.truststore.location": authority.path,
     }
-
-
-class Node:
-    """One node, and what it logs."""
-
-    def __init__(self, folder: pathlib.Path, http_port: int, properties: dict) -> None:
-        self.url = f"http://127.0.0.1:{http_port}"
-        folder.mkdir()
-        self.log_path = folder / "node.log"
-        self.properties = folder / "server.properties"
-        # The settings of a cluster that is small and gone soon.
-        self.settings = {
-            "log.dirs": folder / "data",
-            "ottla.http.listeners": self.url,
-            "group.initial.rebalance.delay.ms": 0,
-        }
-        self.configure(properties)
-
-        self.process = None
-
-    def configure(self, changed: dict) -> None:
-        """Changes settings. They count from the node's next start."""
-        self.settings |= changed
-        self.properties.write_text("".join(f"{key}={value}\n" for key, value in self.settings.items()))
-
-    def start(self) -> None:
-        command = [os.environ["OTTLA"], "broker", "--config", self.properties]
-        with self.log_path.open("a") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
-
-    def shut_down(self) -> None:
-        """Lets the node hand over its partitions before it ends."""
-        self.process.terminate()
-        status = self.process.wait(PATIENCE_S)
-        assert status == 0, f"the node ended with {status}: {self.log()}"
-
-    def stop(self) -> None:
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-
-    def is_ready(self) -> bool:
-        assert self.process.poll() is None, f"the node has ended: {self.log()}"
-        try:
-            with urllib.request.urlopen(f"{self.url}/readyz", timeout=5) as response:
-                return response.status == 200
-        except (urllib.error.URLError, OSError):
-            return False
-
-    def log(self) -> str:
-        return self.log_path.read_text()
-
-
-@contextlib.contextmanager
-def running(nodes):
-    """Runs nodes until the `with` ends. If it fails, their logs tell more."""
-    try:
-        for node in nodes:
-            node.start()
-        for node in nodes:
-            until(f"{node.url} to be ready", node.is_ready)
-        yield
-    except BaseException:
-        for node in nodes:
-            print(f"--- {node.log_path}", *node.log().splitlines()[-40:], sep="\n", flush=True)
-        raise
-    finally:
-        for node in nodes:
-            node.stop()

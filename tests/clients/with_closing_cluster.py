@@ -11,12 +11,15 @@ import time
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from secured import Authority, Node, combined, free_ports, plain_users, running, stores
+from free_ports import free_ports
+from launcher import cluster, running, start
+from secured import Authority, plain_users, stores
 from waiting import PATIENCE_S, until
 
 COUNT = 3
 PORTS = free_ports(5 * COUNT)
-OPEN, SECURED, CONTROLLERS, CLOSED, HTTP = (PORTS[first : first + COUNT] for first in range(0, 5 * COUNT, COUNT))
+# The first three are in the launcher's order.
+OPEN, CONTROLLERS, HTTP, SECURED, CLOSED = (PORTS[first : first + COUNT] for first in range(0, 5 * COUNT, COUNT))
 PASSWORDS = {"node": "node-secret", "ada": "ada-secret"}
 SESSION_S = 1.5
 
@@ -84,10 +87,9 @@ def all_in_sync(admin: AdminClient) -> bool:
 def one_by_one(nodes: list, changes, admin: AdminClient, writer: Writer) -> None:
     """Stops each node in turn, changes its settings, and waits until it is back in sync."""
     for node in nodes:
-        node.shut_down()
-        node.configure(changes(node.settings["node.id"] - 1))
-        node.start()
-        until(f"{node.url} to be ready", node.is_ready)
+        node.stop()
+        node.configure(changes(node.id - 1))
+        start(node)
         until("all replicas to be in sync", lambda: all_in_sync(admin))
         writer.goes_on()
 
@@ -174,14 +176,9 @@ def close(nodes: list, work: pathlib.Path) -> None:
 
 
 with tempfile.TemporaryDirectory() as work:
-    nodes = [
-        Node(pathlib.Path(work) / f"node-{index + 1}", HTTP[index], {
-            **combined(index, CONTROLLERS),
-            "listeners": listeners(index, OPEN=OPEN, CONTROLLER=CONTROLLERS),
-            "listener.security.protocol.map": PROTOCOLS,
-            "inter.broker.listener.name": "OPEN",
-        })
-        for index in range(COUNT)
-    ]
+    settings = {"listener.security.protocol.map": PROTOCOLS, "inter.broker.listener.name": "OPEN"}
+    nodes = cluster(pathlib.Path(work), COUNT, settings, host="localhost", first_port=PORTS[0])
+    for index, node in enumerate(nodes):
+        node.configure({"listeners": listeners(index, OPEN=OPEN, CONTROLLER=CONTROLLERS)})
     with running(nodes):
         close(nodes, pathlib.Path(work))

@@ -1,12 +1,11 @@
 """confluent-kafka's AdminClient: configurations of topics, brokers and groups change while the cluster runs."""
 
-import time
-
 from confluent_kafka import KafkaError, KafkaException, Producer
 from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ConfigSource, NewTopic,
                                    ResourceType)
 
 from expected import BOOTSTRAP, new_name
+from waiting import until
 
 admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
 
@@ -36,14 +35,6 @@ def described(resource_type, name: str, key: str):
     return found.value, ConfigSource(found.source)
 
 
-def eventually(what: str, check) -> None:
-    """Another broker learns of a change by the metadata, a moment later."""
-    end = time.monotonic() + 60
-    while not check():
-        assert time.monotonic() < end, f"waited for {what}"
-        time.sleep(0.05)
-
-
 def taken(topic: str, size: int) -> bool:
     errors = []
     producer = Producer({"bootstrap.servers": BOOTSTRAP, "acks": "all", "message.max.bytes": 10_000_000})
@@ -61,25 +52,25 @@ OWN, DEFAULT = ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DEFAULT_CONFIG
 topic = new_name("configs")
 only(admin.create_topics([NewTopic(topic, 1, 3)], operation_timeout=30))
 alter(TOPIC, topic, ("retention.ms", SET, "1000000"), ("cleanup.policy", APPEND, "compact"))
-eventually("the topic's values", lambda: described(TOPIC, topic, "retention.ms") == ("1000000", OWN))
+until("the topic's values", lambda: described(TOPIC, topic, "retention.ms") == ("1000000", OWN))
 assert described(TOPIC, topic, "cleanup.policy") == ("delete,compact", OWN)
 alter(TOPIC, topic, ("retention.ms", DELETE, None), ("cleanup.policy", SUBTRACT, "compact"))
-eventually("the default", lambda: described(TOPIC, topic, "retention.ms")[1] == DEFAULT)
+until("the default", lambda: described(TOPIC, topic, "retention.ms")[1] == DEFAULT)
 assert described(TOPIC, topic, "cleanup.policy") == ("delete", OWN)
 
 assert taken(topic, 5_000)
 alter(TOPIC, topic, ("max.message.bytes", SET, "1000"))
-eventually("a large message to be refused", lambda: not taken(topic, 5_000))
+until("a large message to be refused", lambda: not taken(topic, 5_000))
 alter(TOPIC, topic, ("max.message.bytes", DELETE, None))
-eventually("a large message to be taken", lambda: taken(topic, 5_000))
+until("a large message to be taken", lambda: taken(topic, 5_000))
 
 # The old call, which replaces everything.
 only(admin.alter_configs([ConfigResource(TOPIC, topic, set_config={"segment.ms": "60000"})]))
-eventually("the whole to be replaced", lambda: described(TOPIC, topic, "segment.ms") == ("60000", OWN))
+until("the whole to be replaced", lambda: described(TOPIC, topic, "segment.ms") == ("60000", OWN))
 assert described(TOPIC, topic, "cleanup.policy") == ("delete", DEFAULT)
 
 alter(BROKER, "2", ("max.connections", SET, "1234"))
-eventually("the broker's value",
+until("the broker's value",
            lambda: described(BROKER, "2", "max.connections") == ("1234", ConfigSource.DYNAMIC_BROKER_CONFIG))
 alter(BROKER, "2", ("max.connections", DELETE, None))
 

@@ -6,27 +6,12 @@ import tempfile
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from secured import Node, combined, free_ports, running
+from launcher import addresses, cluster, running
 from waiting import PATIENCE_S, until
 
 VOTERS, NEW = 3, 4
 COUNT = VOTERS + 1
-PORTS = free_ports(2 * COUNT + VOTERS)
-BROKERS, HTTP, CONTROLLERS = PORTS[:COUNT], PORTS[COUNT : 2 * COUNT], PORTS[2 * COUNT :]
-SERVERS = ",".join(f"localhost:{port}" for port in BROKERS[:VOTERS])
 PARTITIONS, REPLICAS, RECORDS = 24, 2, 1_200
-
-
-def node(work: pathlib.Path, index: int) -> Node:
-    is_voter = index < VOTERS
-    controller = f",CONTROLLER://localhost:{CONTROLLERS[index]}" if is_voter else ""
-    return Node(work / f"node-{index + 1}", HTTP[index], {
-        **combined(index, CONTROLLERS),
-        "process.roles": "broker,controller" if is_voter else "broker",
-        "listeners": f"PLAINTEXT://localhost:{BROKERS[index]}{controller}",
-        "ottla.balance.after.ms": "500",
-        "ottla.balance.heal.after.ms": "2000",
-    })
 
 
 def partitions(admin: AdminClient) -> list:
@@ -42,8 +27,8 @@ def is_whole(admin: AdminClient) -> bool:
     return all(len(it.replicas) == REPLICAS and sorted(it.isrs) == sorted(it.replicas) for it in partitions(admin))
 
 
-def read_all() -> None:
-    consumer = Consumer({"bootstrap.servers": SERVERS, "group.id": "none", "enable.auto.commit": False, "log_level": 0})
+def read_all(servers: str) -> None:
+    consumer = Consumer({"bootstrap.servers": servers, "group.id": "none", "enable.auto.commit": False, "log_level": 0})
     consumer.assign([TopicPartition("t", partition, 0) for partition in range(PARTITIONS)])
     found = sorted(int(message.value()) for message in consumer.consume(RECORDS, PATIENCE_S))
     assert found == list(range(RECORDS)), f"{len(found)} records"
@@ -51,21 +36,22 @@ def read_all() -> None:
 
 
 with tempfile.TemporaryDirectory() as work:
-    nodes = [node(pathlib.Path(work), index) for index in range(VOTERS)]
+    settings = {"ottla.balance.after.ms": 500, "ottla.balance.heal.after.ms": 2000}
+    *nodes, new = cluster(pathlib.Path(work), COUNT, settings, voters=VOTERS, host="localhost")
+    servers = addresses(nodes)
     with running(nodes):
-        admin = AdminClient({"bootstrap.servers": SERVERS, "log_level": 0})
+        admin = AdminClient({"bootstrap.servers": servers, "log_level": 0})
         admin.create_topics([NewTopic("t", PARTITIONS, REPLICAS)], operation_timeout=PATIENCE_S)["t"].result()
-        producer = Producer({"bootstrap.servers": SERVERS, "acks": "all", "log_level": 0})
+        producer = Producer({"bootstrap.servers": servers, "acks": "all", "log_level": 0})
         for number in range(RECORDS):
             producer.produce("t", str(number), partition=number % PARTITIONS)
         assert producer.flush(PATIENCE_S) == 0
 
         share = PARTITIONS * REPLICAS // COUNT
-        new = node(pathlib.Path(work), VOTERS)
         with running([new]):
             until("the new broker's share", lambda: held(admin, NEW) >= share - 1 and is_whole(admin))
             assert held(admin, NEW) <= share + 1, "no more than its share"
-            read_all()
-            new.stop()
+            read_all(servers)
+            new.kill()
             until("its replicas to be made anew", lambda: held(admin, NEW) == 0 and is_whole(admin))
-        read_all()
+        read_all(servers)

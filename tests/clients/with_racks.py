@@ -8,26 +8,14 @@ import urllib.request
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from secured import Node, combined, free_ports, running
+from launcher import Node, addresses, cluster, running, start
 from waiting import PATIENCE_S, until
 
 RACKS = ["a", "b", "c"]
 COUNT = len(RACKS)
-PORTS = free_ports(3 * COUNT)
-BROKERS, CONTROLLERS, HTTP = (PORTS[first : first + COUNT] for first in range(0, 3 * COUNT, COUNT))
-SERVERS = ",".join(f"localhost:{port}" for port in BROKERS)
 RECORDS = 600
 # Larger than a batch may grow, so that there are many.
 VALUE = b"v" * 10_000
-
-
-def node(work: pathlib.Path, index: int) -> Node:
-    return Node(work / f"node-{index + 1}", HTTP[index], {
-        **combined(index, CONTROLLERS),
-        "listeners": f"PLAINTEXT://localhost:{BROKERS[index]},CONTROLLER://localhost:{CONTROLLERS[index]}",
-        "broker.rack": RACKS[index],
-        "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
-    })
 
 
 def consumed_bytes(node: Node, topic: str) -> int:
@@ -50,13 +38,12 @@ def consumer_fetches_from_the_replica_in_its_rack(nodes: list, admin: AdminClien
     here, elsewhere = consumed_bytes(nodes[2], "everywhere"), sum(consumed_bytes(it, "everywhere") for it in nodes[:2])
     assert here > 5 * elsewhere, f"{here} bytes were read in the consumer's rack, {elsewhere} in others"
 
-    nodes[2].shut_down()
+    nodes[2].stop()
     write()
     assert producer.flush(PATIENCE_S) == 0
     assert len(consumer.consume(RECORDS, PATIENCE_S)) == RECORDS, "the other replicas have the rest"
     consumer.close()
-    nodes[2].start()
-    until("the node to be back", nodes[2].is_ready)
+    start(nodes[2])
 
 
 def members_are_assigned_partitions_in_their_rack(admin: AdminClient) -> None:
@@ -76,7 +63,11 @@ def members_are_assigned_partitions_in_their_rack(admin: AdminClient) -> None:
 
 
 with tempfile.TemporaryDirectory() as work:
-    nodes = [node(pathlib.Path(work), index) for index in range(COUNT)]
+    selector = {"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}
+    nodes = cluster(pathlib.Path(work), COUNT, selector, host="localhost")
+    for node, rack in zip(nodes, RACKS):
+        node.configure({"broker.rack": rack})
+    SERVERS = addresses(nodes)
     with running(nodes):
         admin = AdminClient({"bootstrap.servers": SERVERS, "log_level": 0})
         consumer_fetches_from_the_replica_in_its_rack(nodes, admin)

@@ -8,19 +8,17 @@ from confluent_kafka.admin import (
     AdminClient, NewTopic, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion,
 )
 
-from secured import Authority, Node, combined, free_ports, plain_users, running, stores
+from launcher import Node, addresses, cluster, running
+from secured import Authority, plain_users, stores
 from waiting import PATIENCE_S, until
 
 COUNT = 3
-PORTS = free_ports(3 * COUNT)
-BROKERS, CONTROLLERS, HTTP = PORTS[:COUNT], PORTS[COUNT : 2 * COUNT], PORTS[2 * COUNT :]
 
 
-def node(work: pathlib.Path, authority: Authority, index: int) -> Node:
-    return Node(work / f"node-{index + 1}", HTTP[index], {
-        **combined(index, CONTROLLERS),
+def secure(node: Node, authority: Authority) -> None:
+    node.configure({
         "inter.broker.listener.name": "BROKER",
-        "listeners": f"BROKER://localhost:{BROKERS[index]},CONTROLLER://localhost:{CONTROLLERS[index]}",
+        "listeners": f"BROKER://{node.address},CONTROLLER://{node.controller}",
         "listener.security.protocol.map": "BROKER:SASL_SSL,CONTROLLER:SASL_SSL",
         "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512",
         # The quorum keeps the passwords of SCRAM, and is not there yet when its nodes sign in.
@@ -29,7 +27,7 @@ def node(work: pathlib.Path, authority: Authority, index: int) -> Node:
         "plain.sasl.jaas.config": plain_users("root", {"root": "root-secret"}),
         "scram-sha-512.sasl.jaas.config":
             'org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="node-secret";',
-        **stores(authority, index),
+        **stores(authority, node.id - 1),
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users": "User:root;User:node",
     })
@@ -63,7 +61,7 @@ def clients_go_on(nodes: list, settings: dict) -> None:
 
     exchange(0)
     killed = nodes[partition().leader - 1]
-    killed.stop()
+    killed.kill()
     exchange(500)
     killed.start()
     until("the killed node to be in sync again", all_in_sync)
@@ -73,10 +71,12 @@ def clients_go_on(nodes: list, settings: dict) -> None:
 
 with tempfile.TemporaryDirectory() as work:
     own = Authority(pathlib.Path(work), "authority")
-    nodes = [node(pathlib.Path(work), own, index) for index in range(COUNT)]
+    nodes = cluster(pathlib.Path(work), COUNT, host="localhost")
+    for node in nodes:
+        secure(node, own)
     with running(nodes):
         clients_go_on(nodes, {
-            "bootstrap.servers": ",".join(f"localhost:{port}" for port in BROKERS),
+            "bootstrap.servers": addresses(nodes),
             "security.protocol": "SASL_SSL",
             "ssl.ca.location": str(own.path),
             "sasl.mechanism": "PLAIN",

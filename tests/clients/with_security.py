@@ -20,27 +20,26 @@ from confluent_kafka.admin import (
 from kafka import KafkaProducer
 from kafka.errors import KafkaTimeoutError
 
+from free_ports import free_ports
+from launcher import Node, cluster, running
 from round_trips import (
     VALUES, for_python, with_aiokafka, with_confluent, with_kafka_python, with_kcat,
 )
-from secured import Authority, Issuer, Node, free_ports, plain_users, running
+from secured import Authority, Issuer, plain_users
 from waiting import PATIENCE_S, all_at_once, until
 
 WORK = pathlib.Path(tempfile.mkdtemp())
 AUTHORITY, STRANGER = Authority(WORK, "authority"), Authority(WORK, "stranger")
 HOSTS = ["localhost", "127.0.0.1"]
 ISSUER = Issuer(WORK / "keys.json", "https://issuer.example", "ottla")
-USERS, CERTIFICATES, EXPIRED, ELSEWHERE, CONTROLLER, HTTP = free_ports(6)
+# The first three are in the launcher's order.
+USERS, CONTROLLER, HTTP, CERTIFICATES, EXPIRED, ELSEWHERE = free_ports(6)
 
 
 def node() -> Node:
     listeners = {"USERS": USERS, "CERTIFICATES": CERTIFICATES, "EXPIRED": EXPIRED, "ELSEWHERE": ELSEWHERE,
                  "CONTROLLER": CONTROLLER}
-    return Node(WORK / "node", HTTP, {
-        "process.roles": "broker,controller",
-        "node.id": 1,
-        "controller.quorum.voters": f"1@localhost:{CONTROLLER}",
-        "controller.listener.names": "CONTROLLER",
+    [one] = cluster(WORK, 1, {
         "inter.broker.listener.name": "USERS",
         "listeners": ",".join(f"{name}://localhost:{port}" for name, port in listeners.items()),
         "listener.security.protocol.map":
@@ -63,7 +62,8 @@ def node() -> Node:
         "offsets.topic.replication.factor": 1,
         "transaction.state.log.replication.factor": 1,
         "transaction.state.log.min.isr": 1,
-    })
+    }, host="localhost", first_port=USERS)
+    return one
 
 
 # Clients' settings, by librdkafka's names.

@@ -1,16 +1,19 @@
 """Measures a node's memory beside HTTP clients that read nothing, and how long a reader and a producer wait meanwhile.
 
-    python memory_under_load.py OTTLA FIRST_PORT [CLIENTS] [CASE ...]
+    ./scripts/bench.sh http_memory [CLIENTS] [CASE ...]
 
-Needs Linux and confluent-kafka. Fails if the node's anonymous memory passes 256 MB.
+Needs Linux. Fails if the node's anonymous memory passes 256 MB.
 """
-import json, os, socket, subprocess, sys, tempfile, threading, time, urllib.request
+import json, os, socket, sys, threading, time, urllib.request
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-OTTLA, PORT = sys.argv[1], int(sys.argv[2])
-CLIENTS = int(sys.argv[3]) if len(sys.argv) > 3 else 200
+from free_ports import free_ports
+from launcher import cluster, running, scratch
+
+PORT = free_ports(3)[0]
+CLIENTS = int(sys.argv[1]) if len(sys.argv) > 1 else 200
 BROKER, HTTP = f"127.0.0.1:{PORT}", f"127.0.0.1:{PORT + 2}"
 GOAL_MB, GIVE_UP_MB, SECONDS = 256, 2500, 8
 JSON = "application/vnd.kafka.json.v2+json"
@@ -20,22 +23,6 @@ def call(path, body=None, method=None):
     data = None if body is None else json.dumps(body).encode()
     request = urllib.request.Request(f"http://{HTTP}{path}", data, {"Content-Type": JSON}, method=method)
     return urllib.request.urlopen(request, timeout=60).read()
-
-
-def start(folder):
-    settings = f"{folder}/server.properties"
-    with open(settings, "w") as file:
-        file.write(f"""process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@127.0.0.1:{PORT + 1}
-listeners=PLAINTEXT://{BROKER},CONTROLLER://127.0.0.1:{PORT + 1}
-controller.listener.names=CONTROLLER
-log.dirs={folder}/logs
-ottla.http.listeners=http://{HTTP}
-offsets.topic.replication.factor=1
-group.initial.rebalance.delay.ms=0
-""")
-    return subprocess.Popen([OTTLA, "broker", "--config", settings], stderr=subprocess.DEVNULL)
 
 
 def fill():
@@ -134,7 +121,7 @@ def run(node):
     yardstick.start()
 
     def case(name, begin):
-        if not sys.argv[4:] or any(wanted in name for wanted in sys.argv[4:]):
+        if not sys.argv[2:] or any(wanted in name for wanted in sys.argv[2:]):
             peaks.append(measure(node, yardstick, name, begin))
 
     def many(*request):
@@ -164,10 +151,8 @@ def run(node):
     return max(peaks)
 
 
-with tempfile.TemporaryDirectory() as data:
-    process = start(data)
-    try:
-        sys.exit(f"more than {GOAL_MB} MB" if run(process) > GOAL_MB else 0)
-    finally:
-        process.kill()
-        process.wait()
+with scratch() as folder:
+    nodes = cluster(folder, 1, {"offsets.topic.replication.factor": 1}, first_port=PORT)
+    with running(nodes):
+        peak_mb = run(nodes[0].process)
+sys.exit(f"more than {GOAL_MB} MB" if peak_mb > GOAL_MB else 0)

@@ -4,31 +4,19 @@ that has to wait, and the end of the mirror."""
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, "tests/clients")
-from secured import Node, free_ports, running, until
+from launcher import cluster, running
+from waiting import until
 
-PORTS = free_ports(6)
-os.environ["CONSOLE"] = f"http://127.0.0.1:{PORTS[5]}"
+FOLDER = pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"]))
+[old], [new] = (cluster(FOLDER / name, 1, {"offsets.topic.num.partitions": 1}) for name in ("old", "new"))
+os.environ["CONSOLE"] = new.url
 from browser import ask, browser  # noqa: E402  It reads the address.
 from playwright.sync_api import expect  # noqa: E402
 
-FOLDER = pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"]))
-OLD, NEW = f"127.0.0.1:{PORTS[0]}", f"127.0.0.1:{PORTS[3]}"
+OLD, NEW = old.address, new.address
 GROUP = "<img src=x onerror=alert(1)>"
-
-
-def node(name: str, broker: int, controller: int, http: int) -> Node:
-    return Node(FOLDER / name, http, {
-        "process.roles": "broker,controller",
-        "node.id": 1,
-        "controller.quorum.voters": f"1@127.0.0.1:{controller}",
-        "controller.listener.names": "CONTROLLER",
-        "listeners": f"PLAINTEXT://127.0.0.1:{broker},CONTROLLER://127.0.0.1:{controller}",
-        "offsets.topic.num.partitions": 1,
-    })
 
 
 def ottla(server: str, *words: str, lines: str = "") -> None:
@@ -102,7 +90,6 @@ def mirror_is_stopped(one) -> None:
     assert not any(topic["mirrored"] for topic in ask("topics")["topics"])
 
 
-old, new = node("old", *PORTS[:3]), node("new", *PORTS[3:])
 with running([old, new]), browser() as window:
     for topic in ["orders", "parcels"]:
         ottla(OLD, "topics", "--create", "--topic", topic)
@@ -113,7 +100,7 @@ with running([old, new]), browser() as window:
     mirrored_topics_are_marked(one)
     page_shows_lag_and_groups(one)
     one_topic_is_promoted(one)
-    old.stop()
+    old.kill()
     source_that_is_gone_needs_attention_and_force(one)
     mirror_is_stopped(one)
     one.expect_no_trouble("mirrors")

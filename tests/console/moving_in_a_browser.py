@@ -4,33 +4,19 @@ and a topic gets fewer replicas."""
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import urllib.error
 
-sys.path.insert(0, "tests/clients")
-from secured import Node, free_ports, running, until
+from launcher import Node, cluster, running
+from waiting import until
 
-PORTS = free_ports(12)
-BROKERS, CONTROLLERS, HTTP = PORTS[:4], PORTS[4:8], PORTS[8:]
-os.environ["CONSOLE"] = f"http://127.0.0.1:{HTTP[0]}"
+FOLDER = pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"]))
+FIRST = cluster(FOLDER, 3)
+os.environ["CONSOLE"] = FIRST[0].url
 from browser import ask, browser  # noqa: E402  It reads the address.
 from playwright.sync_api import expect  # noqa: E402
 
-FOLDER = pathlib.Path(tempfile.mkdtemp())
 PICTURES = os.environ.get("PICTURES")
-
-
-def first_node(index: int) -> Node:
-    """One of the three that the cluster begins with: a broker and a controller."""
-    voters = ",".join(f"{number + 1}@127.0.0.1:{port}" for number, port in enumerate(CONTROLLERS[:3]))
-    return Node(FOLDER / str(index + 1), HTTP[index], {
-        "process.roles": "broker,controller",
-        "node.id": index + 1,
-        "controller.quorum.voters": voters,
-        "controller.listener.names": "CONTROLLER",
-        "listeners": f"PLAINTEXT://127.0.0.1:{BROKERS[index]},CONTROLLER://127.0.0.1:{CONTROLLERS[index]}",
-    })
 
 
 def picture(one, name: str) -> None:
@@ -41,7 +27,7 @@ def picture(one, name: str) -> None:
 def fill(topic: str, megabytes: int) -> None:
     command = [os.environ["OTTLA"], "producer-perf-test", "--topic", topic, "--num-records", str(megabytes * 100),
                "--record-size", "10000", "--throughput", "-1",
-               "--producer-props", f"bootstrap.servers=127.0.0.1:{BROKERS[0]}", "acks=all"]
+               "--producer-props", f"bootstrap.servers={FIRST[0].address}", "acks=all"]
     subprocess.run(command, check=True, timeout=120, stdout=subprocess.DEVNULL)
 
 
@@ -62,9 +48,10 @@ def add_broker_dialog_shows_a_working_config(one) -> Node:
     one.page.get_by_role("button", name="Close").click()
     settings = dict(line.split("=", 1) for line in shown.splitlines())
     assert settings["node.id"] == "4", settings
-    address = f"PLAINTEXT://127.0.0.1:{BROKERS[3]}"
-    here = {"listeners": address, "advertised.listeners": address, "log.dirs": FOLDER / "4" / "data"}
-    return Node(FOLDER / "4", HTTP[3], settings | here)
+    node = Node(FOLDER / "node-4", 4)
+    address = f"PLAINTEXT://{node.address}"
+    node.configure(settings | {"listeners": address, "advertised.listeners": address, "log.dirs": node.data, "ottla.http.listeners": node.url})
+    return node
 
 
 def balance_starts_throttled_reassignments(one) -> None:
@@ -115,7 +102,7 @@ def decommissions_a_broker(one, node: Node) -> None:
     command = one.page.locator(".notice code").inner_text().split()
     subprocess.run([os.environ["OTTLA"], *command[1:]], check=True, timeout=60)
     one.sees(".notice", "Broker 3 has no partitions, and may be switched off", "that it may be switched off")
-    node.shut_down()
+    node.stop()
     one.page.get_by_role("button", name="Remove broker 3").click()
     one.page.get_by_role("button", name="Remove", exact=True).click()
     expect(row(one, 3), "broker 3 is forgotten").to_have_count(0)
@@ -137,8 +124,7 @@ def lowers_the_replication_factor_of_a_topic(one) -> None:
 
 
 def main() -> None:
-    first = [first_node(index) for index in range(3)]
-    with running(first), browser() as window:
+    with running(FIRST), browser() as window:
         ask("topics", {"name": "orders", "partitions": 8, "replication_factor": 2, "configs": {}})
         ask("topics", {"name": "payments", "partitions": 4, "replication_factor": 3, "configs": {}})
         # With the limit this takes most of a minute: on a busy machine, too, the page shows how far it is.
@@ -149,7 +135,7 @@ def main() -> None:
                 (balance_starts_throttled_reassignments,),
                 (reassignment_progress_shows_in_a_new_page,),
                 (reassignment_finishes_once_the_throttle_is_removed,),
-                (decommissions_a_broker, first[2]),
+                (decommissions_a_broker, FIRST[2]),
                 (lowers_the_replication_factor_of_a_topic,),
             ]:
                 step(one, *more)

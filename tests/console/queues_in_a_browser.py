@@ -5,15 +5,14 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import urllib.request
 
-sys.path.insert(0, "tests/clients")
-from secured import Node, free_ports, running, until
+from launcher import cluster, running
+from waiting import until
 
-BROKER, CONTROLLER, HTTP = free_ports(3)
-os.environ["CONSOLE"] = f"http://127.0.0.1:{HTTP}"
+[NODE] = cluster(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])), 1)
+os.environ["CONSOLE"] = NODE.url
 from browser import CONSOLE, ask, browser  # noqa: E402  It reads the address.
 from playwright.sync_api import expect  # noqa: E402
 
@@ -22,7 +21,7 @@ VALUES = [MARKUP, '{"drink": "coffee"}'] + [f"tea {number}" for number in range(
 
 
 def ottla(line: str, lines: str = "") -> None:
-    command = [os.environ["OTTLA"], *line.split(), "--bootstrap-server", f"127.0.0.1:{BROKER}"]
+    command = [os.environ["OTTLA"], *line.split(), "--bootstrap-server", NODE.address]
     subprocess.run(command, input=lines, text=True, check=True, timeout=60, stdout=subprocess.DEVNULL)
 
 
@@ -211,16 +210,11 @@ def sleepers_are_looked_up_cancelled_and_woken(one) -> None:
     one.sees(".empty", "No record sleeps")
 
 
-node = Node(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])) / "node", HTTP, {
-    "process.roles": "broker,controller",
-    "node.id": 1,
-    "controller.quorum.voters": f"1@127.0.0.1:{CONTROLLER}",
-    "controller.listener.names": "CONTROLLER",
-    "listeners": f"PLAINTEXT://127.0.0.1:{BROKER},CONTROLLER://127.0.0.1:{CONTROLLER}",
+NODE.configure({
     "offsets.topic.num.partitions": 1,
     "share.coordinator.state.topic.num.partitions": 1,
 })
-with running([node]), browser() as window:
+with running([NODE]), browser() as window:
     ottla("topics --create --topic jobs")
     ottla("configs --alter --group workers --add-config share.auto.offset.reset=earliest,"
           "share.record.lock.duration.ms=60000,errors.deadletterqueue.topic.name=dlq.jobs")

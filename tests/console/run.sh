@@ -12,11 +12,11 @@ need_package tmux 'console: ottla watch' || true
 . tests/three_brokers.sh
 
 use_python tests/console/requirements.txt cryptography playwright schemathesis prometheus_client
-start_brokers 'console: '
+start_brokers
 
-export DEV_LOG="$work/dev.log" BOOTSTRAP="127.0.0.1:$port" WORK="$work"
+export DEV_LOG="$work/dev.log" BOOTSTRAP="${BOOTSTRAP%%,*}" WORK="$work"
 CONSOLE=$(sed -n 's/^console: *//p' "$work/dev.log")
-export CONSOLE PYTHONPATH=tests/clients
+export CONSOLE
 # The last ones leave a broker dead.
 programs='tests/console/metrics_under_load.py tests/console/watch_in_a_terminal.py
   tests/console/*_in_a_browser.py tests/console/api_as_described.py'

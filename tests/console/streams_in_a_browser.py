@@ -7,15 +7,14 @@ import pathlib
 import socket
 import struct
 import subprocess
-import sys
 import tempfile
 import urllib.error
 
-sys.path.insert(0, "tests/clients")
-from secured import Node, free_ports, running, until
+from launcher import cluster, running
+from waiting import until
 
-BROKER, CONTROLLER, HTTP = free_ports(3)
-os.environ["CONSOLE"] = f"http://127.0.0.1:{HTTP}"
+[NODE] = cluster(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])), 1)
+os.environ["CONSOLE"] = NODE.url
 from browser import ask, browser  # noqa: E402  It reads the address.
 from playwright.sync_api import expect  # noqa: E402
 
@@ -26,7 +25,7 @@ NULL, NO_TAGS = b"\0", b"\0"
 
 
 def ottla(line: str) -> str:
-    command = [os.environ["OTTLA"], *line.split(), "--bootstrap-server", f"127.0.0.1:{BROKER}"]
+    command = [os.environ["OTTLA"], *line.split(), "--bootstrap-server", NODE.address]
     return subprocess.run(command, text=True, check=True, timeout=60, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
 
 
@@ -85,7 +84,7 @@ class Member:
     def send(self, key: int, version: int, body: bytes) -> Response:
         client = f"{self.name} {MARKUP}".encode()
         frame = struct.pack(">hhih", key, version, 1, len(client)) + client + NO_TAGS + body + NO_TAGS
-        with socket.create_connection(("127.0.0.1", BROKER), timeout=45) as connection:
+        with socket.create_connection(("127.0.0.1", NODE.port), timeout=45) as connection:
             connection.sendall(i32(len(frame)) + frame)
             stream = connection.makefile("rb")
             response = Response(stream.read(int.from_bytes(stream.read(4), "big")))
@@ -210,18 +209,13 @@ def group_is_listed_with_its_lag_and_reset_only_without_members(one) -> None:
     one.sees("dialog", "--delete-all-internal-topics --group app")
 
 
-node = Node(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])) / "node", HTTP, {
-    "process.roles": "broker,controller",
-    "node.id": 1,
-    "controller.quorum.voters": f"1@127.0.0.1:{CONTROLLER}",
-    "controller.listener.names": "CONTROLLER",
-    "listeners": f"PLAINTEXT://127.0.0.1:{BROKER},CONTROLLER://127.0.0.1:{CONTROLLER}",
+NODE.configure({
     "offsets.topic.num.partitions": 1,
     "group.streams.initial.rebalance.delay.ms": 0,
     "group.streams.assignment.interval.ms": 0,
     "group.streams.acceptable.recovery.lag": 10,
 })
-with running([node]), browser() as window:
+with running([NODE]), browser() as window:
     # Has the coordinator's topic created.
     ottla("topics --create --topic other")
     ask("groups/plain/offsets", {"topic": "other", "to": "earliest"})

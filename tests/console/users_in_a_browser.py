@@ -2,25 +2,20 @@
 
 import os
 import pathlib
-import sys
 import tempfile
 
-sys.path.insert(0, "tests/clients")
-from secured import Node, free_ports, plain_users, running
+from launcher import cluster, running
+from secured import plain_users
 
-BROKER, CONTROLLER, HTTP = free_ports(3)
-os.environ["CONSOLE"] = f"http://127.0.0.1:{HTTP}"
+[NODE] = cluster(pathlib.Path(tempfile.mkdtemp(dir=os.environ["WORK"])), 1, host="localhost")
+os.environ["CONSOLE"] = NODE.url
 from browser import browser  # noqa: E402  It reads the address.
 
 
-def node() -> Node:
-    return Node(pathlib.Path(tempfile.mkdtemp()) / "node", HTTP, {
-        "process.roles": "broker,controller",
-        "node.id": 1,
-        "controller.quorum.voters": f"1@localhost:{CONTROLLER}",
-        "controller.listener.names": "CONTROLLER",
+def secure() -> None:
+    NODE.configure({
         "inter.broker.listener.name": "USERS",
-        "listeners": f"USERS://localhost:{BROKER},CONTROLLER://localhost:{CONTROLLER}",
+        "listeners": f"USERS://{NODE.address},CONTROLLER://{NODE.controller}",
         "listener.security.protocol.map": "USERS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
         "sasl.enabled.mechanisms": "PLAIN",
         "sasl.mechanism.inter.broker.protocol": "PLAIN",
@@ -40,7 +35,8 @@ def signs_in(one, user: str, password: str) -> None:
 
 
 def main() -> None:
-    with running([node()]), browser() as window:
+    secure()
+    with running([NODE]), browser() as window:
         one = window()
         one.open("topics")
         one.page.keyboard.press("Escape")

@@ -1,5 +1,5 @@
 """Times a new node from its start to the line that tests wait for, and to the first record that a new group reads.
-scripts/bench-start.sh runs it.
+scripts/bench.sh container_start runs it.
 
     start_times.py RUNS [FOLDER_OF_KAFKAS_JARS]
 """

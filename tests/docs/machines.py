@@ -12,6 +12,8 @@ import traceback
 import urllib.error
 import urllib.request
 
+from free_ports import free_ports
+from launcher import Server
 from page import lines_of
 from waiting import PATIENCE_S, until
 
@@ -39,9 +41,8 @@ STAND_INS = {
 
 class Machines:
     def __init__(self, work: pathlib.Path) -> None:
-        self.work, self.processes, self.settings = work, {}, {}
-        program = pathlib.Path(__file__).parents[1] / "clients/free_ports.py"
-        self.first_port = int(subprocess.check_output([sys.executable, program, str(MOST_NODES * len(PORTS))]))
+        self.work, self.running, self.settings = work, {}, {}
+        self.first_port = free_ports(MOST_NODES * len(PORTS))[0]
         # The port at which tools find the nodes, and what each of their commands gets besides.
         self.client_port, self.tool_options = 9092, ""
         (work / "bin").mkdir()
@@ -57,7 +58,7 @@ class Machines:
         return self.work / f"node-{node}"
 
     def servers(self) -> str:
-        brokers = [node for node in sorted(self.processes) if "broker" in self.settings[node]["process.roles"]]
+        brokers = [node for node in sorted(self.running) if "broker" in self.settings[node]["process.roles"]]
         return ",".join(f"localhost:{self.port(node, self.client_port)}" for node in brokers or [1])
 
     def local(self, text: str, node: int = 1) -> str:
@@ -84,10 +85,9 @@ class Machines:
         (self.folder(node) / "server.properties").write_text(self.local(text, node))
 
     def start(self, node: int, *options: str) -> None:
-        with open(self.folder(node) / "log", "a") as log:
-            command = [self.work / "bin/ottla", "broker", "--config", "server.properties", *options]
-            self.processes[node] = subprocess.Popen(command, cwd=self.folder(node), stdout=log, stderr=log)
-        (self.folder(node) / "pid").write_text(str(self.processes[node].pid))
+        server = self.running[node] = Server(self.folder(node), "log")
+        server.run([self.work / "bin/ottla", "broker", "--config", "server.properties", *options])
+        (self.folder(node) / "pid").write_text(str(server.process.pid))
 
     def start_trio(self, more: str = "") -> None:
         for node in TRIO:
@@ -96,18 +96,17 @@ class Machines:
         self.await_health(*TRIO)
 
     def stop(self, node: int) -> None:
-        self.processes[node].terminate()
-        assert self.processes[node].wait(PATIENCE_S) == 0
-        del self.processes[node]
+        self.running[node].stop()
+        del self.running[node]
 
     def kill(self, *nodes: int) -> None:
         for node in nodes:
-            self.processes[node].kill()
+            self.running[node].process.kill()
         for node in nodes:
-            self.processes.pop(node).wait()
+            self.running.pop(node).process.wait()
 
     def restart_one_by_one(self, block: str = "") -> None:
-        for node in sorted(self.processes):
+        for node in sorted(self.running):
             self.stop(node)
             if block:
                 self.configure(node, block)
@@ -185,6 +184,6 @@ def follow(*stories: list) -> None:
                     print(f"--- {log.parent.name}", *log.read_text().splitlines()[-5:], sep="\n")
                 print(traceback.format_exc(), flush=True)
             finally:
-                here.kill(*here.processes)
+                here.kill(*here.running)
     if has_failed or sys.argv[1:]:
         sys.exit(has_failed)

@@ -11,6 +11,5 @@ cd "$(dirname "$0")/../.."
 use_python tests/docs/requirements.txt confluent_kafka
 work=$(mktemp -d)
 trap 'tail -n 100 "$work"/*.failed 2>/dev/null || true; rm -rf "$work"' EXIT
-export PYTHONPATH=tests/clients
 run_programs 300 'tests/docs/follow_*.py' "$@"
 exit "$failed"

@@ -9,24 +9,14 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-skip() { echo "skipped: java: $*"; exit 99; }
-for program in java javac mvn; do
-  command -v "$program" >/dev/null || skip "no $program on this machine"
-done
-[ "$(javac -version 2>&1 | sed 's/^javac \([0-9]*\).*/\1/')" -ge 17 ] || skip 'the JDK on this machine is older than 17'
-
+. tests/system_packages.sh
+need_java java
 . tests/three_brokers.sh
 # Sets $built, where the libraries and classes of a folder are.
 build() {
   built=$target/java/$(basename "$1")
-  if ! cmp -s "$1/pom.xml" "$built/fetched.xml"; then
-    rm -rf "$built"
-    mvn --quiet --batch-mode -Dstyle.color=never --file "$1/pom.xml" dependency:copy-dependencies generate-resources \
-      -DoutputDirectory="$built/jars" >/dev/null ||
-      skip "Maven cannot fetch the libraries of $1/pom.xml"
-    cp "$1/pom.xml" "$built/fetched.xml"
-  fi
-  if is_outdated "$built/compiled" "$1/src" tests/java/src "$built/fetched.xml"; then
+  use_jars "$1/pom.xml" "$built/jars" generate-resources || { echo "skipped: java: Maven cannot fetch the libraries of $1/pom.xml"; exit 99; }
+  if is_outdated "$built/compiled" "$1/src" tests/java/src "$jars/fetched.xml"; then
     rm -rf "$built/classes"
     javac --release 17 -proc:none -parameters -d "$built/classes" -cp "$built/jars/*" -sourcepath tests/java/src "$1"/src/*.java
     touch "$built/compiled"
@@ -52,10 +42,10 @@ export OTTLA_GROUP_SHARE_MIN_HEARTBEAT_INTERVAL_MS=500 OTTLA_GROUP_SHARE_HEARTBE
 # Streams groups in seconds, too.
 export OTTLA_GROUP_STREAMS_MIN_HEARTBEAT_INTERVAL_MS=500 OTTLA_GROUP_STREAMS_HEARTBEAT_INTERVAL_MS=500
 export OTTLA_GROUP_STREAMS_MIN_SESSION_TIMEOUT_MS=6000 OTTLA_GROUP_STREAMS_SESSION_TIMEOUT_MS=6000
-start_brokers 'ready: '
-export BOOTSTRAP="127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))" WORK="$work"
-# The first of five, for programs that have servers of their own.
-FREE_PORT=$(python3 tests/clients/free_ports.py 5)
+start_brokers
+export WORK="$work"
+# The first of four, for programs that have servers of their own.
+FREE_PORT=$(python3 -m free_ports 4)
 export FREE_PORT
 
 run() {

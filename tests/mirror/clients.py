@@ -6,7 +6,8 @@ import re
 from pathlib import Path
 
 import wire
-from sides import THREE, Move, Side, eventually, expect_equal, expect_words, two_clusters
+from sides import THREE, Move, Side, expect_equal, expect_words, two_clusters
+from waiting import eventually
 
 
 def equal_producer_ids(folder: Path) -> None:

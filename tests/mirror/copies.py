@@ -4,7 +4,8 @@ import itertools
 from collections import Counter
 
 import wire
-from sides import Move, eventually, expect_equal
+from sides import Move, expect_equal
+from waiting import eventually
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 

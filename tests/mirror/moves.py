@@ -7,7 +7,8 @@ import time
 from pathlib import Path
 
 from copies import CODECS, expect_all_same, expect_gaps, expect_same_ends
-from sides import THREE, Move, Side, eventually, expect_equal, two_clusters
+from sides import THREE, Move, Side, expect_equal, two_clusters
+from waiting import eventually
 
 
 def number_from(variable: str, default: int, least: int, most: int) -> int:

@@ -11,6 +11,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-source tests/takeover/prepare.sh
-prepare mirror keytool
-PYTHONPATH=tests/takeover exec python3 -B tests/mirror/cases.py "$@"
+. tests/system_packages.sh
+need_java mirror keytool
+. tests/three_brokers.sh
+PYTHONPATH+=:tests/takeover exec python3 -B tests/mirror/cases.py "$@"

@@ -4,29 +4,19 @@ import contextlib
 import json
 import re
 import subprocess
-import time
 from pathlib import Path
 
 import wire
+from launcher import ottla, start, write_properties
 from link import Link
-from nodes import Cluster, Node, Program, Shape, ottla
+from nodes import Cluster, Node, Program, Shape
+from waiting import eventually
 
 ONE, THREE = ("broker,controller",), ("broker,controller",) * 3
 PASSWORD, STORE_PASSWORD = "a-secret-of-the-mover", "a-secret-of-the-store"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 # What docs/moving-in.md asks for.
 RIGHTS = [("topic", "Read"), ("topic", "DescribeConfigs"), ("group", "Describe"), ("cluster", "Describe"), ("cluster", "DescribeConfigs")]
-
-
-def eventually(what: str, attempt, seconds: int = 120):
-    """Returns the first result of `attempt` that neither fails a check nor meets a broker that is away."""
-    limit = time.monotonic() + seconds
-    while True:
-        try:
-            return attempt()
-        except (AssertionError, OSError) as failure:
-            assert time.monotonic() < limit, f"waited {seconds} s for {what}: {failure}"
-        time.sleep(0.3)
 
 
 def expect_equal(what: str, found, expected) -> None:
@@ -42,19 +32,19 @@ class Side(Cluster):
     def __init__(self, folder: Path, shape: Shape, more_settings: dict):
         self.more_settings = more_settings
         super().__init__(folder, shape)
-        self.addresses = ",".join(node.plain for node in self.brokers)
+        self.addresses = ",".join(node.address for node in self.brokers)
 
     def settings(self, node: Node) -> dict:
         return super().settings(node) | self.more_settings
 
     def running(self) -> list[Node]:
-        return [node for node in self.brokers if node.process.poll() is None]
+        return [node for node in self.brokers if node.is_running()]
 
     def tool(self, name: str, *arguments) -> str:
-        return ottla(name, "--bootstrap-server", ",".join(node.plain for node in self.running()), *map(str, arguments)).stdout
+        return ottla(name, "--bootstrap-server", ",".join(node.address for node in self.running()), *map(str, arguments)).stdout
 
     def partitions(self) -> dict[str, wire.Partition]:
-        return wire.partitions(self.running()[0].plain)
+        return wire.partitions(self.running()[0].address)
 
     def partition(self, name: str) -> wire.Partition:
         found = self.partitions().get(name)
@@ -90,7 +80,7 @@ class Side(Cluster):
     def wait_until_in_sync(self, seconds: int = 300) -> None:
         def check() -> None:
             for node in self.running():
-                expect_equal("out of sync", [name for name, it in wire.partitions(node.plain).items() if len(it.in_sync) < len(it.replicas)], [])
+                expect_equal("out of sync", [name for name, it in wire.partitions(node.address).items() if len(it.in_sync) < len(it.replicas)], [])
 
         eventually(f"the replicas of {self.folder.name} to be in sync", check, seconds)
 
@@ -101,7 +91,7 @@ class Side(Cluster):
         eventually(f"others to lead for node {node.id} of {self.folder.name}", check)
 
     def logs(self) -> str:
-        return "".join(file.read_text(errors="replace") for file in sorted(self.folder.glob("node*/*.out")))
+        return "".join(node.log() for node in self.nodes)
 
 
 class Kafka(Side):
@@ -123,7 +113,7 @@ class Kafka(Side):
             settings |= {"ssl.keystore.location": self.store, "ssl.keystore.password": STORE_PASSWORD}
         return settings | {
             "listeners": settings["listeners"].replace("SASL_PLAINTEXT:", "MIRROR:"),
-            "advertised.listeners": f"PLAINTEXT://{node.plain},MIRROR://{self.for_mirror[node.id]}",
+            "advertised.listeners": f"PLAINTEXT://{node.address},MIRROR://{self.for_mirror[node.id]}",
             "listener.security.protocol.map": f"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,MIRROR:{self.protocol}",
             "sasl.enabled.mechanisms": "SCRAM-SHA-512",
             "listener.name.mirror.scram-sha-512.sasl.jaas.config": f"{SCRAM};",
@@ -144,11 +134,10 @@ class Kafka(Side):
                 self.change_right("--add", *right)
             for node in self.brokers:
                 # The last right to be given, so this broker knows the user and the others too.
-                eventually("Kafka to know the rights", lambda: expect_words(ottla("acls", "--bootstrap-server", node.plain, "--list", "--cluster").stdout, "DESCRIBE_CONFIGS"))
+                eventually("Kafka to know the rights", lambda: expect_words(ottla("acls", "--bootstrap-server", node.address, "--list", "--cluster").stdout, "DESCRIBE_CONFIGS"))
 
     def start_node(self, node: Node) -> None:
-        node.run_kafka(self.shape.version)
-        self.wait_until_ready([node])
+        start(node)
 
     def set_password(self, password: str) -> None:
         self.tool("configs", "--alter", "--entity-type", "users", "--entity-name", "mover", "--add-config", f"SCRAM-SHA-512=[password={password}]")
@@ -163,8 +152,7 @@ class Kafka(Side):
         settings = {"security.protocol": self.protocol, "sasl.mechanism": "SCRAM-SHA-512", "sasl.jaas.config": f'{SCRAM} username="mover" password="{password}";'}
         if self.store:
             settings |= {"ssl.truststore.location": self.store, "ssl.truststore.password": STORE_PASSWORD}
-        file = self.folder / "mover.properties"
-        file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+        file = write_properties(self.folder / "mover.properties", settings)
         return ["--from", ",".join(self.for_mirror.values()), "--command-config", file]
 
 
@@ -172,7 +160,7 @@ class Ottla(Side):
     def settings(self, node: Node) -> dict:
         """Nobody signs in here."""
         settings = {key: value for key, value in super().settings(node).items() if not re.search("sasl|authorizer|super|delegation", key)}
-        return settings | {"listeners": f"PLAINTEXT://{node.plain},CONTROLLER://{node.controller}"}
+        return settings | {"listeners": f"PLAINTEXT://{node.address},CONTROLLER://{node.controller}"}
 
     def start_node(self, node: Node) -> None:
         self.start_ottla([node])

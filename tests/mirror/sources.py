@@ -5,8 +5,9 @@ from pathlib import Path
 
 import wire
 from copies import expect_same, stored
-from nodes import ottla
-from sides import PASSWORD, RIGHTS, Move, eventually, expect_equal, expect_words, two_clusters
+from launcher import SLOW_S, ottla
+from sides import PASSWORD, RIGHTS, Move, expect_equal, expect_words, two_clusters
+from waiting import eventually
 
 
 def expect_nothing_taken(move: Move, but: tuple = ()) -> None:
@@ -94,7 +95,7 @@ def unclean_election(version: str, folder: Path) -> None:
             kafka.create(name[:-2], "--replica-assignment", f"{leader.id}:{follower.id}")
             kafka.write(name, 5)
         move.start()
-        follower.stop()
+        follower.stop(SLOW_S, status=None)
         for name in names[:2]:
             kafka.write(name, 5, b"lost")
             move.wait_for_ends(name, 0, 10)
@@ -105,7 +106,7 @@ def unclean_election(version: str, folder: Path) -> None:
         kafka.start_node(follower)
 
         def elect() -> None:
-            ottla("leader-election", "--bootstrap-server", follower.plain, "--election-type", "unclean", "--all-topic-partitions", check=False)
+            ottla("leader-election", "--bootstrap-server", follower.address, "--election-type", "unclean", "--all-topic-partitions", check=False)
             expect_equal("the leaders", {kafka.partition(name).leader for name in names}, {follower.id})
 
         eventually("an unclean election", elect)

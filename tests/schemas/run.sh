@@ -32,7 +32,7 @@ for client in $wanted; do
 done
 [ ${#ready[@]} -gt 0 ] || exit 99
 
-start_brokers 'ready: '
+start_brokers
 for client in "${ready[@]}"; do
   attempt "$client" "run_$client" || failed=98
 done

@@ -1,4 +1,4 @@
-"""The time and memory of a takeover, beside those of a mirror. scripts/bench-takeover.sh runs it.
+"""The time and memory of a takeover, beside those of a mirror. scripts/bench.sh takeover runs it.
 
     bench.py GIGABYTES MIRRORED_GIGABYTES
 """
@@ -7,12 +7,13 @@ import os
 import re
 import struct
 import sys
-import tempfile
 import time
 from pathlib import Path
 
 from checksum import crc32c
-from nodes import Cluster, Node, Shape, jars, kill_children, ottla, spawn, wait_for
+from launcher import ottla, scratch, spawn, start, write_properties
+from nodes import Cluster, Node, Shape, jars
+from waiting import until
 
 PARTITIONS = 10
 # A batch has one record of zeros, so that only its first block takes room. A segment has a gigabyte.
@@ -54,9 +55,9 @@ def fill(cluster: Cluster, gigabytes: int) -> int:
     node = cluster.nodes[0]
     cluster.format()
     cluster.start_kafka("4.4")
-    ottla("topics", "--bootstrap-server", node.plain, "--create", "--topic", "large", "--partitions", str(PARTITIONS))
+    ottla("topics", "--bootstrap-server", node.address, "--create", "--topic", "large", "--partitions", str(PARTITIONS))
     disk, head = node.disks()[0], batch_head()
-    wait_for("the topic's folders", lambda: len(list(disk.glob("large-*"))) == PARTITIONS)
+    until("the topic's folders", lambda: len(list(disk.glob("large-*"))) == PARTITIONS)
     cluster.stop()
     ends = [write_log(disk / f"large-{number}", len(range(number, gigabytes, PARTITIONS)), head) for number in range(PARTITIONS)]
     for name in ("recovery-point-offset-checkpoint", "replication-offset-checkpoint"):
@@ -72,7 +73,7 @@ def forget_cached(disk: Path) -> None:
 
 
 def records(node: Node, topic: str) -> int:
-    ends = ottla("get-offsets", "--bootstrap-server", node.plain, "--topic", topic, check=False).stdout
+    ends = ottla("get-offsets", "--bootstrap-server", node.address, "--topic", topic, check=False).stdout
     return sum(map(int, re.findall(rf"^{topic}:\d+:(\d+)$", ends, re.MULTILINE)))
 
 
@@ -90,7 +91,7 @@ def take_over(cluster: Cluster, count: int) -> None:
     forget_cached(disk)
     used, started = used_megabytes(disk), time.monotonic()
     node.run_ottla()
-    wait_for("Ottla to serve all records", lambda: node.is_ready() and records(node, "large") == count, 3600)
+    until("Ottla to serve all records", lambda: node.is_ready() and records(node, "large") == count, seconds=3600)
     seconds, memory = time.monotonic() - started, peak_megabytes(node.process)
     cluster.stop()
     print(f"| takeover | {seconds:.1f} s | {memory:.0f} MB | {used_megabytes(disk) - used:.0f} MB |", flush=True)
@@ -100,16 +101,15 @@ def mirror(source: Cluster, target: Cluster, count: int, gigabytes: int) -> None
     """Kafka and the mirror get JVMs that compile fully, and the heap that Kafka's scripts give its broker."""
     kafka, copy = source.nodes[0], target.nodes[0]
     java = ["java", "-Xmx1G", "-XX:+UseG1GC"]
-    kafka.run_kafka("4.4", java)
-    source.wait_until_ready([kafka])
+    kafka.use_kafka(jars("4.4"), java)
+    start(kafka)
     assert records(kafka, "large") == count, "Kafka does not find the records that were written for it"
     target.start_ottla()
-    settings = {"clusters": "old,new", "old.bootstrap.servers": kafka.plain, "new.bootstrap.servers": copy.plain, "old->new.enabled": "true"}
+    settings = {"clusters": "old,new", "old.bootstrap.servers": kafka.address, "new.bootstrap.servers": copy.address, "old->new.enabled": "true"}
     settings |= {"old->new.topics": "large", "tasks.max": 2, "emit.heartbeats.enabled": "false", "emit.checkpoints.enabled": "false"}
     topics = ("", "offset-syncs.topic.", "offset.storage.", "status.storage.", "config.storage.")
     settings |= {f"{topic}replication.factor": 1 for topic in topics}
-    config = target.folder / "mirror.properties"
-    config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+    config = write_properties(target.folder / "mirror.properties", settings)
     with open(target.folder / "mirror.out", "w") as log:
         maker = spawn([*java, "-cp", jars("4.3", "connect-mirror"), "org.apache.kafka.connect.mirror.MirrorMaker", config], stdout=log, stderr=log)
 
@@ -118,7 +118,7 @@ def mirror(source: Cluster, target: Cluster, count: int, gigabytes: int) -> None
             assert maker.poll() is None, (target.folder / "mirror.out").read_text()[-3000:]
             return sum(path.stat().st_size for path in copy.disks()[0].glob("old.large-*/*.log"))
 
-        wait_for(f"the mirror to copy {wanted} bytes", lambda: copied() >= wanted, 3600)
+        until(f"the mirror to copy {wanted} bytes", lambda: copied() >= wanted, seconds=3600)
         return time.monotonic(), copied()
 
     # The first tenth warms the JVMs up.
@@ -138,8 +138,5 @@ def main(gigabytes: int, mirrored: int, folder: Path) -> None:
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as work:
-        try:
-            main(int(sys.argv[1]), int(sys.argv[2]), Path(work))
-        finally:
-            kill_children()
+    with scratch() as work:
+        main(int(sys.argv[1]), int(sys.argv[2]), work)

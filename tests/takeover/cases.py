@@ -11,8 +11,10 @@ import time
 from pathlib import Path
 
 from checks import DELETED_BEGINNINGS, expect, expect_files, expect_ordinary, files
-from nodes import CACHE, HERE, Application, Cluster, Node, Shape, ottla, wait_for
+from launcher import SLOW_S, ottla
+from nodes import CACHE, HERE, Application, Cluster, Node, Shape
 from runner import run_cases
+from waiting import until
 
 BOTH = "broker,controller"
 SHAPES = {
@@ -218,7 +220,7 @@ def killed_at_each_step(what: str, folder: Path) -> None:
             ottla(*command, "--config", node.config, check=False, env=env)
             return
         node.run_ottla(env)
-        wait_for("Ottla to be killed or ready", lambda: node.serves() or node.process.poll() is not None)
+        until("Ottla to be killed or ready", lambda: node.serves() or node.process.poll() is not None, seconds=SLOW_S)
         node.kill()
 
     run(KILL_COUNT=str(folder / "steps"))

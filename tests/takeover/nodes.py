@@ -1,45 +1,24 @@
 """Nodes whose files and disks are run by Apache Kafka or by Ottla in turn, and the Java program that uses them."""
 
 import base64
-import http.client
 import json
 import os
-import re
 import select
 import shutil
-import socket
 import subprocess
-import time
 import uuid
 from dataclasses import asdict, dataclass
 from pathlib import Path
+
+import launcher
+from free_ports import free_ports
+from launcher import SLOW_S, Server, binary, format_kafka, spawn, wait_until_ready, write_properties
 
 HERE = Path(__file__).resolve().parent
 CACHE = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parent.parent / "target")).resolve() / "takeover"
 RELEASES = {"3.3": "3.3.2", "3.9": "3.9.2", "4.3": "4.3.2", "4.4": "4.4.0", "zookeeper": "3.9.2"}
 # These JVMs live for seconds: starting cheaply counts for more than running fast.
 JAVA = ["java", "-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.showDateTime=true"]
-KAFKA_IS_READY = re.compile(r"Kafka Server started|\[KafkaServer id=\d+\] started")
-CHILDREN: list[subprocess.Popen] = []
-
-
-def spawn(command: list, **options) -> subprocess.Popen:
-    CHILDREN.append(subprocess.Popen(command, **options))
-    return CHILDREN[-1]
-
-
-def kill_children() -> None:
-    while CHILDREN:
-        child = CHILDREN.pop()
-        child.kill()
-        child.wait()
-
-
-def wait_for(what: str, is_done, seconds: int = 180) -> None:
-    limit = time.monotonic() + seconds
-    while not is_done():
-        assert time.monotonic() < limit, f"waited {seconds} s for {what}"
-        time.sleep(0.02)
 
 
 def jars(version: str, artifact: str = "kafka_2.13") -> str:
@@ -49,29 +28,6 @@ def jars(version: str, artifact: str = "kafka_2.13") -> str:
         subprocess.run(["mvn", "--quiet", "--batch-mode", "--file", HERE / "pom.xml", "dependency:copy-dependencies", *options], check=True)
         Path(f"{folder}.part").rename(folder)
     return f"{folder}/*"
-
-
-def ottla(*arguments, check: bool = True, env: dict | None = None, seconds: int = 180) -> subprocess.CompletedProcess:
-    """Runs one of Ottla's commands to its end. Both of its outputs are in `stdout`."""
-    command = [os.environ["OTTLA"], *arguments]
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds, env=env)
-    assert not check or done.returncode == 0, f"ottla {' '.join(map(str, arguments))} ended with {done.returncode}:\n{done.stdout}"
-    return done
-
-
-def free_ports(count: int) -> list[int]:
-    """Below the ports that the system gives to connections, so that none is taken while its node is stopped."""
-    ports = []
-    for port in range(20000 + uuid.uuid4().int % 10000, 32000):
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        ports.append(port)
-        if len(ports) == count:
-            return ports
-    raise AssertionError(f"found no {count} free ports")
 
 
 def new_id() -> str:
@@ -86,76 +42,41 @@ class Shape:
     is_dynamic: bool = False
 
 
-class Node:
+class Node(launcher.Node):
     def __init__(self, folder: Path, number: int, roles: str, ports: list[int]):
-        self.folder, self.id, self.roles = folder / f"node{number}", number, roles
-        self.plain, self.sasl, self.controller = (f"127.0.0.1:{port}" for port in ports)
-        self.config = self.folder / "server.properties"
-        self.process = self.log = self.http_port = None
+        super().__init__(folder / f"node{number}", number, ports[:3])
+        self.roles, self.sasl = roles, f"127.0.0.1:{ports[3]}"
 
     def disks(self) -> list[Path]:
         return sorted(self.folder.glob("disk*"))
 
-    def run(self, name: str, command: list, env: dict | None = None) -> None:
-        self.log = self.folder / f"{len(list(self.folder.glob('*.out'))):02}-{name}.out"
-        with open(self.log, "w") as log:
-            self.process = spawn(command, stdout=log, stderr=log, cwd=self.folder, env=env)
-
-    def run_kafka(self, version: str, java: list = JAVA) -> None:
-        self.http_port = None
-        self.run("kafka", [*java, "-cp", jars(version), "kafka.Kafka", self.config])
+    def run_kafka(self, version: str) -> None:
+        self.use_kafka(jars(version), JAVA)
+        self.start()
 
     def run_ottla(self, env: dict | None = None) -> None:
-        self.run("ottla", [os.environ["OTTLA"], *self.broker_command()], env)
+        self.kafka = ()
+        self.run([binary(), *self.broker_command()], env)
 
     def broker_command(self) -> list:
         """Kafka's file as it is. Only the console moves, since several nodes share this machine."""
-        self.http_port, spare = free_ports(2)
-        command = ["broker", "--config", self.config, "--override", f"ottla.http.listeners=http://127.0.0.1:{self.http_port}"]
+        command = ["broker", "--config", self.config, "--override", f"ottla.http.listeners={self.url}"]
         if "zookeeper.connect" in self.config.read_text():
             # The controller that is filled in would have a fixed port.
-            command += ["--kafka-environment", "--override", f"listeners=PLAINTEXT://{self.plain},CONTROLLER://127.0.0.1:{spare}"]
+            command += ["--kafka-environment", "--override", f"listeners=PLAINTEXT://{self.address},CONTROLLER://127.0.0.1:{free_ports(1)[0]}"]
         return command
-
-    def output(self) -> str:
-        return self.log.read_text(errors="replace")
-
-    def is_ready(self) -> bool:
-        assert self.process.poll() is None, f"node {self.id} ended with {self.process.returncode}; {self.log}:\n{self.output()[-3000:]}"
-        return self.serves()
-
-    def serves(self) -> bool:
-        if self.http_port is None:
-            return bool(KAFKA_IS_READY.search(self.output()))
-        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=30)
-        try:
-            connection.request("GET", "/readyz")
-            return connection.getresponse().status == 200
-        except (OSError, http.client.HTTPException):
-            return False
-        finally:
-            connection.close()
-
-    def stop(self) -> None:
-        self.process.terminate()
-        self.process.wait(180)
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
 
 
 class Cluster:
     def __init__(self, folder: Path, shape: Shape, ports: list[int] | None = None):
         self.folder, self.shape = folder, shape
-        self.ports = ports or free_ports(3 * len(shape.roles))
-        self.nodes = [Node(folder, i + 1, roles, self.ports[3 * i : 3 * i + 3]) for i, roles in enumerate(shape.roles)]
+        self.ports = ports or free_ports(4 * len(shape.roles))
+        self.nodes = [Node(folder, i + 1, roles, self.ports[4 * i : 4 * i + 4]) for i, roles in enumerate(shape.roles)]
         self.brokers = [node for node in self.nodes if "broker" in node.roles]
         self.voters = [node for node in self.nodes if "controller" in node.roles]
         self.replicas = min(3, len(self.brokers))
         for node in self.nodes:
-            node.folder.mkdir(parents=True, exist_ok=True)
-            node.config.write_text("".join(f"{key}={value}\n" for key, value in self.settings(node).items()))
+            node.configure(self.settings(node))
         (folder / "cluster.json").write_text(json.dumps({"shape": asdict(shape), "ports": self.ports}))
 
     @staticmethod
@@ -168,7 +89,7 @@ class Cluster:
         return Cluster(folder, shape, stored["ports"] if shape.is_dynamic else None)
 
     def settings(self, node: Node) -> dict:
-        listeners = [f"PLAINTEXT://{node.plain}", f"SASL_PLAINTEXT://{node.sasl}"] if node in self.brokers else []
+        listeners = [f"PLAINTEXT://{node.address}", f"SASL_PLAINTEXT://{node.sasl}"] if node in self.brokers else []
         settings = {
             "log.dirs": ",".join(str(node.folder / f"disk{i + 1}") for i in range(self.shape.disks if listeners else 1)),
             "offsets.topic.num.partitions": 2,
@@ -230,29 +151,23 @@ class Cluster:
         options = ["--cluster-id", new_id()]
         if self.shape.is_dynamic:
             options += ["--initial-controllers", ",".join(f"{voter.id}@{voter.controller}:{new_id()}" for voter in self.voters)]
-        for node in self.nodes:
-            node.run("format", [*JAVA, "-cp", jars(self.shape.version), "kafka.tools.StorageTool", "format", "--config", node.config, *options])
-        for node in self.nodes:
-            assert node.process.wait(180) == 0, node.output()
+        format_kafka(self.nodes, jars(self.shape.version), *options, java=JAVA)
 
-    def start_zookeeper(self) -> subprocess.Popen:
-        config = self.folder / "zookeeper.properties"
-        config.write_text(f"dataDir={self.folder}/zookeeper\nclientPortAddress=127.0.0.1\nclientPort={self.ports[2]}\nadmin.enableServer=false\n")
-        with open(self.folder / "zookeeper.out", "w") as log:
-            return spawn([*JAVA, "-cp", jars("zookeeper"), "org.apache.zookeeper.server.ZooKeeperServerMain", config], stdout=log, stderr=log)
+    def start_zookeeper(self) -> None:
+        server = Server(self.folder / "zookeeper")
+        settings = {"dataDir": server.folder, "clientPortAddress": "127.0.0.1", "clientPort": self.nodes[0].controller_port, "admin.enableServer": "false"}
+        config = write_properties(self.folder / "zookeeper.properties", settings)
+        server.run([*JAVA, "-cp", jars("zookeeper"), "org.apache.zookeeper.server.ZooKeeperServerMain", config])
 
     def start_kafka(self, version: str) -> None:
         for node in self.nodes:
             node.run_kafka(version)
-        self.wait_until_ready(self.nodes)
+        wait_until_ready(self.nodes, SLOW_S)
 
     def start_ottla(self, nodes: list[Node] | None = None) -> None:
         for node in nodes or self.nodes:
             node.run_ottla()
-        self.wait_until_ready(nodes or self.nodes)
-
-    def wait_until_ready(self, nodes: list[Node]) -> None:
-        wait_for(f"the nodes in {self.folder} to be ready", lambda: all([node.is_ready() for node in nodes]))
+        wait_until_ready(nodes or self.nodes, SLOW_S)
 
     def stop(self) -> None:
         """Brokers first, and all at once: one that is left without a quorum waits minutes for leave to go."""
@@ -303,7 +218,7 @@ class Application(Program):
     """src/Application.java"""
 
     def __init__(self, cluster: Cluster):
-        addresses = [",".join(node.plain for node in cluster.brokers), ",".join(node.sasl for node in cluster.brokers)]
+        addresses = [",".join(node.address for node in cluster.brokers), ",".join(node.sasl for node in cluster.brokers)]
         super().__init__(cluster.folder, HERE / "src/Application.java", [*addresses, str(cluster.replicas), cluster.shape.version])
 
     def view(self, name: str) -> set[str]:

@@ -7,6 +7,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-source tests/takeover/prepare.sh
-prepare takeover cc
+. tests/system_packages.sh
+need_java takeover cc
+. tests/three_brokers.sh
 exec python3 -B tests/takeover/cases.py "$@"

@@ -1,14 +1,13 @@
 """Runs cases one after the other, each in a folder of its own, which stays if the case fails."""
 
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
-from nodes import kill_children
+from launcher import clean_up_at_sigterm, kill_children
 
 
 def passes(name: str, case) -> bool:
@@ -30,5 +29,5 @@ def run_cases(cases: dict, words: list[str]) -> None:
     for word in words:
         if not any(word in name for name in cases):
             sys.exit(f"Error: no case has '{word}' in its name. The cases:\n  " + "\n  ".join(cases))
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    clean_up_at_sigterm()
     sys.exit(not all([passes(name, case) for name, case in cases.items() if any(word in name for word in words or [""])]))

@@ -1,4 +1,4 @@
-"""The measurements of scripts/bench-tiering.sh."""
+"""The measurements of scripts/bench.sh tiering."""
 
 import argparse
 import contextlib
@@ -15,10 +15,10 @@ from pathlib import Path
 from confluent_kafka import Producer
 
 import waiting
-from brokers import Brokers, pause, start
-from secured import running
+from brokers import Brokers
+from launcher import running, start
 from stores import Folder, S3Server
-from waiting import until
+from waiting import pause, until
 
 RECORD_BYTES, PARTITIONS = 1024, 2
 PROBES_PER_SECOND = 500
@@ -130,7 +130,7 @@ def memory(work: Path, options: argparse.Namespace) -> None:
                 assert producer.flush(LONG_S) == 0
                 until("the uploads", lambda: has(written - wave), pause)
             until("the local segments to go", lambda: has(goal) and brokers.local_bytes(node, "many") == 0, pause)
-            node.shut_down()
+            node.stop()
             began = time.monotonic()
             start(node)
             until("the leader to know its objects", lambda: has(goal))
@@ -143,7 +143,7 @@ def memory(work: Path, options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(prog="bench-tiering.sh")
+    parser = argparse.ArgumentParser(prog="bench.sh tiering")
     parser.add_argument("--parts", default="reads,memory")
     parser.add_argument("--store", choices=["s3", "folder"], default="s3")
     parser.add_argument("--megabytes", type=int, default=2000)

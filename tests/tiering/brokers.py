@@ -1,14 +1,11 @@
 """Brokers with a store, and the commands of their operator."""
 
-import os
 import re
-import subprocess
-import time
 import urllib.request
 from pathlib import Path
 
-from secured import Node, combined, free_ports
-from waiting import PATIENCE_S, until
+from launcher import Node, addresses, binary, cluster, ottla
+from waiting import PATIENCE_S, pause, until
 
 # Tiering in seconds.
 QUICK = {
@@ -26,26 +23,18 @@ QUICK = {
 
 class Brokers:
     def __init__(self, work: Path, count: int, settings: dict) -> None:
-        ports = free_ports(3 * count)
-        self.addresses, controllers = [f"127.0.0.1:{port}" for port in ports[:count]], ports[count : 2 * count]
-        own = lambda index: {
-            "listeners": f"PLAINTEXT://{self.addresses[index]},CONTROLLER://localhost:{controllers[index]}",
+        self.nodes = cluster(work, count, QUICK | settings)
+        for node in self.nodes:
             # A node that loses its data stays a voter.
-            "metadata.log.dir": work / f"node-{index + 1}/metadata",
-        }
-        self.nodes = [
-            Node(work / f"node-{index + 1}", ports[2 * count + index], combined(index, controllers) | own(index) | QUICK | settings)
-            for index in range(count)
-        ]
-        self.servers = ",".join(self.addresses)
+            node.configure({"metadata.log.dir": node.folder / "metadata"})
+        self.servers = addresses(self.nodes)
 
     def command(self, name: str, *arguments) -> list:
-        living = [address for address, node in zip(self.addresses, self.nodes) if node.process.poll() is None]
-        return [os.environ["OTTLA"], name, "--bootstrap-server", ",".join(living), *map(str, arguments)]
+        return [binary(), name, "--bootstrap-server", addresses([node for node in self.nodes if node.is_running()]), *map(str, arguments)]
 
     def tool(self, name: str, *arguments, status: int | None = 0, seconds: int = PATIENCE_S) -> str:
         """Gives both outputs of a command, which must end with `status` unless that is None."""
-        done = subprocess.run(self.command(name, *arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=seconds)
+        done = ottla(*self.command(name, *arguments)[1:], check=False, seconds=seconds)
         assert status in (None, done.returncode), f"{name} {arguments} ended with {done.returncode}:\n{done.stdout}"
         return done.stdout
 
@@ -74,7 +63,7 @@ class Brokers:
         """The sum over the living nodes of all series that begin with `name`."""
         total = 0
         for node in self.nodes:
-            if node.process.poll() is None:
+            if node.is_running():
                 with urllib.request.urlopen(f"{node.url}/metrics", timeout=PATIENCE_S) as response:
                     total += sum(float(line.split()[-1]) for line in response.read().decode().splitlines() if line.startswith(name))
         return int(total)
@@ -82,19 +71,9 @@ class Brokers:
     def local_bytes(self, node: Node, topic: str) -> int:
         """The size of a node's segments of the topic."""
         total = 0
-        for file in node.settings["log.dirs"].glob(f"{topic}-*/*.log"):
+        for file in node.data.glob(f"{topic}-*/*.log"):
             try:
                 total += file.stat().st_size
             except FileNotFoundError:
                 pass
         return total
-
-
-def pause() -> None:
-    """Between attempts that each start a process."""
-    time.sleep(0.2)
-
-
-def start(node: Node) -> None:
-    node.start()
-    until(f"{node.url} to be ready", node.is_ready)

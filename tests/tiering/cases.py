@@ -11,12 +11,13 @@ import sys
 import tempfile
 from pathlib import Path
 
-from brokers import Brokers, pause, start
+from brokers import Brokers
+from free_ports import free_ports
+from launcher import running, start
 from named_tests import Skipped, run_tests, tests_of
 from records import SEGMENT_BYTES, Topic
-from secured import free_ports, running
 from stores import SECRET, Bucket, Folder, S3Server
-from waiting import PATIENCE_S, all_at_once, until
+from waiting import PATIENCE_S, all_at_once, pause, until
 
 PROBLEM = 2
 
@@ -45,7 +46,7 @@ def test_wrong_store(work: Path) -> None:
         try:
             assert node.process.wait(PATIENCE_S) != 0 and says in node.log() and "mistyped" not in node.log(), node.log()
         finally:
-            node.stop()
+            node.kill()
     brokers = Brokers(work, 1, bucket.settings | {"ottla.remote.storage.s3.endpoint": f"http://127.0.0.1:{free_ports(1)[0]}"})
     with running(brokers.nodes):
         until("a warning", lambda: "the store does not answer: 127.0.0.1" in brokers.nodes[0].log())
@@ -157,7 +158,7 @@ def until_led(topic: Topic, leader: int, in_sync: int) -> None:
 def killed_leader_loses_nothing(topic: Topic) -> None:
     # Segments are on their way up when it dies.
     topic.write(600)
-    topic.brokers.nodes[0].stop()
+    topic.brokers.nodes[0].kill()
     until_led(topic, 2, 2)
     first = topic.write(300)
     topic.until_only_remote(first)
@@ -168,7 +169,7 @@ def wiped_follower_takes_only_what_is_local(topic: Topic) -> None:
     brokers, node = topic.brokers, topic.brokers.nodes[0]
     # So that its own retention cannot be the reason why it has little.
     brokers.alter(topic.name, "local.retention.bytes=-2")
-    shutil.rmtree(node.settings["log.dirs"])
+    shutil.rmtree(node.data)
     start(node)
     brokers.until_said(r"Isr: \d,\d,\d", "topics", "--describe", "--topic", topic.name)
     assert 0 < brokers.local_bytes(node, topic.name) < 6 * SEGMENT_BYTES < len(topic.records) * 1000

@@ -10,9 +10,9 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from brokers import Brokers, pause
+from brokers import Brokers
 from nodes import JAVA, jars
-from waiting import PATIENCE_S, until
+from waiting import PATIENCE_S, pause, until
 
 SEGMENT_BYTES = 64 << 10
 TIERED = {"remote.storage.enable": "true", "internal.segment.bytes": SEGMENT_BYTES, "local.retention.bytes": SEGMENT_BYTES}

@@ -9,8 +9,8 @@ import urllib.request
 from pathlib import Path
 from xml.etree import ElementTree
 
+from free_ports import free_ports
 from named_tests import Skipped
-from secured import free_ports
 from waiting import PATIENCE_S, until
 
 SECRET = "only-for-this-test"

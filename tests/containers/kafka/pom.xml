@@ -1,4 +1,4 @@
-<!-- Kafka's broker and its storage tool, with the logging of its distribution: what scripts/bench-start.sh compares with. -->
+<!-- Kafka's broker and its storage tool, with the logging of its distribution: what scripts/bench.sh container_start compares with. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla</groupId>

@@ -34,7 +34,7 @@ final class Jvm {
             failure.printStackTrace();
             status = 1;
         }
-        ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly);
+        ProcessHandle.current().descendants().forEach(ProcessHandle::destroyForcibly);
         System.exit(status);
     }
 }

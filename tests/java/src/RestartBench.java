@@ -11,7 +11,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * For scripts/bench-restart.sh: a producer with Kafka's defaults writes 2,000 records a second. For each line on standard input it
+ * For scripts/bench.sh restart_java: a producer with Kafka's defaults writes 2,000 records a second. For each line on standard input it
  * prints the longest time between two acknowledgements of one partition since the line before; at the end, whether all is there.
  */
 public class RestartBench {

@@ -46,7 +46,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /** A node of its own with TLS, passwords and access rules; the certificates are in key stores as keytool makes them. */
 public class SecurityTest {
     private static final Path WORK = Path.of(System.getenv("WORK"));
-    private static final int PORT = Integer.parseInt(System.getenv("FREE_PORT")) + 3;
+    private static final int PORT = Integer.parseInt(System.getenv("FREE_PORT")) + 1;
     private static final String PASSWORD = "changeit";
 
     public static void main(String[] args) throws Exception {
@@ -54,8 +54,7 @@ public class SecurityTest {
         keytool("-exportcert", "-alias", "node", "-keystore", "node.p12", "-file", "node.crt");
         for (String type : List.of("JKS", "PKCS12"))
             keytool("-importcert", "-noprompt", "-alias", "node", "-file", "node.crt", "-keystore", "trust." + type, "-storetype", type);
-        Process node = start();
-        try (Admin root = Admin.create(signedIn("PKCS12", "PLAIN", "root", "root-secret"))) {
+        try (Nodes node = start(); Admin root = Admin.create(signedIn("PKCS12", "PLAIN", "root", "root-secret"))) {
             for (ScramMechanism mechanism : List.of(ScramMechanism.SCRAM_SHA_256, ScramMechanism.SCRAM_SHA_512))
                 root.alterUserScramCredentials(List.<UserScramCredentialAlteration>of(
                     new UserScramCredentialUpsertion("ada", new ScramCredentialInfo(mechanism, 4096), "ada-secret"))).all().get();
@@ -65,8 +64,6 @@ public class SecurityTest {
             quotas(root);
             tokens(root);
             strangers();
-        } finally {
-            node.destroyForcibly().waitFor();
         }
     }
 
@@ -79,12 +76,9 @@ public class SecurityTest {
         Brokers.check(status == 0, "keytool " + flags[0] + " works: " + Files.readString(log));
     }
 
-    private static Process start() throws Exception {
-        Path settings = Files.writeString(WORK.resolve("secured.properties"), """
-            process.roles=broker,controller
-            node.id=1
+    private static Nodes start() throws Exception {
+        return new Nodes("secured", """
             controller.quorum.voters=1@localhost:%2$d
-            controller.listener.names=CONTROLLER
             listeners=SASL_SSL://localhost:%1$d,CONTROLLER://localhost:%2$d
             listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:SSL
             inter.broker.listener.name=SASL_SSL
@@ -101,14 +95,9 @@ public class SecurityTest {
             authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
             super.users=User:root
             delegation.token.secret.key=known-to-all-nodes
-            log.dirs=%4$s/secured
-            ottla.http.listeners=
             offsets.topic.replication.factor=1
-            group.initial.rebalance.delay.ms=0
-            """.formatted(PORT, PORT + 1, login("PLAIN", "root", "root-secret").replace(";", ""), WORK, PASSWORD));
-        // Beside the logs that are shown if a test fails.
-        return Jvm.start(new ProcessBuilder(System.getenv("OTTLA"), "broker", "--config", settings.toString())
-            .redirectErrorStream(true).redirectOutput(WORK.resolve("data/secured.log").toFile()));
+            """.formatted(PORT, PORT + 1, login("PLAIN", "root", "root-secret").replace(";", ""), WORK, PASSWORD),
+            "--count", "1", "--port", Integer.toString(PORT));
     }
 
     private static String login(String mechanism, String user, String password) {

@@ -15,7 +15,7 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.Materialized;
 
 /**
- * For scripts/bench-streams.sh: how long tasks stand still. The application keeps its input in a table on disk. Each partition gets a
+ * For scripts/bench.sh streams: how long tasks stand still. The application keeps its input in a table on disk. Each partition gets a
  * tick every 50 ms, for which the instance writes down its name and its clock.
  */
 public class StreamsBench {
@@ -46,11 +46,12 @@ public class StreamsBench {
             String kind = args[0];
             int sessionMs = Integer.getInteger("session-ms", 6_000);
             int heartbeatMs = Integer.getInteger("heartbeat-ms", 1_000);
-            new Nodes(kind, Nodes.sessions(sessionMs, heartbeatMs));
+            Nodes nodes = Nodes.forStreams(kind, sessionMs, heartbeatMs);
             System.out.printf("%s, sessions of %d ms, heartbeats every %d ms; median (least to most) of %d rounds%n", kind, sessionMs, heartbeatMs, ROUNDS);
             new StreamsBench("killed").killInstances(heartbeatMs);
             // Kafka accepts the key, and assigns no warm-ups whatever it says.
             new StreamsBench("added").addInstances(Integer.getInteger("records", 1_000_000), kind.equals("ottla") ? List.of(2, 0) : List.of(2));
+            nodes.checkAlive();
         });
     }
 

@@ -11,7 +11,7 @@ import java.util.TreeMap;
 import java.util.function.Predicate;
 
 /**
- * For scripts/drill-streams.sh: instances of `Shop` come and go under load, and brokers are killed. After each step the group must
+ * For scripts/bench.sh drill_streams: instances of `Shop` come and go under load, and brokers are killed. After each step the group must
  * settle and work on. A move is a task's change from one instance to another, as descriptions of the group show it, 20 a second.
  */
 public class StreamsDrill {
@@ -63,7 +63,7 @@ public class StreamsDrill {
     private StreamsDrill(String kind, long seed) throws Exception {
         isOttla = kind.equals("ottla");
         random = new Random(seed);
-        nodes = new Nodes(kind, Nodes.sessions(10_000, 1_000));
+        nodes = Nodes.forStreams(kind, 10_000, 1_000);
         shop = new Shop(PARTITIONS, Integer.getInteger("rate", 200));
     }
 

@@ -13,7 +13,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** NAME SECONDS: prints what transactions cost, for scripts/bench-transactions.sh. */
+/** NAME SECONDS: prints what transactions cost, for scripts/bench.sh transactions_java. */
 public class TransactionsBench {
     private static final int PARTITIONS = 10;
     private static final int RECORDS = 100;

@@ -25,11 +25,11 @@ public class MirrorTest {
 
     public static void main(String[] args) throws Exception {
         Path work = Path.of(System.getenv("WORK"));
-        int port = Integer.parseInt(System.getenv("FREE_PORT")) + 1;
-        String other = "127.0.0.1:" + port;
-        Process cluster = Jvm.start(new ProcessBuilder(System.getenv("OTTLA"), "dev", "--brokers", "1", "--port", Integer.toString(port),
-            "--http-port", Integer.toString(port + 1), "--data-dir", work.resolve("other").toString())
-            .redirectErrorStream(true).redirectOutput(work.resolve("other.log").toFile()));
+        Nodes cluster = new Nodes("far", """
+            offsets.topic.replication.factor=1
+            transaction.state.log.replication.factor=1
+            transaction.state.log.min.isr=1""", "--count", "1");
+        String other = cluster.addresses;
         Path settings = Files.writeString(work.resolve("mirror.properties"), """
             clusters=near, far
             near.bootstrap.servers=%s
@@ -95,8 +95,7 @@ public class MirrorTest {
         } finally {
             if (mirror != null)
                 mirror.destroyForcibly().waitFor();
-            cluster.destroy();
-            cluster.waitFor();
+            cluster.close();
         }
     }
 

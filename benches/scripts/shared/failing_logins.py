@@ -1,6 +1,6 @@
 """Tries to sign in by PLAIN with a wrong password, again and again at a given rate.
 
-    python3 scripts/failing_logins.py PORT LOGINS_PER_SECOND SECONDS
+    python3 failing_logins.py PORT LOGINS_PER_SECOND SECONDS
 """
 
 import asyncio
@@ -37,7 +37,8 @@ async def log_in(port: int) -> None:
 
 async def main() -> None:
     port, rate, seconds = map(int, sys.argv[1:])
-    started, tasks = time.monotonic(), []
+    started = time.monotonic()
+    tasks: list[asyncio.Task[None]] = []
     while (passed := time.monotonic() - started) < seconds:
         tasks += [asyncio.create_task(log_in(port)) for _ in range(int(passed * rate) - len(tasks))]
         await asyncio.sleep(0.005)

@@ -1,5 +1,5 @@
-# shellcheck shell=bash
-# For scripts/drill-streams.sh and scripts/bench-streams.sh, after scripts/bench_setup.sh.
+# shellcheck shell=bash disable=SC2154 # tests/three_brokers.sh sets $jars
+# For drill_streams.sh and streams.sh.
 #
 #   run_streams CLASS KINDS OPTIONS ARGUMENT...    runs a program of tests/java/src once for each kind of broker
 #
@@ -31,7 +31,7 @@ appender.file.layout.type = PatternLayout
 appender.file.layout.pattern = %d{HH:mm:ss.SSS} %pid %p %m%n
 END
   for kind in ${kinds//,/ }; do
-    port=$(python3 tests/clients/free_ports.py 6)
+    port=$(python3 -m free_ports 9)
     mkdir "$work/$kind"
     BOOTSTRAP=127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2)) WORK=$work/$kind LOG4J_CONFIGURATION_FILE=$work/log4j2.properties \
       java -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${properties[@]}" -cp "$work/classes:$jars/*" "$class" "$kind" ||

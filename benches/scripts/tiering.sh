@@ -1,15 +1,12 @@
-#!/usr/bin/env bash
-# Measures tiered storage on one broker. Needs Linux, and SeaweedFS, which micromamba fetches into target/.
+# shellcheck shell=bash disable=SC2154 # scripts/bench.sh sources this
+# Tiered storage on one broker. Needs Linux, and SeaweedFS, which micromamba fetches into target/.
 #
 #   reads    the same records are read from local files, uploaded, and read from the store: MB/s, the requests for a GB, and the
 #            latency of a producer on another topic meanwhile. The broker, the S3 server and the clients share the machine
 #   memory   what the broker keeps for each segment in the store. This part has its files in /dev/shm, 500 MB for 100,000
 #
-#   ./scripts/bench-tiering.sh [--parts reads,memory] [--store s3|folder] [--megabytes 2000] [--segment-megabytes 1024] [--segments 100000]
+#   ./scripts/bench.sh tiering [--parts reads,memory] [--store s3|folder] [--megabytes 2000] [--segment-megabytes 1024] [--segments 100000]
 #
-# The logs and the store are in TMPDIR. OTTLA names a binary to measure instead of building one.
-set -euo pipefail
-cd "$(dirname "$0")/.."
-. scripts/bench_setup.sh
+# The logs and the store are in TMPDIR.
 . tests/tiering/prepare.sh
 exec "${python[@]}" tests/tiering/bench.py "$@"
