@@ -14,4 +14,6 @@ linted() { git ls-files --cached --others --exclude-standard "$@" | { grep -vxFf
 
 linted '*.sh' | xargs -r "$tools/bin/shellcheck" --external-sources
 linted '*.py' | xargs -r "$tools/bin/ruff" check --quiet --no-cache
+# As scripts/bench.sh sets Python's path.
+export MYPYPATH=tests/clients:benches/scripts/shared
 linted '*.py' ':!tests' | xargs -r -n 1 "$tools/bin/mypy" --strict --follow-imports silent --no-error-summary --cache-dir "$tools/cache"

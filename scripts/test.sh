@@ -86,7 +86,7 @@ console() {
   steady ./tests/console/run.sh
 }
 
-# A few of Kafka's own tests for each room; scripts/kafka-suite.sh runs all.
+# A few of Kafka's own tests for each subject; scripts/kafka-suite.sh runs all.
 kafka() { ./scripts/kafka-suite.sh --quick; }
 
 java() { steady ./tests/java/run.sh; }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_metadata::{Endpoint, Image, MetadataSource};
+use ottla_metadata::{Image, MetadataSource};
 use ottla_node::connections::endpoint;
 use ottla_protocol::messages::{fetch, produce};
 use ottla_types::{ErrorCode, NodeId, PartitionId, TopicId};

@@ -193,10 +193,6 @@ fn failure(error: hyper::Error) -> io::Error {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-    use std::time::Duration;
-
-    use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-    use tokio::task::JoinHandle;
 
     use super::*;
     use crate::testing::responding;

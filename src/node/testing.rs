@@ -4,24 +4,19 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::logging::loggers::{DEFAULT_DIRECTIVES, Loggers};
 use ottla_controller::Build;
-use ottla_controller::lifecycle::BrokerState;
 use ottla_controller::test_network::{NodeNetwork, Switch};
 use ottla_log::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use ottla_metadata::{
     BrokerRegistration, Cause, Endpoint, Image, LeaderRecoveryState, MetadataRecord,
     MetadataSource, Partition, SecurityProtocol,
 };
-use ottla_net::HostPort;
-use ottla_net::client::{ClientOptions, Connection};
 use ottla_net::server::RequestContext;
-use ottla_protocol::Request;
 use ottla_storage::{Catalog, InlineOffload, MemoryCatalog, MemoryDisk};
 use ottla_types::clock::{ManualClock, SystemClock};
 use ottla_types::random::{SeededRandom, SystemRandom};

@@ -9,11 +9,11 @@ use std::ops::Range;
 use super::context::ShareContext;
 use super::partition::{Attachment, Closed, SharePartition, State, rules};
 use super::session::ShareSession;
+use crate::in_flight::{AcquireLimits, Acquired, LogBatch, LogEnds, Offer, ShareQueue};
 use ottla_log::AbortedTransaction;
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::codec::Records;
 use ottla_record::BatchHeader;
-use crate::in_flight::{AcquireLimits, Acquired, LogBatch, LogEnds, Offer, ShareQueue};
 use ottla_types::{ErrorCode, Offset};
 
 /// What is left of a fetch's limits.

@@ -13,6 +13,7 @@ use bytes::Bytes;
 
 use super::context::ShareContext;
 use super::partition::SharePartition;
+use crate::in_flight::{DeadRecords, DeathCause};
 use ottla_controller::machine::{Command, NewTopic, Reply};
 use ottla_metadata::share_settings::{DeadLetterSettings, ShareDefaults, ShareSettings};
 use ottla_metadata::{ConfigResource, Image};
@@ -22,7 +23,6 @@ use ottla_record::delay::is_delay_header;
 use ottla_record::{
     Batch, BatchBuilder, Header, MAX_DECOMPRESSED_BYTES, Record, RecordError, Records,
 };
-use crate::in_flight::{DeadRecords, DeathCause};
 use ottla_storage::{Offload, offload_bulk};
 use ottla_types::share::dead_letter;
 use ottla_types::{ErrorCode, NodeId, Offset, PartitionId, TimestampMs, TopicName, TopicPartition};

@@ -6,13 +6,13 @@ use bytes::Bytes;
 
 use super::partition::{State, rules};
 use super::partitions::SharePartitions;
+use crate::in_flight::{Crowding, MAX_HOLDING_KEYS, ShareQueue};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::own::describe_share_partitions::{
     DescribedSharePartition, HotKey, SharePartitionHolder,
 };
 use ottla_record::{Batch, HEADER_BYTES, raw_records};
 use ottla_replication::Partition;
-use crate::in_flight::{Crowding, MAX_HOLDING_KEYS, ShareQueue};
 use ottla_types::share::SharePartitionKey;
 use ottla_types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 

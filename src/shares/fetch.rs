@@ -11,9 +11,9 @@ use super::acquire::{Attempt, Room};
 use super::partition::{Attachment, Closed, SharePartition, WaitingFetch, rules};
 use super::partitions::{SharePartitions, key_of};
 use super::session::ShareSession;
+use crate::in_flight::{AcquireLimits, Acquired, Offer, ShareError};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::codec::Records;
-use crate::in_flight::{AcquireLimits, Acquired, Offer, ShareError};
 use ottla_types::{ErrorCode, Monotonic, TopicIdPartition, TopicPartition};
 
 /// A client may ask for 50 MB, and leave them unread.

@@ -1,7 +1,7 @@
 //! What a group's page says about delays that went wrong.
 
-use ottla_protocol::codec::Str;
 use crate::in_flight::{ShareQueue, UNREADABLE_PAUSE_MS};
+use ottla_protocol::codec::Str;
 use ottla_topic_config::TopicConfig;
 use ottla_types::sleepers::SleeperLosses;
 use ottla_types::{Offset, TimestampMs};

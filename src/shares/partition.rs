@@ -10,9 +10,9 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
 use super::notices::Notices;
+use crate::in_flight::{Acknowledgement, DeliveryRules, LogEnds, ShareError, ShareQueue};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_replication::Partition;
-use crate::in_flight::{Acknowledgement, DeliveryRules, LogEnds, ShareError, ShareQueue};
 use ottla_types::machine::Now;
 use ottla_types::share::{SharePartitionKey, StateEpoch};
 use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic};

@@ -14,11 +14,9 @@ use super::dead_letters::DeadLetters;
 use super::partition::{Attachment, Closed, SharePartition, Stored, nothing_held, rules};
 use super::session::ShareSession;
 use super::task::Task;
+use crate::in_flight::{Acknowledgement, ShareError, ShareQueue, ShareTotals, WindowCounts};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_replication::Partition;
-use crate::in_flight::{
-    Acknowledgement, ShareError, ShareQueue, ShareTotals, WindowCounts,
-};
 use ottla_types::share::SharePartitionKey;
 use ottla_types::{ErrorCode, LeaderEpoch, PartitionId, TopicId, TopicIdPartition, TopicPartition};
 

@@ -11,10 +11,10 @@ use super::acquire::{log_batches, skip_removed};
 use super::context::ShareContext;
 use super::notices::retention_ms;
 use super::partition::{SharePartition, rules};
+use crate::in_flight::{DelayFaults, Scan};
 use ottla_log::{AbortedTransaction, unpack};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_record::batches;
-use crate::in_flight::{DelayFaults, Scan};
 use ottla_storage::offload_bulk;
 use ottla_types::{ErrorCode, Offset, TimestampMs};
 

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::partition::Attachment;
-use ottla_metadata::Image;
 use crate::in_flight::ShareError;
+use ottla_metadata::Image;
 use ottla_types::{ErrorCode, Monotonic, TopicIdPartition};
 
 /// The epoch of the request that opens a session.

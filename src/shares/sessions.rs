@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::partitions::{SessionKey, SharePartitions};
 use super::session::ShareSession;
-use ottla_net::server::RequestContext;
 use crate::in_flight::ShareError;
+use ottla_net::server::RequestContext;
 use ottla_types::ErrorCode;
 
 /// A client has one on each connection. No connection may use up those of the whole broker.

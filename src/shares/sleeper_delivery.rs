@@ -5,9 +5,9 @@ use super::acquire::{Attempt, Room};
 use super::context::ShareContext;
 use super::partition::{SharePartition, rules};
 use super::session::ShareSession;
+use crate::in_flight::{Acquired, AcquiredSleeper, Reading, ShareQueue};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::codec::Records;
-use crate::in_flight::{Acquired, AcquiredSleeper, Reading, ShareQueue};
 use ottla_types::{ErrorCode, Offset, TimestampMs};
 
 /// The most bytes of re-encoded records in a fetch that has nothing else. They are held in memory.

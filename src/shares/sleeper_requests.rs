@@ -9,14 +9,12 @@ use tokio::time::timeout;
 
 use super::partition::{Attachment, Closed, SharePartition, WaitingFetch, rules};
 use super::partitions::SharePartitions;
+use crate::in_flight::{Alteration, Census, Listing, ShareError, ShareQueue, SleeperAction};
 use ottla_metadata::share_settings::ShareSettings;
 use ottla_protocol::own::alter_sleepers::{self, AlterSleepersRequest, AlterSleepersResponse};
 use ottla_protocol::own::describe_sleepers::{
     DescribeSleepersRequest, DescribeSleepersResponse, DescribedSleeper, MAX_OFFSETS, MAX_SLEEPERS,
     SPAN_ENDS_MS,
-};
-use crate::in_flight::{
-    Alteration, Census, Listing, ShareError, ShareQueue, SleeperAction,
 };
 use ottla_types::share::SharePartitionKey;
 use ottla_types::sleepers::{DuePosition, MAX_PAGES_READ, PageHeader};

@@ -4,7 +4,6 @@ use crate::error::TakeoverError;
 use crate::history::Fingerprint;
 use crate::journal::{Journal, Stage, nested_root, remove_nest};
 use crate::plan::{Plan, Planned, Source};
-use ottla_types::text::size;
 use ottla_config::BrokerConfig;
 use ottla_log::takeover::{ImportOptions, Imported, KafkaDirectory, import, survey};
 use ottla_log::to_kafka::KAFKAS_LEVEL;
@@ -12,6 +11,7 @@ use ottla_log::{LogOwner, MetaProperties};
 use ottla_node::bootstrap_file::BootstrapFile;
 use ottla_node::seams::Seams;
 use ottla_storage::Disk;
+use ottla_types::text::size;
 use ottla_types::{BrokerEpoch, DirectoryId};
 
 /// Takes over the directories that are due. Kafka's locks must be held.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use ottla_types::text::some_of;
 use ottla_config::BrokerConfig;
 use ottla_controller::KafkaMetadata;
 use ottla_log::takeover::{KafkaDirectory, KafkaLog};
 use ottla_metadata::Image;
+use ottla_types::text::some_of;
 use ottla_types::{DirectoryId, TopicPartition};
 
 /// Removes the logs that shall not come from `directories`, and gives the others their topics' ids.

@@ -40,10 +40,7 @@ pub fn discard(config: &BrokerConfig, seams: &Seams) -> Result<Vec<String>, Take
 }
 
 /// Returns lines on what [`discard`] would delete, or its refusal. Changes nothing.
-pub fn preview_discard(
-    config: &BrokerConfig,
-    seams: &Seams,
-) -> Result<Vec<String>, TakeoverError> {
+pub fn preview_discard(config: &BrokerConfig, seams: &Seams) -> Result<Vec<String>, TakeoverError> {
     let disk = &*seams.disk;
     let Claimed { nested, _locks, .. } = claim(config, disk)?;
     let mut lines: Vec<String> = nested.iter().map(|path| losses::describe(disk, path)).collect();

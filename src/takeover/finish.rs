@@ -15,11 +15,11 @@ use crate::kafka_files::{self, list};
 use crate::locks::{Locks, lock_as_kafka, lock_nest, runs_ottla};
 use crate::owner::{Owner, directories, owner, owners};
 use crate::plan::awaits_metadata;
-use ottla_types::text::size;
 use ottla_config::BrokerConfig;
 use ottla_log::{LOCK, META_PROPERTIES};
 use ottla_node::seams::Seams;
 use ottla_storage::Disk;
+use ottla_types::text::size;
 
 /// Deletes Kafka's files; the node may be running. With `force` it does so even if Kafka has run
 /// since the takeover. Returns lines for the user.

@@ -6,10 +6,10 @@ use std::path::Path;
 use crate::error::TakeoverError;
 use crate::journal::nested_root;
 use crate::kafka_files::{is_log_folder, is_segment, list};
-use ottla_types::text::{count, size};
 use ottla_kraft::METADATA_FOLDER;
 use ottla_storage::{Disk, OpenMode};
 use ottla_types::text::first_of;
+use ottla_types::text::{count, size};
 
 /// Two segments count as the same up to a position if so many bytes before it are.
 const COMPARED_BYTES: u64 = 64 << 10;

@@ -9,7 +9,6 @@ use crate::journal::{Journal, Stage, nested_root};
 use crate::metadata::{self, Brought};
 use crate::owner::{Owner, own_root};
 use crate::{choice, summary, zookeeper};
-use ottla_types::text;
 use ottla_config::BrokerConfig;
 use ottla_controller::has_metadata;
 use ottla_kraft::METADATA_FOLDER;
@@ -18,6 +17,7 @@ use ottla_log::{CATALOG, META_PROPERTIES, MetaProperties, trace_of_kafka};
 use ottla_metadata::Image;
 use ottla_node::bootstrap_file::{BootstrapFile, SaltedUser};
 use ottla_storage::Disk;
+use ottla_types::text;
 
 /// What a start has to take from Kafka's files.
 pub(super) struct Plan {

@@ -16,4 +16,3 @@ pub(super) fn of_metadata(image: &Image) -> String {
     }
     text
 }
-

@@ -271,5 +271,5 @@ PAGE.assert_all_followed(
     "ottla mirror",
     # Only named.
     "ottla features disable --feature ottla.mirror.version", "ottla transactions abort", "ottla delete-records", "ottla topics --create",
-    "ottla features disable --feature ottla.remote.version",
+    "ottla features disable --feature ottla.remote.version", "ottla dump-log",
 )

@@ -9,6 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::task::JoinSet;
 
 use crate::health::{BrokerProbe, HealthProbe};
@@ -80,7 +81,16 @@ impl Server {
     ///
     /// # Errors
     /// The reason why it does not start, with what to do about it.
-    pub async fn start(config: BrokerConfig, seams: Seams) -> Result<Server, StartError> {
+    pub fn start(
+        config: BrokerConfig,
+        seams: Seams,
+    ) -> BoxFuture<'static, Result<Server, StartError>> {
+        // An async body is compiled by the crate that awaits it, and with it all tasks that it
+        // spawns. Boxed, they are compiled once, and optimised as this crate is.
+        Box::pin(Self::assemble(config, seams))
+    }
+
+    async fn assemble(config: BrokerConfig, seams: Seams) -> Result<Server, StartError> {
         for line in ignored::summary(&config.values.ignored).iter().chain(&config.remarks) {
             tracing::warn!("{line}");
         }

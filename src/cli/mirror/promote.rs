@@ -11,10 +11,10 @@ use crate::findings::{NOT_READY, Progress, list, print};
 use crate::mirror::patterns;
 use ottla_client::mirrors::{Promotion, PromotionProgress, PromotionReport};
 use ottla_client::{ClientFailure, Cluster};
-use ottla_types::text::some_of;
 use ottla_types::TopicName;
 use ottla_types::text::count;
 use ottla_types::text::printable;
+use ottla_types::text::some_of;
 
 /// The interval between requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

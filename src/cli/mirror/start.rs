@@ -13,9 +13,9 @@ use ottla_client::mirrors::{MirrorStart, StartedMirror};
 use ottla_client::properties::Properties;
 use ottla_mirror::source::gather;
 use ottla_net::HostPort;
-use ottla_types::text::some_of;
 use ottla_types::text::count;
 use ottla_types::text::printable;
+use ottla_types::text::some_of;
 
 const SERVERS: &str = "bootstrap.servers";
 

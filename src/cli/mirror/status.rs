@@ -14,9 +14,9 @@ use ottla_client::mirrors::{MirrorStatus, Phase};
 use ottla_http::mirrors::{
     MirroredGroupState, MirroredTopicState, MirroredTopicView, MirrorsView, SourceView,
 };
-use ottla_types::text::some_of;
 use ottla_types::text::count;
 use ottla_types::text::printable;
+use ottla_types::text::some_of;
 use ottla_types::{Offset, PartitionId, TopicPartition};
 
 /// The interval between looks, with `--wait`.

@@ -16,8 +16,8 @@ use crate::table::Table;
 use ottla_client::mirrors::{MirrorStatus, Phase};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
-use ottla_types::text::size;
 use ottla_types::text::count;
+use ottla_types::text::size;
 use ottla_types::{ErrorCode, TopicName, TopicPartition};
 
 /// The only version of the request, which is not advertised.

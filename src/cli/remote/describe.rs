@@ -9,8 +9,8 @@ use crate::table::Table;
 use ottla_client::Cluster;
 use ottla_client::remote_logs::RemoteLogs;
 use ottla_protocol::own::describe_remote_logs::DescribedRemoteLog;
-use ottla_types::text::size;
 use ottla_types::text::count;
+use ottla_types::text::size;
 use ottla_types::{Offset, TopicId, TopicIdPartition};
 
 /// Prints the tables. `if_none` stands in the place of the first if that has no rows.

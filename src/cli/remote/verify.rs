@@ -14,8 +14,8 @@ use crate::table::Table;
 use ottla_client::remote_logs::{ObjectState, RemoteLogs};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_protocol::own::describe_remote_logs::DescribedRemoteLog;
-use ottla_types::text::size;
 use ottla_types::text::count;
+use ottla_types::text::size;
 use ottla_types::{Offset, TopicName, TopicPartition};
 
 /// The number of partitions that are verified at a time.

@@ -1,4 +1,4 @@
-//! Requests about mirrors of other clusters. `broker::mirror` does the work.
+//! Requests about mirrors of other clusters. The crate `mirror` does the work.
 //!
 //! - `describe_mirrors`: how far they are; `alter_mirrors`: starts, promotes, stops
 //! - `verify_mirror`: compares a stretch of a partition with the source's

@@ -1,4 +1,4 @@
-//! Requests about the records that leaders keep in remote storage. `broker::tiering` does the work.
+//! Requests about the records that leaders keep in remote storage. The crate `tiering` does the work.
 //!
 //! - `describe_remote_logs`: what lies where; `verify_remote_log`: checks one object
 //! - `guards`: the rights that each API needs

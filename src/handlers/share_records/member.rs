@@ -7,8 +7,8 @@ use ottla_node::connections::endpoint;
 use ottla_node::security::Rights;
 use ottla_protocol::Str;
 use ottla_protocol::messages::share_acknowledge::{ShareLeader, ShareNodeEndpoint};
-use ottla_shares::in_flight::ShareError;
 use ottla_security::acl::Operation;
+use ottla_shares::in_flight::ShareError;
 use ottla_types::{ErrorCode, NodeId, PartitionId, TopicId, TopicIdPartition};
 
 /// Kafka's limit: a UUID with its dashes.

@@ -14,8 +14,8 @@ use ottla_protocol::messages::share_acknowledge::{
     ShareAcknowledgePartitionResponse, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
     ShareAcknowledgeTopicResponse,
 };
-use ottla_shares::in_flight::ShareError;
 use ottla_shares::SharePartitions;
+use ottla_shares::in_flight::ShareError;
 use ottla_shares::session::{FINAL_EPOCH, INITIAL_EPOCH, check_known};
 use ottla_types::ErrorCode;
 

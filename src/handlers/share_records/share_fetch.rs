@@ -21,9 +21,9 @@ use ottla_protocol::messages::share_fetch::{
     AcquiredRecords, ShareFetchPartitionResponse, ShareFetchRequest, ShareFetchResponse,
     ShareFetchTopicResponse,
 };
-use ottla_shares::in_flight::{AcquireLimits, AcquireMode, ShareError};
 use ottla_shares::SharePartitions;
 use ottla_shares::fetch::{Delivery, ShareFetch, ShareFetchLimits};
+use ottla_shares::in_flight::{AcquireLimits, AcquireMode, ShareError};
 use ottla_shares::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession, check_known};
 use ottla_types::{Clock, ErrorCode, TopicIdPartition};
 

@@ -2,27 +2,18 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
-
-use bytes::Bytes;
-use uuid::Uuid;
 
 use crate::testing::objects::{NO_LIMIT, Object, Sample, section};
 use crate::testing::world::*;
 use crate::tests::aborted::page_out;
 use crate::tests::compacting::{LIMITS, compacted, keyed, pass};
-use crate::{
-    AppendOrigin, CheckedChunk, Log, LogDirectory, Mirrored, ObjectDamage, ObjectIndex,
-    ObjectWriter, ProducerSnapshot, ReadError, Section, UploadCandidate,
-};
-use ottla_record::{BatchBuilder, EndTransactionMarker, batches};
+use crate::{Mirrored, ObjectIndex, ReadError};
+use ottla_record::{BatchBuilder, batches};
 use ottla_storage::{Disk, OpenMode};
 use ottla_topic_config::TopicConfig;
-use ottla_types::remote::{RemoteSegment, RemoteSegmentId, RemoteSegmentState};
-use ottla_types::{
-    Clock, LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicIdPartition,
-};
+use ottla_types::remote::RemoteSegment;
+use ottla_types::{Clock, Offset, ProducerEpoch, ProducerId};
 
 fn transactions(batches: usize) -> Sample {
     let sample = Sample::new(2_000);

@@ -1,23 +1,20 @@
 //! A tiered log, and the objects that are made from it.
 
-use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use uuid::Uuid;
 
 use crate::testing::world::*;
 use crate::{
-    AppendOrigin, CheckedChunk, Log, LogDirectory, Mirrored, ObjectDamage, ObjectIndex,
-    ObjectWriter, ProducerSnapshot, ReadError, Section, UploadCandidate,
+    AppendOrigin, CheckedChunk, Log, LogDirectory, ObjectDamage, ObjectIndex, ObjectWriter,
+    ProducerSnapshot, ReadError, Section, UploadCandidate,
 };
-use ottla_record::{BatchBuilder, EndTransactionMarker, batches};
-use ottla_storage::{Disk, OpenMode};
+use ottla_record::{BatchBuilder, EndTransactionMarker};
 use ottla_topic_config::TopicConfig;
 use ottla_types::remote::{RemoteSegment, RemoteSegmentId, RemoteSegmentState};
 use ottla_types::{
-    Clock, LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicIdPartition,
+    LeaderEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicIdPartition,
 };
 
 pub const NO_LIMIT: Offset = Offset(i64::MAX);

@@ -1,14 +1,11 @@
 //! Old aborted transactions leave the memory, and readers are told of them all the same.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::world::*;
 use crate::{AppendOrigin, Log, LogDirectory, ReadError, ReadMode};
-use ottla_record::{BatchBuilder, EndTransactionMarker};
 use ottla_storage::{Catalog, Disk, OpenMode};
-use ottla_types::random::next_mixed;
-use ottla_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use ottla_types::Offset;
 
 /// Makes two checkpoints: the second one pages out what the first one has stored.
 pub fn page_out(directory: &LogDirectory, log: &Log) {

@@ -413,13 +413,18 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn every_room_has_a_logger() {
-        let rooms = include_str!("../../lib.rs").lines().filter_map(|line| {
-            let (_, room) = line.strip_prefix("pub use ")?.strip_suffix(';')?.split_once(" as ")?;
-            Some(format!("ottla::{room}"))
+    fn every_module_of_ottla_has_a_logger() {
+        let modules = include_str!("../../lib.rs").lines().filter_map(|line| {
+            let name = match line.strip_prefix("pub mod ") {
+                Some(rest) => rest.strip_suffix(" {")?,
+                None => line.strip_prefix("pub use ")?.strip_suffix(';')?.split_once(" as ")?.1,
+            };
+            Some(format!("ottla::{name}"))
         });
+        let mut modules: Vec<_> = modules.collect();
+        modules.sort();
         let own = TARGETS.iter().filter(|target| target.starts_with("ottla::"));
-        assert_eq!(rooms.collect::<Vec<_>>(), own.copied().collect::<Vec<_>>());
+        assert_eq!(modules, own.copied().collect::<Vec<_>>());
     }
 
     #[test]

@@ -43,11 +43,7 @@ pub struct EntranceParts {
 ///
 /// # Errors
 /// A key store cannot be used.
-pub fn check(
-    config: &SecurityConfig,
-    inter_broker: &str,
-    now_s: i64,
-) -> Result<(), EntranceError> {
+pub fn check(config: &SecurityConfig, inter_broker: &str, now_s: i64) -> Result<(), EntranceError> {
     let with_tls = config.listeners.iter().filter_map(|(name, it)| Some((name, it.tls.as_ref()?)));
     for (listener, tls) in with_tls {
         let tls = ServerTls::load(tls)

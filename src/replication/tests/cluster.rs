@@ -13,7 +13,6 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::held_offload::HeldOffload;
-use ottla_metadata::testing::Seen;
 use super::service::{Fetches, ReplicaService};
 use crate::leader::IsrConfirmed;
 use crate::{
@@ -21,6 +20,7 @@ use crate::{
     ReplicasParts, Side,
 };
 use ottla_log::{Log, LogDirectory, LogDirectoryOptions, LogEnvironment, settle_moves};
+use ottla_metadata::testing::Seen;
 use ottla_metadata::timeline::Occasion;
 use ottla_metadata::{
     BrokerRegistration, Cause, ConfigResource, Endpoint, Image, LeaderRecoveryState,

@@ -273,7 +273,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::testing::{mirroring, orders};
-    use ottla_types::{LeaderEpoch, NodeId, Offset};
 
     fn sentences(view: &MirrorsView) -> Vec<&str> {
         view.problems.iter().map(|problem| problem.sentence.as_str()).collect()
