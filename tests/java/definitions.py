@@ -60,7 +60,7 @@ class Ours:
         self.flexible = dict(re.findall(r"pub (?:request|message) (\w+)[^(]*\([^)]*flexible ([\w:]+)\)", source))
         self.structs = dict(re.findall(r"pub (?:request|message|struct) (\w+)[^{]*\{([^}]*)\}", source))
         # Some messages share structs.
-        for other in re.findall(r"^use (?:super|crate::protocol::messages)::(\w+)::", source, re.M):
+        for other in re.findall(r"^use (?:super|crate::messages)::(\w+)::", source, re.M):
             self.structs = Ours(file.with_name(f"{other}.rs")).structs | self.structs
 
     def fields(self, name: str, known: range) -> dict:
