@@ -1,8 +1,10 @@
 //! The ACLs of a request's user. The node reads and writes as itself, so the brokers check nothing for
 //! that user: a route that finds a topic or a group elsewhere than in its path has to check it here.
+//! Whatever outlasts a moment asks [`UserRights::current`] before each step.
 
 use std::convert::Infallible;
 use std::fmt;
+use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
@@ -12,11 +14,61 @@ use crate::error::ApiError;
 use ottla_node::security::Rights;
 use ottla_security::acl::{Operation, ResourceType};
 
-/// What the user of a request may do. None if the cluster has no authorizer.
-#[derive(Clone)]
-pub(super) struct UserRights(pub Option<Rights>);
+/// An operation on a resource.
+pub(super) type Right = (Operation, ResourceType, String);
+
+/// A condition of a request.
+#[derive(Debug, Clone)]
+pub(super) enum Need {
+    Allowed(Right),
+    /// For what the console grants with a right on the cluster.
+    NotDenied(Right),
+}
+
+/// What the user of a request may do.
+#[derive(Clone, Default)]
+pub(super) struct UserRights {
+    /// None if the cluster has no authorizer.
+    rights: Option<Rights>,
+    /// What must hold for as long as the request or its job lasts.
+    needs: Arc<[Need]>,
+}
 
 impl UserRights {
+    pub fn of(rights: Rights) -> UserRights {
+        UserRights { rights: Some(rights), needs: Arc::default() }
+    }
+
+    pub fn rights(&self) -> Option<&Rights> {
+        self.rights.as_ref()
+    }
+
+    /// Checks `needs`, and keeps them for [`UserRights::current`].
+    pub fn with(self, needs: impl IntoIterator<Item = Need>) -> Result<UserRights, ApiError> {
+        let needs = self.needs.iter().cloned().chain(needs).collect();
+        UserRights { needs, ..self }.checked()
+    }
+
+    /// The rights of this moment. Fails if the request would not be admitted any more.
+    pub fn current(&self) -> Result<UserRights, ApiError> {
+        if self.rights().is_some_and(|it| !it.is_authenticated()) {
+            let message = "the user was deleted, or the password has changed";
+            return Err(ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message));
+        }
+        let rights = self.rights().map(Rights::current);
+        UserRights { rights, needs: Arc::clone(&self.needs) }.checked()
+    }
+
+    fn checked(self) -> Result<UserRights, ApiError> {
+        self.needs.iter().try_for_each(|need| match need {
+            Need::Allowed((operation, kind, name)) => self.require(*operation, *kind, name),
+            Need::NotDenied((operation, kind, name)) => {
+                self.require_not_denied(*operation, *kind, name)
+            }
+        })?;
+        Ok(self)
+    }
+
     /// Fails unless the ACLs allow it.
     pub fn require(
         &self,
@@ -24,7 +76,7 @@ impl UserRights {
         resource_type: ResourceType,
         name: &str,
     ) -> Result<(), ApiError> {
-        match self.0.as_ref().is_none_or(|it| it.may(operation, resource_type, name)) {
+        match self.rights().is_none_or(|it| it.may(operation, resource_type, name)) {
             true => Ok(()),
             false => Err(forbidden(operation, resource_type, name)),
         }
@@ -34,11 +86,6 @@ impl UserRights {
         self.require(Operation::Read, ResourceType::Topic, topic)
     }
 
-    /// The same by the ACLs of this moment, for a request that has waited for records.
-    pub fn require_read_still(&self, topic: &str) -> Result<(), ApiError> {
-        UserRights(self.0.as_ref().map(Rights::current)).require_read(topic)
-    }
-
     /// Fails if an ACL denies it. This is for what the console grants with Alter on the cluster.
     pub fn require_not_denied(
         &self,
@@ -46,7 +93,7 @@ impl UserRights {
         resource_type: ResourceType,
         name: &str,
     ) -> Result<(), ApiError> {
-        match self.0.as_ref().is_some_and(|it| it.is_denied(operation, resource_type, name)) {
+        match self.rights().is_some_and(|it| it.is_denied(operation, resource_type, name)) {
             true => self.require(operation, resource_type, name),
             false => Ok(()),
         }
@@ -54,18 +101,18 @@ impl UserRights {
 
     /// True if the ACLs allow it by now. For lists and patterns, which leave out the other topics.
     pub fn sees_topic(&self, operation: Operation, topic: &str) -> bool {
-        self.0.as_ref().is_none_or(|it| it.current().sees(operation, ResourceType::Topic, topic))
+        self.rights().is_none_or(|it| it.current().sees(operation, ResourceType::Topic, topic))
     }
 
     pub fn may_create_topic(&self, topic: &str) -> bool {
         let create = Operation::Create;
-        self.0.as_ref().is_none_or(|it| it.sees_cluster(create) || it.topic(create, topic))
+        self.rights().is_none_or(|it| it.sees_cluster(create) || it.topic(create, topic))
     }
 }
 
 impl fmt::Debug for UserRights {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("UserRights").field(&self.0.as_ref().map(Rights::principal)).finish()
+        f.debug_tuple("UserRights").field(&self.rights().map(Rights::principal)).finish()
     }
 }
 
@@ -73,7 +120,7 @@ impl<S: Send + Sync> FromRequestParts<S> for UserRights {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<UserRights, Infallible> {
-        Ok(UserRights(parts.extensions.get::<Rights>().cloned()))
+        Ok(parts.extensions.get::<UserRights>().cloned().unwrap_or_default())
     }
 }
 

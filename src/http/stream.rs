@@ -11,8 +11,9 @@ use futures::{FutureExt, Stream, StreamExt};
 use serde::Serialize;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::error::ApiError;
+use crate::error::{ApiError, Refused};
 use crate::node::Node;
+use crate::rights::UserRights;
 
 /// The interval of keep-alive messages on an idle stream, so that both sides notice a lost
 /// connection.
@@ -22,6 +23,12 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 /// it.
 pub(super) trait StreamEvent: Serialize + Send + 'static {
     fn name(&self) -> &'static str;
+}
+
+impl StreamEvent for Refused {
+    fn name(&self) -> &'static str {
+        "failed"
+    }
 }
 
 fn event(payload: &impl StreamEvent) -> Event {
@@ -46,9 +53,11 @@ impl Node {
     }
 }
 
-/// Responds with `events` until there are no more, the client disconnects, or the node stops.
+/// Responds with `events` until there are no more, the client disconnects, or the node stops. If the
+/// user loses a right that the request took, `failed` is sent in place of the next event, and is the last.
 pub(super) fn respond(
     node: &Node,
+    rights: UserRights,
     events: impl Stream<Item = impl StreamEvent> + Send + 'static,
 ) -> Result<Response, ApiError> {
     let slot = node.stream_slot()?;
@@ -57,10 +66,16 @@ pub(super) fn respond(
         // An error means that the node was dropped, which also counts as a stop.
         let _ = stopping.wait_for(|stopping| *stopping).await;
     };
-    let events = events.take_until(stopped.boxed()).map(move |payload| {
-        // Held until the stream ends, and then released.
-        let _held = &slot;
-        Ok::<Event, Infallible>(event(&payload))
+    // The slot is held until the stream ends.
+    let start = Some((events.take_until(stopped.boxed()).boxed(), rights, slot));
+    let events = futures::stream::unfold(start, |state| async move {
+        let (mut events, rights, slot) = state?;
+        let payload = events.next().await?;
+        Some(match rights.current() {
+            Ok(_) => (event(&payload), Some((events, rights, slot))),
+            Err(error) => (event(&error.body()), None),
+        })
     });
+    let events = events.map(Ok::<Event, Infallible>).fuse();
     Ok(Sse::new(events).keep_alive(KeepAlive::new().interval(HEARTBEAT)).into_response())
 }

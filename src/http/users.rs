@@ -16,7 +16,7 @@ use crate::connection::Peer;
 use crate::error::ApiError;
 use crate::health::is_about_health;
 use crate::registry::purpose::{Purpose, purpose};
-use crate::rights::UserRights;
+use crate::rights::{Need, Right, UserRights};
 use crate::{assets, programs, session};
 use ottla_node::security::http_authenticator::HttpAuthenticator;
 use ottla_protocol::own::SCHEMAS;
@@ -28,9 +28,6 @@ const CHALLENGE: HeaderValue = HeaderValue::from_static("Basic realm=\"Ottla\", 
 /// The console asks by itself, so its requests bring no dialog.
 const QUIET: HeaderValue = HeaderValue::from_static("Bearer realm=\"Ottla\"");
 const CONSOLES_API: &str = "/api/v1/";
-
-/// A right that a request takes.
-type Need = (Operation, ResourceType, String);
 
 /// Lets a request pass if its user may do it. Without an `authenticator` everybody may.
 pub(super) async fn admit(
@@ -66,9 +63,12 @@ pub(super) async fn admit(
         let error = ApiError::invalid("the path is no valid UTF-8");
         return programs::refusal(&method, &path, error);
     };
-    if let Err(error) = check(&UserRights(Some(rights.clone())), &method, &path, &parts) {
-        return programs::refusal(&method, &path, error);
-    }
+    let allowed = needs(&method, &path, &parts).into_iter().map(Need::Allowed);
+    let not_denied = granted_by_cluster(&method, &parts).map(Need::NotDenied);
+    match UserRights::of(rights.clone()).with(allowed.chain(not_denied)) {
+        Ok(admitted) => request.extensions_mut().insert(admitted),
+        Err(error) => return programs::refusal(&method, &path, error),
+    };
     request.extensions_mut().insert(rights);
     next.run(request).await
 }
@@ -81,26 +81,9 @@ fn parts(path: &str) -> Option<Vec<String>> {
         .collect()
 }
 
-fn check(
-    rights: &UserRights,
-    method: &Method,
-    path: &str,
-    parts: &[String],
-) -> Result<(), ApiError> {
-    for (operation, resource_type, name) in needs(method, path, parts) {
-        rights.require(operation, resource_type, &name)?;
-    }
-    match granted_by_alter(method, parts) {
-        Some((operation, resource_type, name)) => {
-            rights.require_not_denied(operation, resource_type, &name)
-        }
-        None => Ok(()),
-    }
-}
-
-/// Returns the right that a Kafka client needs for a change, where the console takes Alter on the cluster
+/// Returns the right that a Kafka client needs, where the console takes Describe or Alter on the cluster
 /// in its place.
-fn granted_by_alter(method: &Method, parts: &[String]) -> Option<Need> {
+fn granted_by_cluster(method: &Method, parts: &[String]) -> Option<Right> {
     use Operation::{Alter, AlterConfigs, Delete, Read, Write};
     use ResourceType::{Cluster, Group, Topic};
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
@@ -124,7 +107,7 @@ fn granted_by_alter(method: &Method, parts: &[String]) -> Option<Need> {
 }
 
 /// Returns the rights that a request takes. `parts` are those of its path.
-fn needs(method: &Method, path: &str, parts: &[String]) -> Vec<Need> {
+fn needs(method: &Method, path: &str, parts: &[String]) -> Vec<Right> {
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let topic = |operation, name: &str| (operation, ResourceType::Topic, name.to_owned());
     let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER.to_owned());

@@ -161,6 +161,11 @@ impl Scan {
         })
     }
 
+    /// The topic in which a redrive notes the letters that it has sent back.
+    pub fn ledger_topic(&self) -> &TopicName {
+        self.ledger.topic()
+    }
+
     /// The place at which the scan goes on; none at its end.
     pub fn position(&self) -> Option<LetterId> {
         let unread = self.spans.front();

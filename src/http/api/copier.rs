@@ -19,6 +19,7 @@ use futures::future::FusedFuture;
 use crate::api::copy_list::{CopyStatus, OneCopy};
 use crate::error::ApiError;
 use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::copying::Copying;
 use ottla_client::groups::offsets::{Committed, Offsets};
@@ -67,9 +68,10 @@ pub(super) fn trace(node: NodeId, to: &str) -> String {
 }
 
 impl OneCopy {
-    /// Starts a copy.
+    /// Starts a copy, which lasts only as long as `rights` do.
     pub(super) fn begin(
         node: &Arc<Node>,
+        rights: UserRights,
         copying: Copying,
         target: TopicId,
         own_configs: Arc<BTreeMap<String, String>>,
@@ -86,7 +88,7 @@ impl OneCopy {
         // Not joined: the task ends by itself, as the head of this file says, and reports its
         // result.
         tokio::spawn(async move {
-            let ended = AssertUnwindSafe(task.run(&node)).catch_unwind().await;
+            let ended = AssertUnwindSafe(task.run(&node, &rights)).catch_unwind().await;
             let ended = ended.unwrap_or_else(|_| {
                 Some(CopyStatus::Failed("the copying itself has failed; see the node's log".into()))
             });
@@ -107,7 +109,7 @@ impl OneCopy {
     }
 
     /// Runs the copy and returns its final state; none if the node stops first.
-    async fn run(&self, node: &Node) -> Option<CopyStatus> {
+    async fn run(&self, node: &Node, rights: &UserRights) -> Option<CopyStatus> {
         let cluster = match node.cluster() {
             Ok(cluster) => cluster,
             Err(failure) => return Some(CopyStatus::Failed(failure.to_string())),
@@ -122,6 +124,7 @@ impl OneCopy {
             biased;
             () = until(&mut stopping) => return None,
             () = until(&mut unwanted) => CopyStatus::Stopped,
+            error = revoked(node, rights) => CopyStatus::Failed(error.message),
             () = &mut traces => {
                 CopyStatus::Failed("the new topic was deleted".to_owned())
             }
@@ -186,6 +189,21 @@ impl OneCopy {
             if tokio::time::timeout(NOTES, until(&mut is_over)).await.is_ok() {
                 return;
             }
+        }
+    }
+}
+
+/// Waits until the user loses a right that the copy takes. ACLs and passwords change only with the metadata.
+async fn revoked(node: &Node, rights: &UserRights) -> ApiError {
+    let mut versions = node.metadata.subscribe();
+    loop {
+        versions.borrow_and_update();
+        if let Err(error) = rights.current() {
+            return error;
+        }
+        if versions.changed().await.is_err() {
+            // The node stops, and the copy with it.
+            return std::future::pending().await;
         }
     }
 }

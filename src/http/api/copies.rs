@@ -17,7 +17,7 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{Need, UserRights};
 use ottla_client::admin::NewTopic;
 use ottla_client::copying::{Copied, Copying};
 use ottla_client::log_offsets::LogPoint;
@@ -113,10 +113,13 @@ pub(super) async fn create(
     rights.require_not_denied(Operation::DescribeConfigs, ResourceType::Topic, &wanted.from)?;
     rights.require_not_denied(Operation::Create, ResourceType::Topic, &wanted.to)?;
     let source = node.known_topic(&wanted.from)?;
+    let of_records = [
+        Need::Allowed((Operation::Read, ResourceType::Topic, wanted.from.clone())),
+        Need::NotDenied((Operation::Write, ResourceType::Topic, wanted.to.clone())),
+    ];
+    let rights = if wanted.records { rights.with(of_records)? } else { rights };
     let spans = match wanted.records {
         true => {
-            rights.require_read(&wanted.from)?;
-            rights.require_not_denied(Operation::Write, ResourceType::Topic, &wanted.to)?;
             node.copies.check_room()?;
             Some(spans(&node, &source).await?)
         }
@@ -140,7 +143,8 @@ pub(super) async fn create(
     };
     let target = node.known_topic(&wanted.to)?.id;
     let copied = Copied { from: source.name.clone(), to: TopicName::new(&wanted.to), spans };
-    let copy = OneCopy::begin(&node, Copying::new(copied), target, Arc::clone(&source.configs));
+    let copy =
+        OneCopy::begin(&node, rights, Copying::new(copied), target, Arc::clone(&source.configs));
     let copy = Some(view(&node, &copy));
     Ok((StatusCode::CREATED, Json(CopyMade { name: wanted.to, copy })))
 }
@@ -269,6 +273,7 @@ async fn traced(node: &Node, to: &str) -> Result<Option<CopyView>, ApiError> {
 )]
 pub(super) async fn stop(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(to): Named<String>,
 ) -> Result<StatusCode, ApiError> {
     if let Some(copy) = node.copies.find(&to).filter(|it| it.status() == CopyStatus::Running) {
@@ -278,11 +283,13 @@ pub(super) async fn stop(
     let not_here = |message| ApiError::kafka(ErrorCode::ResourceNotFound, message);
     match traced(&node, &to).await? {
         Some(copy) if copy.state == CopyState::CutOff => {
+            let group = trace(NodeId(copy.node_id), &to);
+            rights.require_not_denied(Operation::AlterConfigs, ResourceType::Topic, &to)?;
+            rights.require_not_denied(Operation::Delete, ResourceType::Group, &group)?;
             let cluster = node.cluster()?;
             if let Some(source) = node.image().topic(&copy.from) {
                 settle(&cluster, &to, &source.configs).await?;
             }
-            let group = trace(NodeId(copy.node_id), &to);
             let outcomes = cluster.delete_groups(&[group]).await?;
             outcomes.into_values().collect::<Result<(), _>>()?;
             Ok(StatusCode::NO_CONTENT)

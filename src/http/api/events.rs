@@ -17,6 +17,7 @@ use crate::api::throughput::{Sample, samples};
 use crate::api::timeline::{EventView, events};
 use crate::error::{ApiError, Refused};
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::stream::{StreamEvent, respond};
 use ottla_types::{NodeId, watch};
 
@@ -55,11 +56,14 @@ impl StreamEvent for News {
         (status = "default", body = Refused),
     )
 )]
-pub(super) async fn follow(State(node): State<Arc<Node>>) -> Result<Response, ApiError> {
+pub(super) async fn follow(
+    State(node): State<Arc<Node>>,
+    rights: UserRights,
+) -> Result<Response, ApiError> {
     let clusters = clusters(Arc::clone(&node)).map(News::Cluster);
     let events = events(Arc::clone(&node)).map(News::Timeline);
     let samples = samples(Arc::clone(&node)).map(News::Throughput);
-    respond(&node, select(clusters, select(events, samples)))
+    respond(&node, rights, select(clusters, select(events, samples)))
 }
 
 /// The state of a stream of overviews.

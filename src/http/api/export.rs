@@ -25,6 +25,7 @@ use crate::api::selection::{Selection, check_readable};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_types::{ErrorCode, TimestampMs, TopicName};
 
 /// A search with at most this limit is sorted by time. With a higher limit, messages are written as
@@ -146,6 +147,7 @@ impl ExportParams {
 )]
 pub(super) async fn export(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
     Params(params): Params<ExportParams>,
 ) -> Result<Response, ApiError> {
@@ -167,7 +169,7 @@ pub(super) async fn export(
     let lines = messages.map(move |messages| {
         // Kept until the stream ends, and then given back.
         let _held = &held;
-        let messages = messages.map_err(|error| {
+        let messages = rights.current().and(messages).map_err(|error| {
             tracing::warn!("an export was broken off: {}", error.message);
             io::Error::other(error.message)
         })?;

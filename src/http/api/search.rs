@@ -20,6 +20,7 @@ use crate::api::search_params::{Case, Order, SearchParams, SearchPlace};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::stream::{StreamEvent, respond};
 use ottla_client::log_offsets::LogPoint;
 use ottla_client::{ClientFailure, Cluster};
@@ -106,6 +107,7 @@ impl StreamEvent for SearchEvent {
 )]
 pub(super) async fn search(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(name): Named<String>,
     Params(params): Params<SearchParams>,
 ) -> Result<Response, ApiError> {
@@ -130,7 +132,7 @@ pub(super) async fn search(
             }
         }
     });
-    respond(&node, events.boxed())
+    respond(&node, rights, events.boxed())
 }
 
 /// Starts a search for at most `limit` messages.

@@ -69,19 +69,18 @@ pub(super) async fn follow(
     let from_now = ends.into_iter().map(|(partition, end)| (partition, Start::At(end))).collect();
     let consumer = Consumer::start(cluster, node.reading.clone(), from_now).await?;
     // The consumer fetches no faster than the client reads, and ends with the stream.
-    let state = Some((consumer, node.schemas.reader(), Arc::clone(&node), rights));
+    let state = Some((consumer, node.schemas.reader(), Arc::clone(&node)));
     let events = futures::stream::unfold(state, |state| async {
-        let (mut consumer, mut reader, node, rights) = state?;
-        let next = consumer.next().await.map_err(ApiError::from);
-        match next.and_then(|it| rights.require_read_still(it.topic.as_str()).map(|()| it)) {
+        let (mut consumer, mut reader, node) = state?;
+        match consumer.next().await.map_err(ApiError::from) {
             Ok(record) => {
                 reader.renew(node.schemas.view());
                 let message = Message::of(record, MAX_SHOWN_BYTES).decoded(&mut reader);
                 let message = message.with_delay(node.clock.wall());
-                Some((TailEvent::Message(message), Some((consumer, reader, node, rights))))
+                Some((TailEvent::Message(message), Some((consumer, reader, node))))
             }
             Err(error) => Some((TailEvent::Failed(error.body()), None)),
         }
     });
-    respond(&node, events.boxed())
+    respond(&node, rights, events.boxed())
 }

@@ -23,7 +23,6 @@ use crate::rest::media::Format;
 use crate::rest::schemas::SchemaReader;
 use crate::rights::UserRights;
 use ottla_client::shares::consumer::Acknowledgement;
-use ottla_node::security::Rights;
 
 /// The most records in a response, and the most receipts in a request.
 const MAX_RECORDS: usize = 500;
@@ -100,7 +99,7 @@ pub(super) async fn fetch(
     State(node): State<Arc<Node>>,
     InPath((group, topic)): InPath<(String, String)>,
     InQuery(params): InQuery<FetchParams>,
-    rights: Option<Extension<Rights>>,
+    rights: UserRights,
     base: BaseUrl,
     request: Request,
 ) -> Result<Response, RestError> {
@@ -113,11 +112,11 @@ pub(super) async fn fetch(
     check_queue(&node, &topic)?;
     let session =
         node.queues.open((&group, &topic), (node.id(), node.cluster()?, &node.reading))?;
-    let (user, rights) = (user(rights.clone()), UserRights(rights.map(|it| it.0)));
+    let user = user(&rights);
     // The response is counted from the moment at which it is returned.
     let (delivery, written) = Delivery::new(node.memory.responses.charge(0));
     let mut fetched = session.fetch(&user, limits, written).await?.into_iter();
-    let allowed = rights.require_read_still(&topic);
+    let allowed = rights.current();
 
     let (mut records, mut size_bytes) = (Vec::new(), 0);
     let mut reservation = node.memory.responses.charge(0);
@@ -156,8 +155,8 @@ fn check_queue(node: &Node, topic: &str) -> Result<(), RestError> {
 }
 
 /// Without access rules all clients are the same user.
-fn user(rights: Option<Extension<Rights>>) -> Arc<str> {
-    rights.map_or_else(Arc::default, |rights| rights.principal().into())
+fn user(rights: &UserRights) -> Arc<str> {
+    rights.rights().map_or_else(Arc::default, |rights| rights.principal().into())
 }
 
 fn unwritable(error: serde_json::Error) -> RestError {
@@ -229,7 +228,7 @@ struct FailedReceipt {
 pub(super) async fn settle(
     State(node): State<Arc<Node>>,
     InPath((group, topic, settlement)): InPath<(String, String, Settlement)>,
-    rights: Option<Extension<Rights>>,
+    rights: UserRights,
     body: Result<RestBody<Option<ReceiptList>>, RestError>,
 ) -> Result<Response, RestError> {
     let texts = receipts_in(body)?;
@@ -238,7 +237,7 @@ pub(super) async fn settle(
     }
     let read: Vec<_> = texts.iter().map(|text| Receipt::read(text, node.id())).collect();
     let receipts: Vec<Receipt> = read.iter().flatten().copied().collect();
-    let user = user(rights);
+    let user = user(&rights);
     let outcomes = match node.queues.find(&group, &topic) {
         Some(session) => session.settle(&user, &receipts, settlement.acknowledgement()).await,
         None => Vec::new(),

@@ -146,6 +146,8 @@ impl Node {
         records: Vec<ProducerRecord>,
         rights: &UserRights,
     ) -> Result<Vec<Outcome>, RestError> {
+        // An upload may take any time.
+        let rights = rights.current()?;
         let known = self.image().topic(topic).map(|topic| topic.id);
         if known.is_none() && !rights.may_create_topic(topic) {
             let message = format!(

@@ -122,7 +122,7 @@ impl Finder {
         if let Ok(known) = self.schemas.view().lookup(&subject, &schema, false, false) {
             return Ok(known);
         }
-        self.rights.require(Operation::Write, ResourceType::Topic, SCHEMAS)?;
+        self.rights.current()?.require(Operation::Write, ResourceType::Topic, SCHEMAS)?;
         let change = Change::Register { subject, schema, normalize: false, force: false };
         match self.schemas.change(change).await? {
             ChangeResponse::Schema(registered) => Ok(registered),

@@ -65,6 +65,7 @@ impl Authority {
             principal,
             host: host(address).into(),
             image,
+            is_authenticated: None,
         }
     }
 
@@ -123,9 +124,23 @@ pub struct Rights {
     principal: Arc<str>,
     host: Arc<str>,
     image: Arc<Image>,
+    is_authenticated: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
 }
 
 impl Rights {
+    /// The same rights, for a client whose credentials count only while `is_authenticated` says so.
+    pub(super) fn lasting_while(
+        self,
+        is_authenticated: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Rights {
+        Rights { is_authenticated: Some(Arc::new(is_authenticated)), ..self }
+    }
+
+    /// False once the user of an HTTP request was deleted, or has another password.
+    pub fn is_authenticated(&self) -> bool {
+        self.is_authenticated.as_ref().is_none_or(|is_so| is_so())
+    }
+
     /// True if the client may do it. A refusal is logged.
     pub fn may(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let may = self.sees(operation, resource_type, name);

@@ -37,7 +37,7 @@ pub struct HttpAuthenticator {
     clock: Arc<dyn Clock>,
     offload: Arc<dyn Offload>,
     random: Arc<dyn Random>,
-    known: Mutex<BTreeMap<Digest, (String, Monotonic)>>,
+    known: Mutex<BTreeMap<Digest, (Login, Monotonic)>>,
     sessions: Mutex<BTreeMap<Digest, Session>>,
     /// One password is checked at a time, so that guessers leave the threads to others.
     turn: Semaphore,
@@ -50,6 +50,19 @@ struct Session {
     /// Of the password as it was; none if the user came with a token.
     password: Option<Digest>,
     ends_at: Monotonic,
+}
+
+/// A user, with a digest of the password at the time of authentication.
+#[derive(Clone)]
+struct Login {
+    user: String,
+    password: Digest,
+}
+
+impl Login {
+    fn is_valid(&self, accounts: &ListenerAccounts) -> bool {
+        self.password == password_of(accounts, &self.user)
+    }
 }
 
 /// What somebody shows.
@@ -88,20 +101,21 @@ impl HttpAuthenticator {
             let user = user.or_else(|| certified.map(str::to_owned));
             let user =
                 user.ok_or("sign in with a user's name and password, or with a bearer token")?;
-            return Ok(self.rights(&user, address));
+            return Ok(self.rights(self.login(&user), address));
         };
         let digest = self.digest(shown);
         let now = self.clock.monotonic();
         let known = self.known.lock().get(&digest).cloned();
-        let user = match known.filter(|(_, since)| now.since(*since) < REMEMBERED) {
-            Some((user, _)) => user,
+        let known = known.filter(|(_, since)| now.since(*since) < REMEMBERED);
+        let login = match known.filter(|(login, _)| login.is_valid(&self.accounts)) {
+            Some((login, _)) => login,
             None => {
-                let user = self.check(read(shown).ok_or(WRONG)?, address).await?.name;
-                self.remember(digest, user.clone(), now);
-                user
+                let (login, _) = self.check(read(shown).ok_or(WRONG)?, address).await?;
+                self.remember(digest, login.clone(), now);
+                login
             }
         };
-        Ok(self.rights(&user, address))
+        Ok(self.rights(login, address))
     }
 
     /// Begins a session. Returns its id, and what the user may do.
@@ -114,15 +128,14 @@ impl HttpAuthenticator {
         address: IpAddr,
     ) -> Result<(String, Rights), &'static str> {
         let is_token = matches!(shown, HttpCredentials::Token(_));
-        let identity = self.check(shown, address).await?;
+        let (login, identity) = self.check(shown, address).await?;
         let left = identity.expires_at_ms.map(|end_ms| {
             let left_ms = end_ms.saturating_sub(self.clock.wall().0);
             Duration::from_millis(u64::try_from(left_ms).unwrap_or(0))
         });
         let now = self.clock.monotonic();
-        let rights = self.rights(&identity.name, address);
         let session = Session {
-            password: (!is_token).then(|| self.password_of(&identity.name)),
+            password: (!is_token).then_some(login.password),
             user: identity.name,
             ends_at: now.plus(left.map_or(SESSION, |left| left.min(SESSION))),
         };
@@ -135,7 +148,7 @@ impl HttpAuthenticator {
             return Err("too many people have signed in; end another session first");
         }
         sessions.insert(self.digest(&id), session);
-        Ok((id, rights))
+        Ok((id, self.rights(login, address)))
     }
 
     /// Ends a session.
@@ -149,7 +162,7 @@ impl HttpAuthenticator {
         let mut sessions = self.sessions.lock();
         let session = sessions.get(&id)?;
         let has_changed =
-            session.password.is_some_and(|was| was != self.password_of(&session.user));
+            session.password.is_some_and(|was| was != password_of(&self.accounts, &session.user));
         if session.ends_at <= now || has_changed {
             sessions.remove(&id);
             return None;
@@ -157,22 +170,15 @@ impl HttpAuthenticator {
         Some(session.user.clone())
     }
 
-    /// Returns a digest that changes with the user's password.
-    fn password_of(&self, user: &str) -> Digest {
-        let mut context = digest::Context::new(&digest::SHA256);
-        context.update(&self.accounts.secret);
-        if let Some(password) = self.accounts.config.plain_users.get(user) {
-            context.update(password.0.as_bytes());
-        }
-        for mechanism in [Mechanism::ScramSha256, Mechanism::ScramSha512] {
-            let stored = self.accounts.scram(mechanism, user);
-            context.update(&stored.map(|it| it.stored_key).unwrap_or_default());
-        }
-        context.finish().as_ref().try_into().unwrap_or_default()
+    /// The user as of now.
+    fn login(&self, user: &str) -> Login {
+        Login { user: user.to_owned(), password: password_of(&self.accounts, user) }
     }
 
-    fn rights(&self, user: &str, address: IpAddr) -> Rights {
-        self.authority.rights_of(format!("User:{user}").into(), address)
+    fn rights(&self, login: Login, address: IpAddr) -> Rights {
+        let rights = self.authority.rights_of(format!("User:{}", login.user).into(), address);
+        let accounts = Arc::clone(&self.accounts);
+        rights.lasting_while(move || login.is_valid(&accounts))
     }
 
     /// Returns who shows this.
@@ -180,13 +186,19 @@ impl HttpAuthenticator {
         &self,
         shown: HttpCredentials,
         address: IpAddr,
-    ) -> Result<Identity, &'static str> {
+    ) -> Result<(Login, Identity), &'static str> {
+        // Before the check, which takes time: a password that changes meanwhile must not count.
+        let before = match &shown {
+            HttpCredentials::Password { user, .. } => Some(self.login(user)),
+            HttpCredentials::Token(_) => None,
+        };
         let identity = self.identify(shown).await;
         if identity.is_none() {
             tracing::info!("did not let in the HTTP client at {address}: {WRONG}");
             tokio::time::sleep(REFUSAL_DELAY).await;
         }
-        identity.ok_or(WRONG)
+        let identity = identity.ok_or(WRONG)?;
+        Ok((before.unwrap_or_else(|| self.login(&identity.name)), identity))
     }
 
     async fn identify(&self, shown: HttpCredentials) -> Option<Identity> {
@@ -211,15 +223,29 @@ impl HttpAuthenticator {
         context.finish().as_ref().try_into().unwrap_or_default()
     }
 
-    fn remember(&self, digest: Digest, user: String, now: Monotonic) {
+    fn remember(&self, digest: Digest, login: Login, now: Monotonic) {
         let mut known = self.known.lock();
         if known.len() >= MAX_REMEMBERED {
             known.retain(|_, (_, since)| now.since(*since) < REMEMBERED);
         }
         if known.len() < MAX_REMEMBERED {
-            known.insert(digest, (user, now));
+            known.insert(digest, (login, now));
         }
     }
+}
+
+/// Returns a digest that changes with the user's password.
+fn password_of(accounts: &ListenerAccounts, user: &str) -> Digest {
+    let mut context = digest::Context::new(&digest::SHA256);
+    context.update(&accounts.secret);
+    if let Some(password) = accounts.config.plain_users.get(user) {
+        context.update(password.0.as_bytes());
+    }
+    for mechanism in [Mechanism::ScramSha256, Mechanism::ScramSha512] {
+        let stored = accounts.scram(mechanism, user);
+        context.update(&stored.map(|it| it.stored_key).unwrap_or_default());
+    }
+    context.finish().as_ref().try_into().unwrap_or_default()
 }
 
 const WRONG: &str = "the user is not known, or the password or token is wrong";

@@ -13,6 +13,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::error::ApiError;
+use crate::rights::UserRights;
 use ottla_client::dead_letters::letter::{Content, LetterId, Obstacle};
 use ottla_client::dead_letters::redrive::{Progress, Redrive, Watcher};
 use ottla_client::dead_letters::scan::Scan;
@@ -83,12 +84,14 @@ struct SkippedLetter {
 #[derive(Debug)]
 pub(super) struct Job {
     view: Mutex<RedriveView>,
+    /// Those of the user who began it.
+    rights: UserRights,
     is_unwanted: AtomicBool,
     is_over: watch::Sender<bool>,
 }
 
 impl Job {
-    pub fn new(redrive: &Redrive, scan: &Scan) -> Job {
+    pub fn new(redrive: &Redrive, scan: &Scan, rights: UserRights) -> Job {
         let view = RedriveView {
             is_dry_run: !redrive.executes,
             rate: redrive.rate.get(),
@@ -99,6 +102,7 @@ impl Job {
         };
         Job {
             view: Mutex::new(view),
+            rights,
             is_unwanted: false.into(),
             is_over: watch::Sender::new(false),
         }
@@ -122,15 +126,18 @@ impl Job {
         let _ = self.is_over.subscribe().wait_for(|is_over| *is_over).await;
     }
 
-    /// Runs it, and notes how it ended. It also stops once `is_cut_off` says so.
+    /// Runs it, and notes how it ended. It also stops once `is_cut_off` says so, and fails once its user
+    /// has lost a right that it takes.
     pub async fn run(
         &self,
         (redrive, mut scan): (Redrive, Scan),
         writing: &ProducerOptions,
         is_cut_off: impl Fn() -> bool + Send,
     ) -> Result<(), ApiError> {
-        let mut watching = Watching { job: self, is_cut_off };
+        let mut watching = Watching { job: self, is_cut_off, revoked: None };
         let ended = redrive.run(&mut scan, writing, &mut watching).await.map_err(ApiError::from);
+        let revoked = watching.revoked.filter(|_| scan.position().is_some());
+        let ended = revoked.map_or(ended, Err);
         self.view.lock().unsearched = scan.unsearched();
         match &ended {
             Ok(_) if scan.position().is_none() => self.end(RedriveState::Done, None),
@@ -151,6 +158,7 @@ impl Job {
 struct Watching<'a, F> {
     job: &'a Job,
     is_cut_off: F,
+    revoked: Option<ApiError>,
 }
 
 impl<F: Fn() -> bool + Send> Watcher for Watching<'_, F> {
@@ -172,7 +180,10 @@ impl<F: Fn() -> bool + Send> Watcher for Watching<'_, F> {
         let mut view = self.job.view.lock();
         (view.sent, view.skipped, view.left_offsets) = (sent, skipped, left_offsets);
         drop(view);
-        !self.job.is_unwanted.load(Ordering::Relaxed) && !(self.is_cut_off)()
+        self.revoked = self.revoked.take().or_else(|| self.job.rights.current().err());
+        self.revoked.is_none()
+            && !self.job.is_unwanted.load(Ordering::Relaxed)
+            && !(self.is_cut_off)()
     }
 }
 
@@ -219,7 +230,12 @@ mod tests {
         let redrives = Redrives::default();
         let add = |group: &str| {
             let (is_unwanted, is_over) = (false.into(), watch::Sender::new(false));
-            let job = Arc::new(Job { view: Mutex::default(), is_unwanted, is_over });
+            let job = Arc::new(Job {
+                view: Mutex::default(),
+                rights: UserRights::default(),
+                is_unwanted,
+                is_over,
+            });
             redrives.add(group, &job).map_err(|error| error.code)
         };
         let end = |group: &str| redrives.find(group).unwrap().end(RedriveState::Done, None);

@@ -6,9 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::{Extension, Json};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -17,14 +16,14 @@ use crate::api::search_params::{Case, SearchPlace, search_in};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
+use crate::rights::{Need, UserRights};
 use ottla_client::consumed::{ConsumedRecord, TimestampKind};
 use ottla_client::dead_letters::Permit;
-use ottla_client::dead_letters::letter::{Content, Letter, LetterId};
+use ottla_client::dead_letters::letter::{Content, LEDGER_SUFFIX, Letter, LetterId};
 use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
-use ottla_node::security::Rights;
 use ottla_record::{Search, SearchQuery};
 use ottla_schema::reader::Reader;
-use ottla_security::acl::Operation;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{ErrorCode, LeaderEpoch, TimestampMs, TopicName};
 
 const DEFAULT_LIMIT: usize = 50;
@@ -139,13 +138,13 @@ pub(super) fn letter_id(text: &str) -> Result<LetterId, ApiError> {
     text.parse::<LetterId>().map_err(ApiError::invalid)
 }
 
-/// Begins a scan of a group's letters, for a user with these rights.
+/// Begins a scan of a group's letters, for a user with these rights. Returns them with what the scan needs.
 pub(super) async fn scan(
     node: &Node,
-    rights: Option<Extension<Rights>>,
+    rights: UserRights,
     group: &str,
     (extent, filter): (Extent, &LetterFilter),
-) -> Result<Scan, ApiError> {
+) -> Result<(Scan, UserRights), ApiError> {
     let search = filter.search()?.map(|search| node.schemas.search_decoded(search));
     let cluster = node.cluster()?;
     let Some(found) = cluster.dead_letter_topic(group).await? else {
@@ -155,13 +154,14 @@ pub(super) async fn scan(
         );
         return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
     };
-    let permit = rights.map(|Extension(rights)| -> Permit {
-        Arc::new(move |operation: Operation, topic: &str| rights.topic(operation, topic))
+    let ledger = format!("{}{LEDGER_SUFFIX}", found.topic);
+    let rights = rights.with([
+        Need::Allowed((Operation::Read, ResourceType::Topic, found.topic.to_string())),
+        Need::NotDenied((Operation::Read, ResourceType::Topic, ledger)),
+    ])?;
+    let permit = rights.rights().cloned().map(|rights| -> Permit {
+        Arc::new(move |operation: Operation, topic: &str| rights.current().topic(operation, topic))
     });
-    if permit.as_ref().is_some_and(|permit| !permit(Operation::Read, found.topic.as_str())) {
-        let message = format!("that takes the right Read on the Topic {}", found.topic);
-        return Err(ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", message));
-    }
     node.known_topic(found.topic.as_str())?;
     let selection = Selection {
         topic: found.topic,
@@ -172,7 +172,7 @@ pub(super) async fn scan(
         search,
         with_redriven: filter.redriven == Some(true),
     };
-    Ok(Scan::begin(&cluster, &node.reading, selection, permit).await?)
+    Ok((Scan::begin(&cluster, &node.reading, selection, permit).await?, rights))
 }
 
 /// Lists or searches the dead letters of a share group.
@@ -191,13 +191,13 @@ pub(super) async fn scan(
 )]
 pub(in crate::api) async fn list(
     State(node): State<Arc<Node>>,
-    rights: Option<Extension<Rights>>,
+    rights: UserRights,
     Named(id): Named<String>,
     Params(filter): Params<LetterFilter>,
 ) -> Result<Json<LetterPage>, ApiError> {
     let limit = filter.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
     let from = filter.page.as_deref().map(letter_id).transpose()?.unwrap_or_default();
-    let mut scan = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
+    let (mut scan, _) = scan(&node, rights, &id, (Extent::From(from), &filter)).await?;
     let (mut letters, mut size_bytes) = (Vec::new(), 0);
     let (first, begun) = (scan.position(), node.clock.monotonic());
     while scan.position().is_some() && letters.len() < limit && size_bytes < MAX_PAGE_BYTES {
@@ -235,11 +235,11 @@ pub(in crate::api) async fn list(
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
-    rights: Option<Extension<Rights>>,
+    rights: UserRights,
     Named((id, letter)): Named<(String, String)>,
 ) -> Result<Json<LetterView>, ApiError> {
     let (letter, filter) = (letter_id(&letter)?, LetterFilter::default());
-    let scan = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
+    let (scan, _) = scan(&node, rights, &id, (Extent::One(letter), &filter)).await?;
     let letter = view(scan.only(letter).await?, MAX_SHOWN_ALONE_BYTES);
     Ok(Json(letter.decoded(&mut node.schemas.reader())))
 }

@@ -5,9 +5,9 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::{Extension, Json};
 use futures::FutureExt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -18,12 +18,13 @@ use crate::api::queues::letters::{LetterFilter, letter_id, scan};
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
+use crate::rights::{Need, UserRights};
 use ottla_client::dead_letters::letter::Edit;
 use ottla_client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
 use ottla_client::dead_letters::scan::{Extent, Scan};
 use ottla_client::memory::Reservation;
-use ottla_node::security::Rights;
 use ottla_record::Header;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::ErrorCode;
 
 /// A dry run counts for so long. Its numbers are then those of the beginning.
@@ -139,14 +140,23 @@ impl NewRedrive {
 )]
 pub(in crate::api) async fn begin(
     State(node): State<Arc<Node>>,
-    rights: Option<Extension<Rights>>,
+    rights: UserRights,
     Named(id): Named<String>,
     Body(wanted): Body<NewRedrive>,
 ) -> Result<Json<RedriveView>, ApiError> {
     let (extent, filter, redrive) = wanted.read()?;
     let reservation = node.memory.scan().await?;
-    let scan = scan(&node, rights, &id, (extent, &filter)).await?;
-    let job = Arc::new(Job::new(&redrive, &scan));
+    let (scan, rights) = scan(&node, rights, &id, (extent, &filter)).await?;
+    let ledger = scan.ledger_topic().as_str();
+    if node.image().topic(ledger).is_none() {
+        rights.require_not_denied(Operation::Create, ResourceType::Topic, ledger)?;
+    }
+    let rights = rights.with([Need::NotDenied((
+        Operation::Write,
+        ResourceType::Topic,
+        ledger.to_owned(),
+    ))])?;
+    let job = Arc::new(Job::new(&redrive, &scan, rights));
     if !redrive.executes {
         let (clock, until) = (Arc::clone(&node.clock), node.clock.monotonic().plus(DRY_RUN_TIME));
         job.run((redrive, scan), &node.writing, move || clock.monotonic() >= until).await?;

@@ -18,7 +18,7 @@ use ottla_client::consumed::ConsumedRecord;
 use ottla_client::groups::offsets::{Committed, Offsets};
 use ottla_client::memory::Reservation;
 use ottla_schema::framing::{KEY_HEADER, VALUE_HEADER};
-use ottla_types::{LeaderEpoch, Monotonic, TopicPartition};
+use ottla_types::{LeaderEpoch, Monotonic, TopicName, TopicPartition};
 
 /// The most bytes of keys and values in a response. At least one record is returned, however large
 /// it is.
@@ -66,6 +66,8 @@ pub(super) struct Response {
     min_bytes: Option<usize>,
     max_bytes: usize,
     rights: UserRights,
+    /// The topic that was last found readable.
+    allowed: Option<TopicName>,
     /// A JSON list without its end.
     json: Vec<u8>,
     memory: Arc<Memory>,
@@ -100,6 +102,7 @@ impl Response {
             min_bytes: settings.min_bytes,
             max_bytes: request.max_bytes.unwrap_or(MAX_BYTES).min(MAX_BYTES),
             rights: request.rights,
+            allowed: None,
             json: vec![b'['],
             memory: Arc::clone(memory),
             reservation: memory.responses.charge(0),
@@ -136,6 +139,8 @@ impl Response {
         decoder: &mut Decoder,
         now: Monotonic,
     ) -> Result<bool, RestError> {
+        // The ACLs may have changed during the wait.
+        self.allowed = None;
         while let Some(record) = source.peek() {
             let size_bytes = record.size_bytes();
             let is_full = self.size_bytes + size_bytes > self.max_bytes
@@ -167,8 +172,9 @@ impl Response {
         let topic_partition =
             TopicPartition { topic: record.topic.clone(), partition: record.partition };
         // Another user may have subscribed, and the ACLs may have changed since.
-        if !self.firsts.contains_key(&topic_partition) {
-            self.rights.require_read_still(record.topic.as_str())?;
+        if self.allowed.as_ref() != Some(&record.topic) {
+            self.rights.current()?.require_read(record.topic.as_str())?;
+            self.allowed = Some(record.topic.clone());
         }
         let row = Row {
             topic: record.topic.as_str(),
