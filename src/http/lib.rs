@@ -5,7 +5,7 @@
 //! - [`node`]: [`Node`], the routes' access to the node that serves them, and its client
 //! - `recent`: caches brokers' answers for a moment
 //! - `routes`: all paths together; `guard`: protection against other sites; `users`: who may do what; `rights`: the
-//!   same for what a path does not name; `session`: people sign in
+//!   same for what a path does not name; `visible`: what lists leave out; `session`: people sign in
 //! - `encrypted`: connections with TLS; `certificate`: what they show
 //! - `api`: one file per resource; `error`, `extract`: its errors and its parameters
 //! - `registry`: the API of the schema registry; `rest`: the API of Confluent's REST Proxy; `queues`:
@@ -47,6 +47,7 @@ pub mod testing;
 mod tests;
 mod threads;
 mod users;
+mod visible;
 
 pub use api::mirrors::view as mirrors;
 pub use node::Node;

@@ -1,8 +1,8 @@
 //! Who may do what over HTTP, where access is restricted: the same users as on the Kafka listeners.
 //!
-//! The console shows the whole cluster, so reading takes Describe on the cluster, and changing Alter.
-//! An ACL that denies the change wins. Records take the rights on their topic besides. Programs need
-//! only what they use.
+//! In the console reading takes Describe on the cluster, and on the topic or group in the path. Changing
+//! takes Alter on the cluster, and an ACL that denies the change wins. Records take the rights on their
+//! topic besides. Programs need only what they use.
 
 use std::sync::Arc;
 
@@ -84,10 +84,14 @@ fn parts(path: &str) -> Option<Vec<String>> {
 /// Returns the right that a Kafka client needs, where the console takes Describe or Alter on the cluster
 /// in its place.
 fn granted_by_cluster(method: &Method, parts: &[String]) -> Option<Right> {
-    use Operation::{Alter, AlterConfigs, Delete, Read, Write};
+    use Operation::{Alter, AlterConfigs, Delete, DescribeConfigs, Read, Write};
     use ResourceType::{Cluster, Group, Topic};
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let (operation, resource_type, name) = match parts[..] {
+        ["api", "v1", "brokers", .., "configs"] if method.is_safe() => {
+            (DescribeConfigs, Cluster, Acl::CLUSTER)
+        }
+        ["api", "v1", "topics", _, "schemas"] if method.is_safe() => (Read, Topic, SCHEMAS),
         _ if method.is_safe() => return None,
         ["api", "v1", "topics", name] | ["api", "v1", "topics", name, "purge"] => {
             (Delete, Topic, name)
@@ -111,7 +115,8 @@ fn needs(method: &Method, path: &str, parts: &[String]) -> Vec<Right> {
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
     let topic = |operation, name: &str| (operation, ResourceType::Topic, name.to_owned());
     let cluster = |operation| (operation, ResourceType::Cluster, Acl::CLUSTER.to_owned());
-    let reads = method.is_safe();
+    let group = |operation, id: &str| (operation, ResourceType::Group, id.to_owned());
+    let (reads, sees) = (method.is_safe(), cluster(Operation::Describe));
     if let Some(purpose) = purpose(method, path) {
         let operation = if purpose == Purpose::Read { Operation::Read } else { Operation::Write };
         return vec![topic(operation, SCHEMAS)];
@@ -123,21 +128,28 @@ fn needs(method: &Method, path: &str, parts: &[String]) -> Vec<Right> {
         }
         ["v3", "clusters", _, "topics", name, "records"] => vec![topic(Operation::Write, name)],
         // An instance says only later which topics it reads. Its routes check each of them.
-        ["consumers", group, ..] => vec![
-            (Operation::Read, ResourceType::Group, group.to_owned()),
-            topic(Operation::Read, Acl::ANY),
-        ],
-        ["queues", group, name, ..] => vec![
-            (Operation::Read, ResourceType::Group, group.to_owned()),
-            topic(Operation::Read, name),
-        ],
+        ["consumers", id, ..] => vec![group(Operation::Read, id), topic(Operation::Read, Acl::ANY)],
+        ["queues", id, name, ..] => vec![group(Operation::Read, id), topic(Operation::Read, name)],
         // What the console shows of a topic, beside its place in the cluster.
         ["api", "v1", "topics", name, _, ..] if reads => {
-            vec![cluster(Operation::Describe), topic(Operation::Read, name)]
+            vec![sees, topic(Operation::Read, name), topic(Operation::Describe, name)]
+        }
+        ["api", "v1", "topics" | "copies", name]
+        | ["api", "v1", "plans", "topics", name]
+        | ["topics", name, ..]
+            if reads =>
+        {
+            vec![sees, topic(Operation::Describe, name)]
+        }
+        ["api", "v1", "queues", id, "sleepers", name, ..] if reads => {
+            vec![sees, group(Operation::Describe, id), topic(Operation::Describe, name)]
+        }
+        ["api", "v1", "groups" | "queues", id, ..] if reads => {
+            vec![sees, group(Operation::Describe, id)]
         }
         // Whoever has signed in may know who he is.
         ["api", "v1", "session"] => Vec::new(),
-        _ if reads => vec![cluster(Operation::Describe)],
+        _ if reads => vec![sees],
         _ => vec![cluster(Operation::Alter)],
     }
 }
@@ -154,8 +166,19 @@ mod tests {
             (Method::GET, "/metrics", "Describe kafka-cluster"),
             (Method::GET, "/metrics/jmx", "Describe kafka-cluster"),
             (Method::GET, "/api/v1/topics", "Describe kafka-cluster"),
-            (Method::GET, "/api/v1/topics/t/messages", "Describe kafka-cluster, Read t"),
-            (Method::GET, "/api/v1/topics/%6Frders/tail", "Describe kafka-cluster, Read orders"),
+            (
+                Method::GET,
+                "/api/v1/topics/t/messages",
+                "Describe kafka-cluster, Read t, Describe t",
+            ),
+            (Method::GET, "/api/v1/topics/t", "Describe kafka-cluster, Describe t"),
+            (Method::GET, "/topics/t/partitions", "Describe kafka-cluster, Describe t"),
+            (Method::GET, "/api/v1/queues/g/letters", "Describe kafka-cluster, Describe g"),
+            (
+                Method::GET,
+                "/api/v1/topics/%6Frders/tail",
+                "Describe kafka-cluster, Read orders, Describe orders",
+            ),
             (Method::POST, "/api/v1/topics/t/purge", "Alter kafka-cluster"),
             (Method::POST, "/topics/t", "Write t"),
             (Method::POST, "//topics//t/", "Write t"),

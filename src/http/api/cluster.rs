@@ -13,6 +13,7 @@ use crate::api::attention::{Attention, Severity, with_effects};
 use crate::api::check;
 use crate::api::consoles::Consoles;
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_metadata::{BrokerRegistration, Image, Partition, Topic};
 use ottla_node::security::certificates;
 use ottla_topic_config::{self as topic_config, TopicConfigKey};
@@ -108,16 +109,24 @@ enum BrokerStanding {
     tag = "cluster",
     responses((status = 200, body = ClusterView))
 )]
-pub(super) async fn show(State(node): State<Arc<Node>>) -> Json<ClusterView> {
+pub(super) async fn show(State(node): State<Arc<Node>>, visible: Visible) -> Json<ClusterView> {
     check::begin(&node);
     node.learn_consoles().await;
-    Json(view(&node, &node.image(), controller(&node)))
+    Json(view(&node, &visible, &node.image(), controller(&node)))
 }
 
 /// Builds the overview from the given metadata and controller.
-pub fn view(node: &Node, image: &Image, controller: ControllerView) -> ClusterView {
+pub fn view(
+    node: &Node,
+    visible: &Visible,
+    image: &Image,
+    controller: ControllerView,
+) -> ClusterView {
     let defaults = Arc::clone(&node.live.at(image).topic_defaults);
     let (counts, mut attention) = examine(image, &defaults, controller, node.vitals.attention());
+    attention.retain(|it| {
+        it.topic.as_ref().is_none_or(|it| visible.topic(it)) && visible.text(&it.sentence)
+    });
     attention.extend(about_certificates(node));
     ClusterView {
         cluster_id: image.cluster_id.as_deref().map(str::to_owned),

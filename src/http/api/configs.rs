@@ -12,8 +12,11 @@ use utoipa::ToSchema;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
+use crate::rights::UserRights;
+use crate::visible::Visible;
 use ottla_client::configs::{ConfigSource, DescribedConfig, Resource, ResourceType};
 use ottla_metadata::ConfigMap;
+use ottla_security::acl::{self, Acl, Operation};
 use ottla_types::{ErrorCode, NodeId};
 
 /// A list of configuration keys with their values.
@@ -98,7 +101,7 @@ fn kind(number: i8) -> &'static str {
 }
 
 /// Fetches the configuration of a topic or a broker.
-pub(super) async fn configs(
+async fn configs(
     node: &Node,
     resource_type: ResourceType,
     name: &str,
@@ -106,6 +109,18 @@ pub(super) async fn configs(
     let resource = Resource { resource_type, name: name.to_owned() };
     let configs = node.cluster()?.describe_config(&resource).await?;
     Ok(configs.into_iter().map(Into::into).collect())
+}
+
+/// A topic's configuration; empty for a user without DescribeConfigs on it.
+pub(super) async fn topic_configs(
+    node: &Node,
+    visible: &Visible,
+    name: &str,
+) -> Result<Vec<ConfigView>, ApiError> {
+    match visible.allows(Operation::DescribeConfigs, acl::ResourceType::Topic, name) {
+        true => configs(node, ResourceType::Topic, name).await,
+        false => Ok(Vec::new()),
+    }
 }
 
 /// Changes of a configuration. Either all of them are made, or none.
@@ -134,6 +149,7 @@ pub(super) struct Changes {
 )]
 pub(super) async fn change_topic(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(name): Named<String>,
     Body(changes): Body<Changes>,
 ) -> Result<Json<Configs>, ApiError> {
@@ -148,7 +164,7 @@ pub(super) async fn change_topic(
         image.topic(&name).is_none_or(|topic| is_set(&topic.configs) && is_gone(&topic.configs))
     })
     .await;
-    Ok(Json(Configs { configs: configs(&node, ResourceType::Topic, &name).await? }))
+    Ok(Json(Configs { configs: topic_configs(&node, &visible, &name).await? }))
 }
 
 impl Changes {
@@ -202,11 +218,12 @@ fn check_in_service(node: &Node, id: i32) -> Result<(), ApiError> {
 )]
 pub(super) async fn change_broker(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Named(id): Named<i32>,
     Body(changes): Body<Changes>,
 ) -> Result<Json<Configs>, ApiError> {
     check_in_service(&node, id)?;
-    change_brokers(&node, &id.to_string(), &changes).await
+    change_brokers(&node, &rights, &id.to_string(), &changes).await
 }
 
 /// Shows the configuration that is set for all brokers at run time.
@@ -235,18 +252,26 @@ pub(super) async fn show_all_brokers(
 )]
 pub(super) async fn change_all_brokers(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Body(changes): Body<Changes>,
 ) -> Result<Json<Configs>, ApiError> {
-    change_brokers(&node, "", &changes).await
+    change_brokers(&node, &rights, "", &changes).await
 }
 
 /// Changes the configuration of the broker with this name, or of all brokers if it is empty. The
 /// broker that handles the request has applied the changes when it answers.
 async fn change_brokers(
     node: &Node,
+    rights: &UserRights,
     name: &str,
     changes: &Changes,
 ) -> Result<Json<Configs>, ApiError> {
+    // The response has the whole configuration.
+    rights.require_not_denied(
+        Operation::DescribeConfigs,
+        acl::ResourceType::Cluster,
+        Acl::CLUSTER,
+    )?;
     changes.check()?;
     let resource = Resource { resource_type: ResourceType::Broker, name: name.to_owned() };
     node.cluster()?.alter_config(&resource, &changes.set, &changes.delete).await?;

@@ -18,6 +18,7 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
 use crate::rights::{Need, UserRights};
+use crate::visible::Visible;
 use ottla_client::admin::NewTopic;
 use ottla_client::copying::{Copied, Copying};
 use ottla_client::log_offsets::LogPoint;
@@ -209,6 +210,7 @@ fn view(node: &Node, copy: &OneCopy) -> CopyView {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(to): Named<String>,
 ) -> Result<Json<CopyOfTopic>, ApiError> {
     let topic = node.known_topic(&to)?;
@@ -216,7 +218,7 @@ pub(super) async fn show(
         Some(copy) => Some(view(&node, &copy)),
         None => traced(&node, &to).await?,
     };
-    Ok(Json(CopyOfTopic { copy }))
+    Ok(Json(CopyOfTopic { copy: copy.filter(|copy| visible.topic(&copy.from)) }))
 }
 
 /// Finds a copy that another node is making, or that was cut off, by the consumer group that

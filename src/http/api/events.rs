@@ -19,6 +19,7 @@ use crate::error::{ApiError, Refused};
 use crate::node::Node;
 use crate::rights::UserRights;
 use crate::stream::{StreamEvent, respond};
+use crate::visible::Visible;
 use ottla_types::{NodeId, watch};
 
 /// The shortest time between two overviews, however much changes.
@@ -60,8 +61,8 @@ pub(super) async fn follow(
     State(node): State<Arc<Node>>,
     rights: UserRights,
 ) -> Result<Response, ApiError> {
-    let clusters = clusters(Arc::clone(&node)).map(News::Cluster);
-    let events = events(Arc::clone(&node)).map(News::Timeline);
+    let clusters = clusters(Arc::clone(&node), rights.clone()).map(News::Cluster);
+    let events = events(Arc::clone(&node), rights.clone()).map(News::Timeline);
     let samples = samples(Arc::clone(&node)).map(News::Throughput);
     respond(&node, rights, select(clusters, select(events, samples)))
 }
@@ -69,6 +70,7 @@ pub(super) async fn follow(
 /// The state of a stream of overviews.
 struct Following {
     node: Arc<Node>,
+    rights: UserRights,
     versions: watch::Receiver<u64>,
     ticks: Interval,
     /// The versions of the metadata, the controller and the vitals in the last overview, and the
@@ -77,11 +79,14 @@ struct Following {
 }
 
 /// Streams the overview of the cluster: now, and after each change.
-fn clusters(node: Arc<Node>) -> impl Stream<Item = ClusterView> + Send + 'static {
+fn clusters(
+    node: Arc<Node>,
+    rights: UserRights,
+) -> impl Stream<Item = ClusterView> + Send + 'static {
     let mut ticks = interval(PAUSE);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let versions = node.metadata.subscribe();
-    let start = Following { node, versions, ticks, sent: None };
+    let start = Following { node, rights, versions, ticks, sent: None };
     let next = async |mut at: Following| {
         loop {
             at.ticks.tick().await;
@@ -97,7 +102,8 @@ fn clusters(node: Arc<Node>) -> impl Stream<Item = ClusterView> + Send + 'static
             let now = Some((image.version(), controller, at.node.vitals.version(), missing));
             if has_news || at.sent != now {
                 at.sent = now;
-                return Some((view(&at.node, &image, controller), at));
+                let visible = Visible::of(&at.node, &at.rights);
+                return Some((view(&at.node, &visible, &image, controller), at));
             }
             // Changes of the controller and the vitals do not change the metadata, so they are
             // polled.

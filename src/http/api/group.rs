@@ -13,6 +13,8 @@ use crate::api::streams::{self, StreamsView};
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::rights::UserRights;
+use crate::visible::{HIDDEN, Visible};
 use ottla_client::Cluster;
 use ottla_client::activity::ActivityWanted;
 use ottla_client::groups::describe::{GroupDescription, MemberDescription};
@@ -21,6 +23,7 @@ use ottla_client::log_offsets::LogPoint;
 use ottla_client::shares::admin::ShareMember;
 use ottla_coordinator::history::Remembered;
 use ottla_node::history::rebalances::rebalances;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{ErrorCode, Offset, TopicPartition};
 
 /// The longest wait for leaders to report the ends of their logs.
@@ -114,25 +117,42 @@ struct LagAt {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
+    visible: Visible,
     Named(id): Named<String>,
 ) -> Result<Json<GroupView>, ApiError> {
     let cluster = node.cluster()?;
     let described = cluster.describe_groups(std::slice::from_ref(&id)).await?;
     let unknown =
         || ApiError::kafka(ErrorCode::GroupIdNotFound, format!("there is no group '{id}'"));
-    let (group, streams) = match described.into_values().next().ok_or_else(unknown)? {
+    let (mut group, streams) = match described.into_values().next().ok_or_else(unknown)? {
         Ok(group) if !group.is_dead() => (group, None),
         Err(failure) if failure.code() != Some(ErrorCode::GroupIdNotFound) => {
             return Err(failure.into());
         }
         _ => match cluster.find_streams_group(&id, true).await? {
             Some(group) => {
-                (cluster.as_consumers(&group).await?, Some(streams::view(group, &node.image())))
+                // As in StreamsGroupDescribe.
+                let topology = &group.topology;
+                topology.read_topics().union(&topology.internal_topics()).try_for_each(
+                    |topic| {
+                        let allowed =
+                            rights.require(Operation::Describe, ResourceType::Topic, topic);
+                        allowed.map_err(|error| ApiError { message: HIDDEN.to_owned(), ..error })
+                    },
+                )?;
+                let consumers = cluster.as_consumers(&group).await?;
+                (consumers, Some(streams::view(group, &node.image(), &visible)))
             }
-            None => return queue(&cluster, &id).await.map(Json).ok_or_else(unknown),
+            None => return queue(&cluster, &visible, &id).await.map(Json).ok_or_else(unknown),
         },
     };
-    let committed = cluster.committed_offsets(&id).await?;
+    let mut committed = cluster.committed_offsets(&id).await?;
+    let sees_all = committed.keys().all(|partition| visible.topic(&partition.topic));
+    committed.retain(|partition, _| visible.topic(&partition.topic));
+    for member in &mut group.members {
+        member.assignment.retain(|partition| visible.topic(&partition.topic));
+    }
     let readers = readers(&group.members);
     let partitions: BTreeSet<TopicPartition> =
         committed.keys().chain(readers.keys().copied()).cloned().collect();
@@ -142,18 +162,21 @@ pub(super) async fn show(
         rebalances(&cluster, &id, &node.reading),
         cluster.activity(&wanted),
     );
-    let lags = activity?.lags.remove(&id).unwrap_or_default();
+    let lags = activity?.lags.remove(&id).filter(|_| sees_all).unwrap_or_default();
     let lag_over_time = lags.iter().map(|at| LagAt { at_ms: at.at_ms, lag: at.records }).collect();
     let offsets = offsets(&partitions, &committed, &ends, &readers);
-    Ok(Json(view(group, streams, offsets, &remembered?, lag_over_time)))
+    let mut view = view(group, streams, offsets, &remembered?, lag_over_time);
+    view.rebalances.retain(|it| visible.text(&it.sentence));
+    Ok(Json(view))
 }
 
 /// The share group of this name, if there is one.
-async fn queue(cluster: &Cluster, id: &String) -> Option<GroupView> {
+async fn queue(cluster: &Cluster, visible: &Visible, id: &String) -> Option<GroupView> {
     let described = cluster.describe_share_groups(std::slice::from_ref(id)).await.ok()?;
     let group = described.into_values().next()?.ok()?;
     let members = group.members.into_iter().map(|it| {
-        let ShareMember { member_id, client_id, host, assignment, .. } = it;
+        let ShareMember { member_id, client_id, host, mut assignment, .. } = it;
+        assignment.retain(|partition| visible.topic(&partition.topic));
         member(MemberDescription { member_id, client_id, host, assignment, ..Default::default() })
     });
     Some(GroupView {

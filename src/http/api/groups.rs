@@ -15,6 +15,7 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_client::groups::listing::{ListedGroup, STREAMS};
 use ottla_client::groups::offsets::Offsets;
 use ottla_client::log_offsets::LogPoint;
@@ -60,16 +61,23 @@ fn lag(committed: &Offsets, ends: &BTreeMap<TopicPartition, Offset>) -> Option<i
     tag = "groups",
     responses((status = 200, body = Groups), (status = "default", body = Refused))
 )]
-pub(super) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Groups>, ApiError> {
+pub(super) async fn list(
+    State(node): State<Arc<Node>>,
+    visible: Visible,
+) -> Result<Json<Groups>, ApiError> {
     let cluster = node.cluster()?;
-    let listed = cluster.list_committing_groups().await?;
+    let mut listed = cluster.list_committing_groups().await?;
+    listed.retain(|group| visible.group(&group.group_id));
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
     let lags = async {
-        let lags = tokio::time::timeout(PATIENCE, lags(&cluster, &ids)).await;
+        let lags = tokio::time::timeout(PATIENCE, lags(&cluster, &visible, &ids)).await;
         lags.unwrap_or_default()
     };
-    let (members, lags, queues) =
-        tokio::join!(member_counts(&cluster, &listed), lags, share_groups(&cluster, PATIENCE));
+    let (members, lags, queues) = tokio::join!(
+        member_counts(&cluster, &listed),
+        lags,
+        share_groups(&cluster, &visible, PATIENCE)
+    );
     let members = members?;
     let groups =
         listed.into_iter().map(|ListedGroup { group_id, state, group_type }| GroupSummary {
@@ -107,11 +115,14 @@ async fn member_counts(
     Ok(counts.chain(streams.map(|it| (it.group_id, it.members.len()))).collect())
 }
 
-async fn lags(cluster: &Cluster, groups: &[String]) -> BTreeMap<String, i64> {
+async fn lags(cluster: &Cluster, visible: &Visible, groups: &[String]) -> BTreeMap<String, i64> {
     let committed = cluster.committed_offsets_of(groups).await.unwrap_or_default();
     let committed =
         committed.into_iter().filter_map(|(group, offsets)| Some((group, offsets.ok()?)));
-    let committed: Vec<(String, Offsets)> = committed.collect();
+    let mut committed: Vec<(String, Offsets)> = committed.collect();
+    for (_, offsets) in &mut committed {
+        offsets.retain(|partition, _| visible.topic(&partition.topic));
+    }
     let partitions: BTreeSet<TopicPartition> =
         committed.iter().flat_map(|(_, offsets)| offsets.keys().cloned()).collect();
     let ends = cluster.log_offsets_now(&partitions, LogPoint::End, PATIENCE).await;
@@ -149,16 +160,18 @@ struct Reader {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<Readers>, ApiError> {
     let selected = topic_partitions(&*node.known_topic(&name)?);
     let cluster = node.cluster()?;
-    let listed = cluster.list_committing_groups().await?;
+    let mut listed = cluster.list_committing_groups().await?;
+    listed.retain(|group| visible.group(&group.group_id));
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
     let (committed, ends, queues) = tokio::join!(
         cluster.committed_offsets_of(&ids),
         cluster.log_offsets_now(&selected, LogPoint::End, PATIENCE),
-        share_groups(&cluster, PATIENCE),
+        share_groups(&cluster, &visible, PATIENCE),
     );
     let mut committed = committed?;
     let mut groups = Vec::new();

@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
+use crate::visible::{HIDDEN, Visible};
 use ottla_client::log_sizes::LogSizes;
 use ottla_config::BalanceMode;
 use ottla_metadata::balance::Weights;
@@ -99,7 +101,10 @@ pub(super) struct Replicas {
     tag = "moves",
     responses((status = 200, body = PlanView), (status = "default", body = Refused))
 )]
-pub(super) async fn balance(State(node): State<Arc<Node>>) -> Result<Json<PlanView>, ApiError> {
+pub(super) async fn balance(
+    State(node): State<Arc<Node>>,
+    visible: Visible,
+) -> Result<Json<PlanView>, ApiError> {
     if node.live.current().balance.chosen == Some(BalanceMode::Off) {
         let message = "ottla.balance is off, so that replicas stay where they are; set it to on-request \
                        to allow this";
@@ -109,7 +114,7 @@ pub(super) async fn balance(State(node): State<Arc<Node>>) -> Result<Json<PlanVi
     let make = move |layout: &Layout, sizes: &LogSizes| {
         Ok(balanced(layout, &Weights { bytes: sizes.largest(), bandwidth }))
     };
-    plan(&node, make).await
+    plan(&node, &visible, make).await
 }
 
 /// Plans how to move everything off a broker, so that it can be switched off.
@@ -122,10 +127,11 @@ pub(super) async fn balance(State(node): State<Arc<Node>>) -> Result<Json<PlanVi
 )]
 pub(super) async fn without_broker(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(id): Named<i32>,
     Params(Leaving { successor }): Params<Leaving>,
 ) -> Result<Json<PlanView>, ApiError> {
-    plan(&node, move |layout, _| without(layout, NodeId(id), successor.map(NodeId))).await
+    plan(&node, &visible, move |layout, _| without(layout, NodeId(id), successor.map(NodeId))).await
 }
 
 /// Plans how to give a topic more replicas, or fewer.
@@ -138,15 +144,17 @@ pub(super) async fn without_broker(
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(name): Named<String>,
     Params(Replicas { replicas }): Params<Replicas>,
 ) -> Result<Json<PlanView>, ApiError> {
     let topics = BTreeSet::from([node.known_topic(&name)?.name.clone()]);
-    plan(&node, move |layout, _| resized(layout, &topics, usize::from(replicas))).await
+    plan(&node, &visible, move |layout, _| resized(layout, &topics, usize::from(replicas))).await
 }
 
 async fn plan(
     node: &Node,
+    visible: &Visible,
     make: impl FnOnce(&Layout, &LogSizes) -> Result<NewReplicas, PlanError> + Send + 'static,
 ) -> Result<Json<PlanView>, ApiError> {
     let sizes = node.log_sizes().await;
@@ -159,7 +167,11 @@ async fn plan(
         Ok(view(&layout, &sizes, &new))
     });
     match planned.await {
-        Ok(planned) => planned.map(Json).map_err(refusal),
+        // A part of a plan would not do what the plan says.
+        Ok(Ok(PlanView { moves, .. })) if moves.iter().any(|it| !visible.topic(&it.topic)) => {
+            Err(ApiError::new(StatusCode::FORBIDDEN, "NOT_ALLOWED", HIDDEN))
+        }
+        Ok(planned) => planned.map(Json).map_err(|error| visible.error(refusal(error))),
         Err(failed) => Err(ApiError::kafka(ErrorCode::UnknownServerError, failed.to_string())),
     }
 }

@@ -12,6 +12,7 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_client::transactions::Producers;
 use ottla_types::ProducerId;
 
@@ -50,6 +51,7 @@ struct Producer {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<ProducerList>, ApiError> {
     let partitions = topic_partitions(&*node.known_topic(&name)?);
@@ -63,7 +65,11 @@ pub(super) async fn of_topic(
         true => Vec::new(),
         false => cluster.list_transactions(&ids, None, None).await?,
     };
-    let names = listed.into_iter().map(|it| (it.producer_id, it.id)).collect();
+    let names = listed
+        .into_iter()
+        .filter(|it| visible.transaction(&it.id))
+        .map(|it| (it.producer_id, it.id))
+        .collect();
     Ok(Json(list(described, &names)))
 }
 

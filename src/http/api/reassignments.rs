@@ -15,6 +15,7 @@ use crate::api::plans::{Move, check_idle, refusal};
 use crate::error::{ApiError, ErrorDetail, Refused};
 use crate::extract::Body;
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_client::ClientFailure;
 use ottla_client::log_sizes::LogSizes;
 use ottla_client::throttles::{RATES, REPLICAS};
@@ -71,7 +72,7 @@ struct Moving {
     tag = "moves",
     responses((status = 200, body = Reassignments))
 )]
-pub(super) async fn show(State(node): State<Arc<Node>>) -> Json<Reassignments> {
+pub(super) async fn show(State(node): State<Arc<Node>>, visible: Visible) -> Json<Reassignments> {
     let sizes = node.log_sizes().await;
     let image = node.image();
     let layout = Layout::of(&image);
@@ -94,7 +95,10 @@ pub(super) async fn show(State(node): State<Arc<Node>>) -> Json<Reassignments> {
         left_s: time_left.filter(|_| is_certain).map(|left| left.as_secs()),
         throttle: limit(&image),
         waits_for,
-        largest: largest(&layout, &copies),
+        largest: largest(&layout, &copies)
+            .into_iter()
+            .filter(|it| visible.topic(&it.topic))
+            .collect(),
     })
 }
 

@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_schema::layout::laid_out;
 use ottla_schema::registry::{Deleted, Page, Registry, SchemaVersion, Version};
 use ottla_schema::{Parsed, Roles};
@@ -59,12 +60,17 @@ struct SchemaView {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<TopicSchemas>, ApiError> {
     node.known_topic(&name)?;
     let registry = node.schemas.view();
     let beginning = registry.subjects(Some(&format!("{name}-")), Deleted::Hidden, Page::default());
-    let subjects = beginning.iter().map(|subject| view(&registry, subject)).collect();
+    let subjects = beginning
+        .iter()
+        .filter(|subject| visible.text(subject))
+        .map(|subject| view(&registry, subject))
+        .collect();
     Ok(Json(TopicSchemas { subjects }))
 }
 

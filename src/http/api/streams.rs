@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use crate::visible::Visible;
 use ottla_client::streams::group::{StreamsGroupDescription, StreamsMember, Task};
 use ottla_client::streams::processors;
 use ottla_client::streams::topology::GroupTopology;
@@ -80,7 +81,7 @@ struct StreamsInternalTopic {
     partitions: Option<usize>,
 }
 
-pub fn view(group: StreamsGroupDescription, image: &Image) -> StreamsView {
+pub fn view(group: StreamsGroupDescription, image: &Image, visible: &Visible) -> StreamsView {
     let internal_topics = internal_topics(&group.topology, image);
     let subtopologies =
         group.topology.subtopologies.into_iter().map(|(id, it)| StreamsSubtopology {
@@ -91,12 +92,12 @@ pub fn view(group: StreamsGroupDescription, image: &Image) -> StreamsView {
             changelog_topics: it.changelogs,
         });
     StreamsView {
-        problems: group.problems,
+        problems: group.problems.into_iter().filter(|it| visible.text(it)).collect(),
         instances: instances(group.members),
         topology_epoch: group.topology.epoch,
         subtopologies: subtopologies.collect(),
         internal_topics,
-        description: group.processors.as_ref().map(processors::text),
+        description: group.processors.as_ref().map(processors::text).filter(|it| visible.text(it)),
     }
 }
 

@@ -12,7 +12,9 @@ use utoipa::{IntoParams, ToSchema};
 use crate::error::Refused;
 use crate::extract::Params;
 use crate::node::Node;
-use ottla_metadata::timeline::{Event, TimelinePage, TimelineQuery};
+use crate::rights::UserRights;
+use crate::visible::Visible;
+use ottla_metadata::timeline::{Event, TimelineQuery};
 use ottla_types::watch;
 
 const DEFAULT_LIMIT: usize = 200;
@@ -63,17 +65,20 @@ pub(super) struct EventView {
 }
 
 impl EventView {
-    fn of(event: &Event, in_bursts: bool) -> EventView {
+    /// None if the user may not see what it is about.
+    fn of(event: &Event, in_bursts: bool, visible: &Visible) -> Option<EventView> {
         let topic = event.topic().filter(|_| !in_bursts || event.collapsed_burst().is_none());
-        EventView {
+        let sentence = event.sentence(in_bursts);
+        let is_shown = event.topic().is_none_or(|it| visible.topic(it)) && visible.text(&sentence);
+        is_shown.then(|| EventView {
             id: event.id,
             at_ms: event.at.0,
             kind: event.kind(),
             topic: topic.map(|topic| topic.as_str().to_owned()),
             partition: event.partition().map(|topic_partition| topic_partition.partition.0),
             node_id: event.node_id().map(|node| node.0),
-            sentence: event.sentence(in_bursts),
-        }
+            sentence,
+        })
     }
 }
 
@@ -87,37 +92,44 @@ impl EventView {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Params(params): Params<TimelineParams>,
 ) -> Json<Timeline> {
     let image = node.image();
     let topic = params.topic.as_deref();
     let in_bursts = params.bursts && topic.is_none();
-    let TimelinePage { events, has_more } = image.events(&TimelineQuery {
-        before: params.before,
-        after: None,
-        topic,
-        in_bursts,
-        limit: params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT),
-    });
+    let limit = params.limit.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT);
+    if topic.is_some_and(|topic| !visible.topic(topic)) {
+        return Json(Timeline { events: Vec::new(), more: false, leaders_now: Vec::new() });
+    }
+    // The limit counts what is shown: a client could not go on from an empty page.
+    let query =
+        TimelineQuery { before: params.before, after: None, topic, in_bursts, limit: usize::MAX };
+    let all = image.events(&query).events;
+    let mut shown = all.iter().filter_map(|event| EventView::of(event, in_bursts, &visible));
     Json(Timeline {
-        events: events.iter().map(|event| EventView::of(event, in_bursts)).collect(),
-        more: has_more,
+        events: shown.by_ref().take(limit).collect(),
+        more: shown.next().is_some(),
         leaders_now: topic.map(|topic| image.leaders_now(topic)).unwrap_or_default(),
     })
 }
 
 /// Streams each new event.
-pub(super) fn events(node: Arc<Node>) -> impl Stream<Item = EventView> + Send + 'static {
+pub(super) fn events(
+    node: Arc<Node>,
+    rights: UserRights,
+) -> impl Stream<Item = EventView> + Send + 'static {
     let newest = node.image().timeline.newest_first().next().map_or(0, |event| event.id);
     let versions = node.metadata.subscribe();
-    type At = (Arc<Node>, watch::Receiver<u64>, i64);
-    let next = |(node, mut versions, last): At| async move {
+    type At = (Arc<Node>, UserRights, watch::Receiver<u64>, i64);
+    let next = |(node, rights, mut versions, last): At| async move {
         versions.changed().await.ok()?;
         let image = node.image();
         let new = image.timeline.after(last);
-        let new: Vec<EventView> = new.map(|event| EventView::of(event, false)).collect();
-        let last = new.last().map_or(last, |event| event.id);
-        Some((futures::stream::iter(new), (node, versions, last)))
+        let visible = Visible::of(&node, &rights);
+        let new: Vec<EventView> = new.filter_map(|it| EventView::of(it, false, &visible)).collect();
+        let last = image.timeline.after(last).last().map_or(last, |event| event.id);
+        Some((futures::stream::iter(new), (node, rights, versions, last)))
     };
-    futures::stream::unfold((node, versions, newest), next).flatten().boxed()
+    futures::stream::unfold((node, rights, versions, newest), next).flatten().boxed()
 }

@@ -10,11 +10,11 @@ use axum::extract::State;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::api::configs::{ConfigView, configs};
+use crate::api::configs::{ConfigView, topic_configs};
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
-use ottla_client::configs::ResourceType;
+use crate::visible::Visible;
 use ottla_client::log_offsets::LogPoint;
 use ottla_metadata::{Image, Partition, Topic};
 use ottla_types::{NodeId, Offset, PartitionId, TopicPartition};
@@ -89,6 +89,7 @@ pub(super) fn topic_partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<TopicView>, ApiError> {
     let topic = node.known_topic(&name)?;
@@ -98,7 +99,7 @@ pub(super) async fn show(
         cluster.log_offsets_now(&all, LogPoint::Start, PATIENCE),
         cluster.log_offsets_now(&all, LogPoint::End, PATIENCE),
         node.log_sizes(),
-        configs(&node, ResourceType::Topic, &name),
+        topic_configs(&node, &visible, &name),
     );
     let image = node.image();
     let partitions = topic.partitions.iter().map(|(&index, partition)| {

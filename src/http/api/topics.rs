@@ -14,6 +14,7 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
 use crate::rights::UserRights;
+use crate::visible::Visible;
 use ottla_client::admin::NewTopic;
 use ottla_security::acl::{Operation, ResourceType};
 
@@ -50,10 +51,10 @@ struct TopicSummary {
     tag = "topics",
     responses((status = 200, body = Topics))
 )]
-pub(super) async fn list(State(node): State<Arc<Node>>) -> Json<Topics> {
+pub(super) async fn list(State(node): State<Arc<Node>>, visible: Visible) -> Json<Topics> {
     let activity = node.activity().await;
     let image = node.image();
-    let topics = image.topics.values().map(|topic| {
+    let topics = image.topics.values().filter(|topic| visible.topic(&topic.name)).map(|topic| {
         let counts = count(topic, 0);
         let reported = activity.topics.get(&topic.name).filter(|_| activity.silent.is_empty());
         TopicSummary {

@@ -12,6 +12,7 @@ use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_client::transactions::OpenTransaction;
 use ottla_client::waiting;
 use ottla_types::TimestampMs;
@@ -48,12 +49,13 @@ struct Waiting {
 )]
 pub(super) async fn of_topic(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(name): Named<String>,
 ) -> Result<Json<OpenTransactions>, ApiError> {
     let partitions = topic_partitions(&*node.known_topic(&name)?);
     let open = node.cluster()?.holding_back(&partitions).await?;
     let now = node.clock.wall();
-    let transactions = open.iter().map(|transaction| waiting(transaction, now)).collect();
+    let transactions = open.iter().map(|transaction| waiting(transaction, &visible, now)).collect();
     Ok(Json(OpenTransactions { transactions }))
 }
 
@@ -83,8 +85,10 @@ struct Interruption {
 )]
 pub(super) async fn interruptions(
     State(node): State<Arc<Node>>,
+    visible: Visible,
 ) -> Result<Json<Interruptions>, ApiError> {
     let known = node.cluster()?.interruptions(None).await?.into_iter().rev();
+    let known = known.filter(|it| visible.transaction(&it.id) && visible.text(&it.sentence));
     let interruptions = known.map(|it| Interruption {
         transactional_id: it.id,
         at_ms: it.at.0,
@@ -93,14 +97,21 @@ pub(super) async fn interruptions(
     Ok(Json(Interruptions { interruptions: interruptions.collect() }))
 }
 
-fn waiting(open: &OpenTransaction, now: TimestampMs) -> Waiting {
-    let known = open.known.as_ref();
+fn waiting(open: &OpenTransaction, visible: &Visible, now: TimestampMs) -> Waiting {
+    let known = open.known.as_ref().filter(|(id, _)| visible.transaction(id));
+    let explanation = match known.is_none() && open.known.is_some() {
+        true => format!(
+            "{} waits at offset {} for a transaction of producer {}",
+            open.partition, open.first_offset, open.producer_id
+        ),
+        false => waiting::explain(open, now),
+    };
     Waiting {
         partition: open.partition.partition.0,
         offset: open.first_offset.0,
         producer_id: open.producer_id.0,
         transactional_id: known.map(|(id, _)| id.clone()),
         since_ms: known.and_then(|(_, described)| described.started_at).map(|at| at.0),
-        explanation: waiting::explain(open, now),
+        explanation,
     }
 }

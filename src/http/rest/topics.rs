@@ -10,9 +10,11 @@ use crate::node::Node;
 use crate::rest::error::RestError;
 use crate::rest::extract::InPath;
 use crate::rest::media::V2;
+use crate::visible::Visible;
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::log_offsets::LogPoint;
 use ottla_metadata::{Image, Partition, Topic};
+use ottla_security::acl::{self, Operation};
 use ottla_types::{NodeId, PartitionId, TopicPartition};
 
 #[derive(Debug, Serialize)]
@@ -72,9 +74,10 @@ impl Node {
     tag = "REST Proxy v2",
     responses((status = 200, body = Vec<String>, content_type = "application/vnd.kafka.v2+json"), (status = "default", description = "An error_code and a message"))
 )]
-pub(super) async fn list(State(node): State<Arc<Node>>) -> V2<Vec<String>> {
+pub(super) async fn list(State(node): State<Arc<Node>>, visible: Visible) -> V2<Vec<String>> {
     let image = node.image();
-    let topics = image.topics.values().filter(|topic| !topic.is_internal());
+    let topics =
+        image.topics.values().filter(|topic| !topic.is_internal() && visible.topic(&topic.name));
     V2(topics.map(|topic| topic.name.as_str().to_owned()).collect())
 }
 
@@ -88,11 +91,16 @@ pub(super) async fn list(State(node): State<Arc<Node>>) -> V2<Vec<String>> {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     InPath(name): InPath<String>,
 ) -> Result<V2<TopicView>, RestError> {
     let topic = node.topic(&name)?;
     let resource = Resource { resource_type: ResourceType::Topic, name: name.clone() };
-    let configs = node.cluster()?.describe_config(&resource).await?;
+    let configs = match visible.allows(Operation::DescribeConfigs, acl::ResourceType::Topic, &name)
+    {
+        true => node.cluster()?.describe_config(&resource).await?,
+        false => Vec::new(),
+    };
     Ok(V2(TopicView {
         name,
         configs: configs.into_iter().map(|config| (config.name, config.value)).collect(),

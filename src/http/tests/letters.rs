@@ -11,7 +11,7 @@ const LIST: &str = "GET /api/v1/queues/g/letters";
 const REDRIVE: &str = "POST /api/v1/queues/g/redrive";
 
 impl Served {
-    async fn send_as(&self, user: &str, request: &str, body: &Value) -> (u16, String) {
+    pub(super) async fn send_as(&self, user: &str, request: &str, body: &Value) -> (u16, String) {
         let signed_in = signed_in(user, "secret");
         let headers =
             format!("{signed_in}X-Ottla-Console: 1\r\nContent-Type: application/json\r\n");
@@ -20,7 +20,7 @@ impl Served {
     }
 
     /// Gives the group `g` the topic `dlq.t`, with a letter for the first record of each source.
-    async fn with_letters(&self, sources: &[&str]) {
+    pub(super) async fn with_letters(&self, sources: &[&str]) {
         let config = AlterableConfig {
             name: "errors.deadletterqueue.topic.name".into(),
             value: Some("dlq.t".into()),
@@ -61,6 +61,9 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
     served.with_user("viewer", &[sees]).await;
     served.with_user("clerk", &[sees, topic(Operation::Read, "dlq.t")]).await;
     served.with_user("reader", &[sees, changes, topic(Operation::Read, Acl::ANY)]).await;
+    for user in ["viewer", "clerk", "reader"] {
+        served.with_user(user, &[(Operation::Describe, ResourceType::Group, "g")]).await;
+    }
     served.with_letters(&["t", "dlq.t", "missing", "_schemas"]).await;
     let search = format!("{LIST}?query=salary");
     let one = |letter| json!({"letter": letter, "execute": true});

@@ -5,8 +5,10 @@ mod letters;
 mod memory;
 mod moving;
 mod queues;
+mod revoking;
 mod sleepers;
 mod users;
+mod visible;
 mod whole;
 
 use std::sync::Arc;

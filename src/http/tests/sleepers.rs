@@ -91,9 +91,11 @@ async fn record_in_back_off_holds_its_key_which_only_readers_of_the_topic_see() 
     let (sees, changes) = (cluster(Operation::Describe), cluster(Operation::Alter));
     let reads =
         [ResourceType::Group, ResourceType::Topic].map(|it| (Operation::Read, it, Acl::ANY));
-    served.with_user("ada", &[sees, changes, reads[0], reads[1]]).await;
+    let configs = (Operation::DescribeConfigs, ResourceType::Group, "g");
+    let describes = reads.map(|(_, kind, name)| (Operation::Describe, kind, name));
+    served.with_user("ada", &[sees, changes, reads[0], reads[1], configs]).await;
     served.with_user("operator", &[sees, changes]).await;
-    served.with_user("viewer", &[sees]).await;
+    served.with_user("viewer", &[sees, describes[0], describes[1]]).await;
     let [ada, operator, viewer] = ["ada", "operator", "viewer"]
         .map(|name| Worker(&served, format!("{JSON}{}", signed_in(name, "secret"))));
     let jobs = ["anna", "anna", "anna", "bert"].map(|key| json!({"key": {"text": key}}));

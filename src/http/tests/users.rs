@@ -42,7 +42,7 @@ impl Served {
         self.with_acls(name, Permission::Allow, rights).await;
     }
 
-    async fn with_acls(
+    pub(super) async fn with_acls(
         &self,
         name: &str,
         permission: Permission,

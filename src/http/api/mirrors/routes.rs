@@ -13,6 +13,7 @@ use crate::api::mirrors::view::MirrorsView;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named, Params};
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_client::mirrors::{Promotion, PromotionProgress};
 
 /// How much to show.
@@ -37,6 +38,7 @@ pub(in crate::api) struct MirrorsParams {
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Params(params): Params<MirrorsParams>,
 ) -> Result<Json<MirrorsView>, ApiError> {
     let image = node.image();
@@ -44,8 +46,24 @@ pub(in crate::api) async fn show(
     if image.mirrors.is_empty() {
         return Ok(Json(MirrorsView::default()));
     }
-    let status = node.cluster()?.mirror_status().await?;
-    Ok(Json(MirrorsView::of(&status, params.partitions)))
+    let mut status = node.cluster()?.mirror_status().await?;
+    status.topics.retain(|name, _| visible.topic(name));
+    for source in &mut status.sources {
+        source.groups.retain(|group| visible.group(&group.group_id));
+        source.last_resumption.take_if(|text| !visible.text(text));
+        for texts in [
+            &mut source.topic_patterns,
+            &mut source.excluded_topics,
+            &mut source.group_patterns,
+            &mut source.excluded_groups,
+            &mut source.not_taken_along,
+        ] {
+            texts.retain(|text| visible.text(text));
+        }
+    }
+    let mut view = MirrorsView::of(&status, params.partitions);
+    view.problems.retain(|problem| visible.text(&problem.sentence));
+    Ok(Json(view))
 }
 
 /// What to promote.

@@ -14,6 +14,7 @@ use utoipa::ToSchema;
 
 use crate::error::ApiError;
 use crate::rights::UserRights;
+use crate::visible::{HIDDEN, Visible};
 use ottla_client::dead_letters::letter::{Content, LetterId, Obstacle};
 use ottla_client::dead_letters::redrive::{Progress, Redrive, Watcher};
 use ottla_client::dead_letters::scan::Scan;
@@ -53,6 +54,14 @@ pub(crate) struct RedriveView {
 }
 
 impl RedriveView {
+    /// Another user may have begun it.
+    pub(super) fn seen_by(mut self, visible: &Visible) -> RedriveView {
+        self.topics.retain(|topic| visible.topic(topic));
+        let reasons = self.skips.iter_mut().map(|it| &mut it.reason).chain(&mut self.reason);
+        reasons.filter(|it| !visible.text(it)).for_each(|it| HIDDEN.clone_into(it));
+        self
+    }
+
     /// For the node's log.
     pub(super) fn summary(&self) -> String {
         let RedriveView { state, reason, sent, skipped, .. } = self;

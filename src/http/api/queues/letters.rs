@@ -17,6 +17,7 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
 use crate::rights::{Need, UserRights};
+use crate::visible::Visible;
 use ottla_client::consumed::{ConsumedRecord, TimestampKind};
 use ottla_client::dead_letters::Permit;
 use ottla_client::dead_letters::letter::{Content, LEDGER_SUFFIX, Letter, LetterId};
@@ -145,6 +146,7 @@ pub(super) async fn scan(
     group: &str,
     (extent, filter): (Extent, &LetterFilter),
 ) -> Result<(Scan, UserRights), ApiError> {
+    rights.require_not_denied(Operation::DescribeConfigs, ResourceType::Group, group)?;
     let search = filter.search()?.map(|search| node.schemas.search_decoded(search));
     let cluster = node.cluster()?;
     let Some(found) = cluster.dead_letter_topic(group).await? else {
@@ -154,11 +156,14 @@ pub(super) async fn scan(
         );
         return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
     };
+    let visible = Visible::of(node, &rights);
     let ledger = format!("{}{LEDGER_SUFFIX}", found.topic);
-    let rights = rights.with([
-        Need::Allowed((Operation::Read, ResourceType::Topic, found.topic.to_string())),
-        Need::NotDenied((Operation::Read, ResourceType::Topic, ledger)),
-    ])?;
+    let rights = rights
+        .with([
+            Need::Allowed((Operation::Read, ResourceType::Topic, found.topic.to_string())),
+            Need::NotDenied((Operation::Read, ResourceType::Topic, ledger)),
+        ])
+        .map_err(|error| visible.error(error))?;
     let permit = rights.rights().cloned().map(|rights| -> Permit {
         Arc::new(move |operation: Operation, topic: &str| rights.current().topic(operation, topic))
     });

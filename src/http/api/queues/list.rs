@@ -10,9 +10,10 @@ use futures::StreamExt;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::api::queues::queue::{QueueCounts, unsent};
+use crate::api::queues::queue::{QueueCounts, overview, unsent};
 use crate::error::{ApiError, Refused};
 use crate::node::Node;
+use crate::visible::Visible;
 use ottla_client::groups::listing::ListedGroup;
 use ottla_client::shares::admin::ShareOffsets;
 use ottla_client::shares::overview::QueueOverview;
@@ -51,14 +52,19 @@ struct QueueSummary {
     tag = "queues",
     responses((status = 200, body = Queues), (status = "default", body = Refused))
 )]
-pub(in crate::api) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Queues>, ApiError> {
+pub(in crate::api) async fn list(
+    State(node): State<Arc<Node>>,
+    visible: Visible,
+) -> Result<Json<Queues>, ApiError> {
     let cluster = node.cluster()?;
     let mut queues = BTreeMap::new();
     for ListedGroup { group_id, state, .. } in cluster.list_share_groups().await? {
         queues.insert(group_id.clone(), QueueSummary { group_id, state, ..Default::default() });
     }
+    queues.retain(|id, _| visible.group(id));
     let ids: Vec<String> = queues.keys().cloned().collect();
-    let summaries = futures::stream::iter(ids).map(move |id| summary(Arc::clone(&node), id));
+    let summaries =
+        futures::stream::iter(ids).map(move |id| summary(Arc::clone(&node), visible.clone(), id));
     let summaries = summaries.buffer_unordered(QUEUES_AT_ONCE);
     let mut summaries = summaries.take_until(tokio::time::sleep(PATIENCE)).boxed();
     while let Some(summary) = summaries.next().await {
@@ -68,9 +74,13 @@ pub(in crate::api) async fn list(State(node): State<Arc<Node>>) -> Result<Json<Q
     Ok(Json(Queues { queues: queues.into_values().collect() }))
 }
 
-async fn summary(node: Arc<Node>, id: String) -> Result<QueueSummary, ClientFailure> {
+async fn summary(
+    node: Arc<Node>,
+    visible: Visible,
+    id: String,
+) -> Result<QueueSummary, ClientFailure> {
     let QueueOverview { group, partitions, dead_letters, .. } =
-        node.cluster()?.queue_overview(&id).await?;
+        overview(&node, &visible, &id).await?;
     let dead_letters = unsent(&node, dead_letters.as_ref()).await;
     let mut topics: Vec<String> =
         partitions.iter().map(|it| it.partition.topic.to_string()).collect();
@@ -106,9 +116,11 @@ impl ShareGroup {
 /// Lists the share groups, and waits for their members and offsets for `patience` at most.
 pub(in crate::api) async fn share_groups(
     cluster: &Cluster,
+    visible: &Visible,
     patience: Duration,
 ) -> Result<Vec<ShareGroup>, ClientFailure> {
-    let listed = cluster.list_share_groups().await?;
+    let mut listed = cluster.list_share_groups().await?;
+    listed.retain(|group| visible.group(&group.group_id));
     let ids: Vec<String> = listed.iter().map(|group| group.group_id.clone()).collect();
     let (described, offsets) = tokio::join!(
         tokio::time::timeout(patience, cluster.describe_share_groups(&ids)),
@@ -118,11 +130,9 @@ pub(in crate::api) async fn share_groups(
     let mut offsets = offsets.ok().and_then(Result::ok).unwrap_or_default();
     let group = |listed: ListedGroup| {
         let described = described.get(&listed.group_id).and_then(|it| it.as_ref().ok());
-        ShareGroup {
-            members: described.map_or(0, |group| group.members.len()),
-            offsets: offsets.remove(&listed.group_id).and_then(Result::ok).unwrap_or_default(),
-            listed,
-        }
+        let mut offsets = offsets.remove(&listed.group_id).and_then(Result::ok).unwrap_or_default();
+        offsets.retain(|partition, _| visible.topic(&partition.topic));
+        ShareGroup { members: described.map_or(0, |group| group.members.len()), offsets, listed }
     };
     Ok(listed.into_iter().map(group).collect())
 }

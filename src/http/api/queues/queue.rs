@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
 use axum::extract::State;
-use axum::{Extension, Json};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -12,11 +12,14 @@ use crate::api::message::Data;
 use crate::error::{ApiError, Refused};
 use crate::extract::Named;
 use crate::node::Node;
+use crate::visible::{HIDDEN, Visible};
+use ottla_client::ClientFailure;
 use ottla_client::dead_letters::letter::LEDGER_SUFFIX;
 use ottla_client::dead_letters::scan::{Scan, Selection};
 use ottla_client::shares::admin::ShareMember;
-use ottla_client::shares::overview::{DeadLetterTopic, Holder, HotKey, QueuePartition};
-use ottla_node::security::Rights;
+use ottla_client::shares::overview::{
+    DeadLetterTopic, Holder, HotKey, QueueOverview, QueuePartition,
+};
 use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::TimestampMs;
 
@@ -152,6 +155,31 @@ struct LetterTopic {
     letters: Option<i64>,
 }
 
+/// Describes a queue, without what the user may not see.
+pub(super) async fn overview(
+    node: &Node,
+    visible: &Visible,
+    id: &str,
+) -> Result<QueueOverview, ClientFailure> {
+    let mut overview = node.cluster()?.queue_overview(id).await?;
+    overview.partitions.retain(|it| visible.topic(&it.partition.topic));
+    for member in &mut overview.group.members {
+        member.assignment.retain(|partition| visible.topic(&partition.topic));
+    }
+    overview.dead_letters.take_if(|it| !visible.topic(&it.topic));
+    if !visible.allows(Operation::DescribeConfigs, ResourceType::Group, id) {
+        (overview.dead_letters, overview.backoff_ms, overview.orders_keys) =
+            (None, Vec::new(), false);
+    }
+    for partition in &mut overview.partitions {
+        // It may be the dead-letter topic that holds a partition up.
+        if let Some(why) = partition.standstill.as_mut().filter(|why| !visible.text(why)) {
+            HIDDEN.clone_into(why);
+        }
+    }
+    Ok(overview)
+}
+
 /// Counts the letters that were not sent back.
 pub(super) async fn unsent(node: &Node, letters: Option<&DeadLetterTopic>) -> Option<i64> {
     let DeadLetterTopic { topic, records, .. } = letters?;
@@ -178,10 +206,10 @@ pub(super) async fn unsent(node: &Node, letters: Option<&DeadLetterTopic>) -> Op
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
-    rights: Option<Extension<Rights>>,
+    visible: Visible,
     Named(id): Named<String>,
 ) -> Result<Json<QueueView>, ApiError> {
-    let overview = node.cluster()?.queue_overview(&id).await?;
+    let overview = overview(&node, &visible, &id).await?;
     let now = node.clock.wall();
     let unsent = unsent(&node, overview.dead_letters.as_ref()).await;
     let letters = |DeadLetterTopic { topic, copies_record, .. }| LetterTopic {
@@ -190,7 +218,6 @@ pub(in crate::api) async fn show(
         copies_record,
         letters: unsent,
     };
-    let rights = rights.as_deref();
     Ok(Json(QueueView {
         group_id: id,
         backoff_ms: overview.backoff_ms,
@@ -198,16 +225,20 @@ pub(in crate::api) async fn show(
         state: overview.group.state,
         coordinator: overview.group.coordinator.node.0,
         counts: QueueCounts::of(&overview.partitions, now),
-        partitions: overview.partitions.into_iter().map(|it| partition(it, rights, now)).collect(),
+        partitions: overview
+            .partitions
+            .into_iter()
+            .map(|it| partition(it, &visible, now))
+            .collect(),
         members: overview.group.members.into_iter().map(member).collect(),
         dead_letters: overview.dead_letters.map(letters),
     }))
 }
 
-fn partition(one: QueuePartition, rights: Option<&Rights>, now: TimestampMs) -> QueuePartitionView {
+fn partition(one: QueuePartition, visible: &Visible, now: TimestampMs) -> QueuePartitionView {
     let topic = one.partition.topic.as_str();
     // The leader has told the keys to this node, which may read more than its user.
-    let may_read = || rights.is_none_or(|it| it.sees(Operation::Read, ResourceType::Topic, topic));
+    let may_read = || visible.allows(Operation::Read, ResourceType::Topic, topic);
     let hot_key = |hot: &HotKey| QueueHotKey {
         key: hot
             .key

@@ -19,6 +19,7 @@ use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named};
 use crate::node::Node;
 use crate::rights::{Need, UserRights};
+use crate::visible::Visible;
 use ottla_client::dead_letters::letter::Edit;
 use ottla_client::dead_letters::redrive::{DEFAULT_MAX_REDRIVES, DEFAULT_RATE, Redrive};
 use ottla_client::dead_letters::scan::{Extent, Scan};
@@ -202,9 +203,12 @@ async fn run(
 )]
 pub(in crate::api) async fn show(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Named(id): Named<String>,
 ) -> Result<Json<RedriveOfQueue>, ApiError> {
-    Ok(Json(RedriveOfQueue { redrive: node.redrives.find(&id).map(|job| job.view()) }))
+    Ok(Json(RedriveOfQueue {
+        redrive: node.redrives.find(&id).map(|job| job.view().seen_by(&visible)),
+    }))
 }
 
 /// Stops a redrive. The letters that were sent stay sent; the others stay dead letters.

@@ -13,10 +13,13 @@ use utoipa::{IntoParams, ToSchema};
 use crate::error::{ApiError, ErrorDetail, Refused};
 use crate::extract::{Named, Params};
 use crate::node::Node;
+use crate::rights::UserRights;
+use crate::visible::Visible;
 use ottla_client::shares::sleepers::{
     PartitionSleepers, RecordSleep, SleeperPlace, SleepingRecord,
 };
 use ottla_protocol::own::describe_sleepers::SPAN_ENDS_MS;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{Offset, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const DEFAULT_LIMIT: usize = 100;
@@ -111,13 +114,19 @@ pub(in crate::api) struct SleepOfRecord {
 )]
 pub(in crate::api) async fn list(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
+    visible: Visible,
     Named(id): Named<String>,
     Params(params): Params<SleeperParams>,
 ) -> Result<Json<QueueSleepers>, ApiError> {
     let limit = params.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
     let after = params.page.as_deref().map(read_page).transpose()?;
     let (cluster, topic) = (node.cluster()?, params.topic.as_deref().map(TopicName::new));
-    let partitions = cluster.share_partitions(&id, topic.as_ref(), None).await?;
+    if let Some(topic) = &topic {
+        rights.require(Operation::Describe, ResourceType::Topic, topic)?;
+    }
+    let mut partitions = cluster.share_partitions(&id, topic.as_ref(), None).await?;
+    partitions.retain(|partition| visible.topic(&partition.topic));
     let found = cluster.describe_sleepers(&id, &partitions, after.as_ref(), limit).await?;
     let span = |(index, records): (usize, i64)| SleeperSpan {
         within_ms: SPAN_ENDS_MS.get(index).copied(),

@@ -1,0 +1,117 @@
+//! What a user may see of topics, groups and transactional ids. The node knows them all, so every route
+//! that lists them asks here. `tests/visible.rs` walks the routes for one that does not.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+
+use crate::error::ApiError;
+use crate::node::Node;
+use crate::rights::UserRights;
+use ottla_node::security::Rights;
+use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+
+/// One user's view, by the ACLs of one moment.
+#[derive(Clone)]
+pub(super) struct Visible {
+    /// None if the cluster has no authorizer.
+    rights: Option<Rights>,
+    /// The patterns on which the user is denied Describe.
+    denied: Arc<[(PatternType, String)]>,
+}
+
+impl Visible {
+    pub fn of(node: &Node, rights: &UserRights) -> Visible {
+        let image = node.image();
+        let rights = rights.rights().map(Rights::current);
+        let is_denied = |acl: &&Acl| {
+            let (kind, name) = (acl.resource_type, &acl.name);
+            acl.permission == Permission::Deny
+                && [ResourceType::Topic, ResourceType::Group, ResourceType::TransactionalId]
+                    .contains(&kind)
+                && rights.as_ref().is_some_and(|it| it.is_denied(Operation::Describe, kind, name))
+        };
+        let denied = image.access.acls.iter().filter(is_denied);
+        let denied = denied.map(|acl| (acl.pattern_type, acl.name.clone())).collect();
+        Visible { rights, denied }
+    }
+
+    /// True if a Kafka client of this user would be allowed it.
+    pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+        self.rights.as_ref().is_none_or(|it| it.sees(operation, resource_type, name))
+    }
+
+    pub fn topic(&self, name: &str) -> bool {
+        self.allows(Operation::Describe, ResourceType::Topic, name)
+    }
+
+    pub fn group(&self, id: &str) -> bool {
+        self.allows(Operation::Describe, ResourceType::Group, id)
+    }
+
+    pub fn transaction(&self, id: &str) -> bool {
+        self.allows(Operation::Describe, ResourceType::TransactionalId, id)
+    }
+
+    /// False if free text may name something that the user is denied. Nothing marks the names in it, so
+    /// this errs towards hiding.
+    pub fn text(&self, text: &str) -> bool {
+        !self.denied.iter().any(|(pattern, name)| mentions(text, *pattern, name))
+    }
+
+    /// The same error, with another sentence if its own cannot be shown.
+    pub fn error(&self, error: ApiError) -> ApiError {
+        match self.text(&error.message) {
+            true => error,
+            false => ApiError { message: HIDDEN.to_owned(), ..error },
+        }
+    }
+}
+
+/// Stands for a sentence that cannot be left out.
+pub(super) const HIDDEN: &str = "it concerns a topic or group that takes the right Describe";
+
+/// True if a word of `text` matches the pattern. Any punctuation may end a name, as in `orders-0`.
+fn mentions(text: &str, pattern: PatternType, name: &str) -> bool {
+    let is_literal = pattern == PatternType::Literal;
+    let is_at = |at: usize| {
+        text[at..].strip_prefix(name).is_some_and(|rest| {
+            !text[..at].ends_with(char::is_alphanumeric)
+                && (!is_literal || !rest.starts_with(char::is_alphanumeric))
+        })
+    };
+    (is_literal && name == Acl::ANY) || text.char_indices().any(|(at, _)| is_at(at))
+}
+
+impl FromRequestParts<Arc<Node>> for Visible {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(
+        parts: &mut Parts,
+        node: &Arc<Node>,
+    ) -> Result<Visible, Infallible> {
+        Ok(Visible::of(node, &UserRights::from_request_parts(parts, node).await?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_mentions_a_name_only_at_the_start_of_a_word() {
+        use PatternType::{Literal, Prefixed};
+        for (text, pattern, name, expected) in [
+            ("pay", Literal, "pay", true),
+            ("né: 'pay-0' has no leader", Literal, "pay", true),
+            ("payroll and repay", Literal, "pay", false),
+            ("payroll", Prefixed, "pay", true),
+            ("repay", Prefixed, "pay", false),
+            ("anything", Literal, "*", true),
+        ] {
+            assert_eq!(mentions(text, pattern, name), expected, "{text}: {name}");
+        }
+    }
+}
