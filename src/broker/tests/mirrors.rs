@@ -285,6 +285,60 @@ async fn forced_promotion_of_an_output_ends_the_copying_of_offsets_until_it_is_s
     tokio::join!(biased; here.node.stop(), source.node.stop());
 }
 
+/// Mirrors a job that stood at offset 1 of `in`, and has since written a result to `out`, which cannot come.
+async fn job_whose_output_is_stuck() -> (Side, Side) {
+    let (here, source) = pair().await;
+    source.create("in").await;
+    for _ in 0..2 {
+        source.produce("in").await.unwrap();
+    }
+    source.commit("job", "in", 1).await;
+    here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
+    until("the group", async || here.committed("job").await.filter(|it| it.0 == 1)).await;
+    here.create("out").await;
+    source.create("out").await;
+    source.produce("out").await.unwrap();
+    for group in ["job", "new"] {
+        source.commit(group, "in", 2).await;
+    }
+    until("both groups to wait for the output", async || {
+        let status = here.client.mirror_status().await.unwrap();
+        let reasons = status.sources[0].groups.iter().filter_map(|it| it.problem.as_ref());
+        (reasons.filter(|it| it.contains("wait for the records of out-0")).count() == 2)
+            .then_some(())
+    })
+    .await;
+    (here, source)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forced_promotion_leaves_groups_before_the_inputs_whose_results_are_not_here() {
+    let (here, source) = job_whose_output_is_stuck().await;
+    here.promote(&Promotion { is_forced: true, ..Default::default() }).await;
+    assert_eq!(here.committed("job").await, Some((1, -1)));
+    assert_eq!(here.committed("new").await, Some((0, -1)), "not left to auto.offset.reset");
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn promotion_of_an_input_brings_its_offsets_only_with_the_results() {
+    let (here, source) = job_whose_output_is_stuck().await;
+    let promotion = Promotion { topics: vec!["in".to_owned()], ..Default::default() };
+    until("the sealed end", async || {
+        here.client.promote_mirrored(&promotion).await.unwrap();
+        let status = here.client.mirror_status().await.unwrap();
+        status.topics.get("in")?.partitions.values().next()?.mirrored_end
+    })
+    .await;
+    assert_eq!(here.committed("job").await, Some((1, -1)));
+    here.client.delete_topics(&["out".to_owned()]).await.unwrap();
+    here.promote(&promotion).await;
+    assert_eq!(here.committed("job").await, Some((2, -1)));
+    let status = here.client.mirror_status().await.unwrap();
+    assert!(status.topics["out"].partitions.values().any(|it| it.high_watermark == Offset(1)));
+    tokio::join!(biased; here.node.stop(), source.node.stop());
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_the_source_gets_after_the_promotion_is_a_difference() {
     let (here, source) = pair().await;

@@ -1,6 +1,6 @@
 //! `status`: how far each topic and group is, what is not taken along, and what is wrong.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::findings::{NOT_READY, PROBLEM, Progress, list, print};
 use crate::mirror::patterns;
 use crate::table::Table;
 use ottla_client::Cluster;
-use ottla_client::mirrors::{MirrorStatus, Phase};
+use ottla_client::mirrors::{GroupState, MirrorStatus, Phase};
 use ottla_http::mirrors::{
     MirroredGroupState, MirroredTopicState, MirroredTopicView, MirrorsView, SourceView,
 };
@@ -51,7 +51,10 @@ pub(super) async fn run(cluster: &Cluster, args: &StatusArgs) -> anyhow::Result<
         false => (selected(cluster, args).await?, false),
     };
     let view = MirrorsView::of(&status, args.partitions || args.json);
-    print(&if args.json { serde_json::to_string_pretty(&view)? + "\n" } else { text(&view) })?;
+    print(&match args.json {
+        true => serde_json::to_string_pretty(&view)? + "\n",
+        false => text(&view) + &why_behind(&status),
+    })?;
     Ok(if is_timed_out {
         eprintln!("Not caught up after {} s.", args.timeout.unwrap_or_default());
         ExitCode::from(NOT_READY)
@@ -154,6 +157,14 @@ fn text(view: &MirrorsView) -> String {
         parts.push(format!("From mirrors that were stopped:\n{tables}"));
     }
     parts.join("\n") + &problems
+}
+
+/// No problem in itself: offsets wait during every first copy.
+fn why_behind(status: &MirrorStatus) -> String {
+    let groups = status.sources.iter().flat_map(|source| &source.groups);
+    let behind = groups.filter(|group| group.state == GroupState::Behind);
+    let reasons: BTreeSet<&String> = behind.filter_map(|group| group.problem.as_ref()).collect();
+    list("Why groups are behind", reasons)
 }
 
 fn heading(source: &SourceView) -> String {
@@ -267,7 +278,7 @@ fn seconds(ms: Option<u64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_client::mirrors::{GroupState, GroupStatus};
+    use ottla_client::mirrors::GroupStatus;
     use ottla_http::testing::{mirroring, orders};
     use ottla_types::NodeId;
 

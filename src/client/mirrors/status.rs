@@ -69,7 +69,7 @@ pub struct GroupStatus {
 pub enum GroupState {
     /// It has the same offsets here.
     Copied = 0,
-    /// Some of its offsets lie beyond the records that are here. It stands at their end meanwhile.
+    /// Some of its offsets wait for records that are not here. It stands before them meanwhile.
     Behind = 1,
     /// It is in use here, and left alone.
     InUseHere = 2,

@@ -1,18 +1,20 @@
 //! Copies the committed offsets of a source's groups.
 //!
-//! An offset is never ahead of the records that are here: a consumer would find it out of range, and jump. The
-//! coordinators here decide which groups are in use, and left alone (`coordinator::group::offsets::mirrored`).
+//! An offset is never ahead of the records that are here: a consumer would find it out of range, and jump. Nor is
+//! it ahead of those in other partitions (`held`). The coordinators here decide which groups are in use, and left
+//! alone (`coordinator::group::offsets::mirrored`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::driver::held::{Held, Offsets, coming, limit_of};
 use crate::driver::parts::MirrorDriver;
 use crate::driver::source_view::{Listing, SourceView, topics_from, within};
 use crate::driver::words::sentence;
 use ottla_client::ClientFailure;
 use ottla_client::groups::listing::AnyGroup;
 use ottla_client::groups::positions::{PerPartition, Position, Positions};
-use ottla_client::mirrors::{GroupState, MirrorStatus, PartitionStatus};
+use ottla_client::mirrors::{GroupState, MirrorStatus};
 use ottla_metadata::{Image, Mirror, MirrorPhase, NamePatterns};
 use ottla_protocol::own::describe_mirrors::DescribedMirroredGroup;
 use ottla_types::{ErrorCode, Monotonic, Offset, TopicId, TopicName, TopicPartition};
@@ -37,6 +39,9 @@ pub(super) struct Groups {
     by_id: BTreeMap<String, Group>,
     /// The patterns for which the groups of this cluster were looked through.
     recalled_for: Option<NamePatterns>,
+    held: Option<Held>,
+    /// What `held` waits for.
+    wait: Option<String>,
 }
 
 #[derive(Debug, Default)]
@@ -48,9 +53,8 @@ struct Group {
     /// True if the source neither lists it nor has offsets of it.
     is_gone: bool,
     is_active_at_source: bool,
-    /// The number of mirrored partitions in which it has offsets.
-    partitions: usize,
-    is_behind: bool,
+    /// Its latest positions in mirrored partitions.
+    at_source: Positions,
     /// What the coordinator here has answered for last.
     sent: BTreeMap<TopicPartition, Sent>,
     /// The error since the last success.
@@ -72,12 +76,22 @@ struct Failure {
     lasts_at: Monotonic,
 }
 
+/// The offsets that a promotion brings along: only stable ones will do, and all are sent.
+pub(super) struct LastOffsets<'a> {
+    pub topics: BTreeSet<TopicName>,
+    /// It has the ends that their leaders have reported.
+    pub status: &'a MirrorStatus,
+    /// Kept from one attempt to the next.
+    pub held: &'a mut Option<Held>,
+}
+
 /// One pass through the groups.
 struct Pass<'a> {
-    source: &'a SourceView,
     cluster_id: &'a str,
+    status: &'a MirrorStatus,
     limits: Limits,
-    /// True at a promotion: only stable offsets will do, and all are sent.
+    /// The offsets whose records have all arrived. None while they wait.
+    released: Option<Offsets>,
     is_last: bool,
     version: i64,
     now: Monotonic,
@@ -104,50 +118,76 @@ pub(super) fn is_share_group(group: &AnyGroup) -> bool {
 }
 
 impl MirrorDriver {
-    /// Copies the offsets that have changed. With `last_for`, copies all those of these topics, up to the
-    /// ends that their leaders have reported.
+    /// Copies the offsets that have changed, or else the `last` ones.
     ///
     /// # Errors
-    /// The source or this cluster does not answer. What goes wrong with single groups is noted in `groups`.
+    /// The source or this cluster does not answer, or the `last` offsets have to wait. What goes wrong with
+    /// single groups is noted in `groups`.
     pub(super) async fn copy_groups(
         &self,
-        (source, mirror, listing): (&SourceView, &Mirror, &Listing),
+        (source, mirror): (&SourceView, &Mirror),
         groups: &mut Groups,
-        last_for: Option<(&BTreeSet<TopicName>, &MirrorStatus)>,
+        mut last: Option<LastOffsets<'_>>,
     ) -> Result<(), String> {
         if mirror.groups.included.is_subset(&mirror.groups.excluded) {
             *groups = Groups::default();
             return Ok(());
         }
-        let image = self.metadata.image();
+        let (image, id, is_last) = (self.metadata.image(), &mirror.cluster_id, last.is_some());
         let listed = source.groups().await?;
         self.recall_groups(mirror, groups).await;
         let ids = groups.take_listed(mirror, listed);
         if ids.is_empty() {
+            groups.held = None;
             return Ok(());
         }
-        let is_mirroring =
-            image.mirrors.topics_of(&mirror.cluster_id).any(|(_, it)| it.is_read_only());
-        let status = match last_for {
-            Some((_, status)) => status.clone(),
-            None if is_mirroring => self.status().await?,
-            None => MirrorStatus::default(),
-        };
-        let mut limits = limits(&image, &mirror.cluster_id, listing, &status);
-        limits.retain(|partition, _| {
-            last_for.is_none_or(|(topics, _)| topics.contains(&partition.topic))
-        });
-        let version = i64::try_from(image.version()).unwrap_or(i64::MAX);
-        let pass = Pass {
-            source,
-            cluster_id: &mirror.cluster_id,
-            limits,
-            is_last: last_for.is_some(),
-            version,
-            now: self.clock.monotonic(),
-        };
+        let mut found = BTreeMap::new();
         for some in ids.chunks(GROUPS_PER_STEP) {
+            let some = BTreeSet::from_iter(some.to_vec());
+            let positions = source.cluster.positions_of(&some, is_last);
+            found.extend(within("the offsets of its groups", positions).await?);
+        }
+        // Only now: the offsets may stand for results in a topic that is new.
+        let listing = source.list(id).await?;
+        let limits_by = |status: &MirrorStatus| {
+            let mut limits = limits(&image, id, &listing, status);
+            limits.retain(|it, _| last.as_ref().is_none_or(|last| last.topics.contains(&it.topic)));
+            limits
+        };
+        let (mirrored, now) = (limits_by(&MirrorStatus::default()), self.clock.monotonic());
+        let of_last = last.as_ref().map(|last| limits_by(last.status));
+        let latest = groups.take_found(found, &mirrored, now, is_last);
+
+        let slot = last.as_mut().map_or(&mut groups.held, |last| &mut *last.held);
+        let coming = coming(&image, mirror, &listing);
+        slot.take_if(|held| held.is_outdated(&image));
+        let held = slot.get_or_insert_with(|| {
+            let topics = mirrored.values().map(|(topic_id, _)| *topic_id).collect();
+            Held::new(latest.clone(), topics, &coming, now)
+        });
+        let ends = source.ends(&held.awaited(&coming)).await?;
+        let status =
+            if coming.is_empty() { MirrorStatus::default() } else { self.status().await? };
+        let wait = held.waits_for((id, &ends, now), &status);
+        let pass = Pass {
+            cluster_id: id,
+            status: &status,
+            limits: of_last.unwrap_or_else(|| limits(&image, id, &listing, &status)),
+            released: slot.take_if(|_| wait.is_none()).map(|held| held.offsets),
+            is_last,
+            version: i64::try_from(image.version()).unwrap_or(i64::MAX),
+            now,
+        };
+        if is_last && pass.released.is_some() {
+            // Older offsets must not overtake these.
+            groups.held = None;
+        }
+        groups.wait.clone_from(&wait);
+        for some in Vec::from_iter(&latest).chunks(GROUPS_PER_STEP) {
             self.copy_some(&pass, some, groups).await?;
+        }
+        if is_last && groups.failures().is_none() && !groups.have(&latest, &pass) {
+            return Err(wait.unwrap_or_else(|| "groups have new offsets at the source".to_owned()));
         }
         Ok(())
     }
@@ -169,15 +209,24 @@ impl MirrorDriver {
         groups.recalled_for = Some(mirror.groups.clone());
     }
 
+    /// Sends what is safe of the `latest` offsets.
     async fn copy_some(
         &self,
         pass: &Pass<'_>,
-        ids: &[String],
+        latest: &[(&String, &Positions)],
         groups: &mut Groups,
     ) -> Result<(), String> {
-        let ids = BTreeSet::from_iter(ids.to_vec());
-        let found = pass.source.cluster.positions_of(&ids, pass.is_last);
-        let found = within("the offsets of its groups", found).await?;
+        let own = self.own_cluster()?;
+        let due_of =
+            |group: &Group, positions| group.plan(positions, &pass.limits, pass.now, pass.is_last);
+        let waiting = latest.iter().filter(|(id, latest)| {
+            let is_due = |group| !due_of(group, (*latest).clone()).is_empty();
+            pass.released.is_none() && groups.by_id.get(*id).is_some_and(is_due)
+        });
+        let waiting: BTreeSet<String> = waiting.map(|(id, _)| (*id).clone()).collect();
+        let here = tokio::time::timeout(PATIENCE, own.positions_of(&waiting, false)).await;
+        let here = here.map_err(|_| "the coordinators of groups here do not answer".to_owned())?;
+        let mut here = here.map_err(|failure| format!("offsets cannot be read here: {failure}"))?;
         // Only now: the offsets may be those of a transaction that was aborted here meanwhile.
         let image = self.metadata.image();
         if is_being_forced(&image, pass.cluster_id) {
@@ -188,25 +237,21 @@ impl MirrorDriver {
         }
         let Some(mirror) = image.mirrors.sources.get(pass.cluster_id) else { return Ok(()) };
         let mut due = BTreeMap::new();
-        for (id, found) in found {
-            if !mirror.groups.matches(&id) {
-                continue;
-            }
-            let Some(group) = groups.by_id.get_mut(&id) else { continue };
-            match found.and_then(|found| group.plan(found, &pass.limits, pass.now, pass.is_last)) {
+        for &(id, latest) in latest.iter().filter(|(id, _)| mirror.groups.matches(id)) {
+            let Some(group) = groups.by_id.get_mut(id) else { continue };
+            let safe = match (&pass.released, here.remove(id)) {
+                (Some(released), _) => Ok(released.get(id).cloned().unwrap_or_default()),
+                (None, Some(here)) => here.and_then(|here| meanwhile(latest, here, pass.status)),
+                (None, None) => Ok(Positions::new()),
+            };
+            match safe.map(|safe| due_of(group, not_beyond(safe, latest))) {
                 Ok(positions) if positions.is_empty() => group.failure = None,
                 Ok(positions) => {
-                    due.insert(id, positions);
+                    due.insert(id.clone(), positions);
                 }
-                Err(failure) if group.is_unknown_at_source(&failure) => {
-                    *group = Group { is_gone: true, ..Group::default() }
-                }
-                Err(failure) => {
-                    group.fail("the source does not tell its offsets", &failure, pass.now)
-                }
+                Err(failure) => group.fail("its offsets cannot be read here", &failure, pass.now),
             }
         }
-        let own = self.own_cluster()?;
         let committed =
             tokio::time::timeout(PATIENCE, own.commit_mirrored(&due, pass.version)).await;
         let committed =
@@ -229,6 +274,33 @@ impl MirrorDriver {
         }
         Ok(())
     }
+}
+
+/// Where a group stands while its `latest` offsets wait: where it stood, but not before the start of the log.
+/// Without an offset in range it would go by `auto.offset.reset`, and might skip every record.
+fn meanwhile(
+    latest: &Positions,
+    mut here: PerPartition<Position>,
+    status: &MirrorStatus,
+) -> Result<Positions, ClientFailure> {
+    let mut positions = Positions::new();
+    for (name, position) in latest {
+        let led = status.topics.get(&name.topic).and_then(|it| it.partitions.get(&name.partition));
+        let Some(start) = led.map(|it| it.log_start) else { continue };
+        let stood = here.remove(name).transpose()?.filter(|it| it.offset >= start);
+        let first = || Position { offset: start, ..position.clone() };
+        positions.insert(name.clone(), stood.unwrap_or_else(first));
+    }
+    Ok(positions)
+}
+
+/// Takes over at once what the source has reset or deleted since: going back skips nothing.
+fn not_beyond(safe: Positions, latest: &Positions) -> Positions {
+    let lesser = safe.into_iter().filter_map(|(name, safe)| {
+        let latest = latest.get(&name)?;
+        Some((name, if latest.offset <= safe.offset { latest.clone() } else { safe }))
+    });
+    lesser.collect()
 }
 
 impl Groups {
@@ -255,6 +327,44 @@ impl Groups {
         self.by_id.keys().cloned().collect()
     }
 
+    /// Notes what was `found` at the source, and returns the positions in `mirrored` partitions.
+    fn take_found(
+        &mut self,
+        found: BTreeMap<String, Result<PerPartition<Position>, ClientFailure>>,
+        mirrored: &Limits,
+        now: Monotonic,
+        is_last: bool,
+    ) -> Offsets {
+        let mut latest = Offsets::new();
+        for (id, found) in found {
+            let Some(group) = self.by_id.get_mut(&id) else { continue };
+            match found.and_then(|found| group.take_found(found, mirrored, is_last)) {
+                Ok(positions) => {
+                    latest.insert(id, positions);
+                }
+                Err(failure) if group.is_unknown_at_source(&failure) => {
+                    *group = Group { is_gone: true, ..Group::default() }
+                }
+                Err(failure) => group.fail("the source does not tell its offsets", &failure, now),
+            }
+        }
+        latest
+    }
+
+    /// True if each of the `latest` offsets is here, or one that the pass has released in its place.
+    fn have(&self, latest: &Offsets, pass: &Pass<'_>) -> bool {
+        latest.iter().all(|(id, positions)| {
+            let released = pass.released.as_ref().and_then(|it| it.get(id));
+            positions.iter().all(|(name, position)| {
+                let sent = self.by_id.get(id).and_then(|group| group.sent.get(name));
+                let limit = pass.limits.get(name).and_then(|(_, limit)| *limit);
+                let due = limit.map_or(position.offset, |limit| limit.min(position.offset));
+                released.is_some_and(|it| it.contains_key(name))
+                    || sent.is_some_and(|it| it.is_in_use || it.position.offset == due)
+            })
+        })
+    }
+
     /// Says which groups the last pass has failed for, if it has for any.
     pub fn failures(&self) -> Option<String> {
         let failed = self
@@ -268,12 +378,15 @@ impl Groups {
     pub fn describe(&self, now: Monotonic) -> Vec<DescribedMirroredGroup> {
         let described = self.by_id.iter().filter_map(|(id, group)| {
             let state = group.state(now);
-            (group.partitions > 0 || state == GroupState::Failed).then(|| DescribedMirroredGroup {
-                group_id: id.into(),
-                state: state as i8,
-                partitions: i32::try_from(group.partitions).unwrap_or(i32::MAX),
-                is_active_at_source: group.is_active_at_source,
-                problem: group.failure.as_ref().map(|failure| (&failure.reason).into()),
+            let wait = self.wait.as_ref().filter(|_| state == GroupState::Behind);
+            (!group.at_source.is_empty() || state == GroupState::Failed).then(|| {
+                DescribedMirroredGroup {
+                    group_id: id.into(),
+                    state: state as i8,
+                    partitions: i32::try_from(group.at_source.len()).unwrap_or(i32::MAX),
+                    is_active_at_source: group.is_active_at_source,
+                    problem: group.failure.as_ref().map(|it| &it.reason).or(wait).map(Into::into),
+                }
             })
         });
         described.collect()
@@ -287,32 +400,46 @@ impl Group {
             || (self.is_guessed && failure.code() == Some(ErrorCode::GroupAuthorizationFailed))
     }
 
-    /// Returns the positions to send, from those `found` at the source. `is_last`: only some topics are
-    /// looked at, and all their positions are sent.
-    fn plan(
+    /// Returns those of the positions `found` at the source that are in `mirrored` partitions. `is_last`: these
+    /// are only some topics.
+    fn take_found(
         &mut self,
         found: PerPartition<Position>,
+        mirrored: &Limits,
+        is_last: bool,
+    ) -> Result<Positions, ClientFailure> {
+        if !is_last {
+            self.sent.retain(|partition, sent| {
+                let topic_id = mirrored.get(partition).map(|(topic_id, _)| *topic_id);
+                found.contains_key(partition) && topic_id == Some(sent.topic_id)
+            });
+            self.is_gone = !self.is_listed && found.is_empty();
+        }
+        let found = found.into_iter().filter(|(partition, _)| mirrored.contains_key(partition));
+        let positions = found.map(|(partition, position)| Ok((partition, position?)));
+        let positions = positions.collect::<Result<Positions, ClientFailure>>()?;
+        if !is_last {
+            self.at_source.clear();
+        }
+        self.at_source.extend(positions.clone());
+        Ok(positions)
+    }
+
+    /// Returns those of `positions` that are to be sent. `is_last`: all are.
+    fn plan(
+        &self,
+        positions: Positions,
         limits: &Limits,
         now: Monotonic,
         is_last: bool,
-    ) -> Result<Positions, ClientFailure> {
-        let (mut due, mut partitions, mut is_behind) = (Positions::new(), 0, false);
-        if !is_last {
-            self.sent.retain(|partition, _| found.contains_key(partition));
-            self.is_gone = !self.is_listed && found.is_empty();
-        }
-        for (partition, position) in found {
+    ) -> Positions {
+        let mut due = Positions::new();
+        for (partition, position) in positions {
             let Some(&(topic_id, limit)) = limits.get(&partition) else { continue };
-            let position = position?;
-            partitions += 1;
             let sent = self.sent.get(&partition).filter(|sent| sent.topic_id == topic_id);
             // A new leader's high watermark may be below one that was seen before. The records are there.
             let reached = sent.filter(|_| !is_last).map(|sent| sent.position.offset);
-            let Some(limit) = limit.max(reached) else {
-                is_behind = true;
-                continue;
-            };
-            is_behind |= position.offset > limit;
+            let Some(limit) = limit.max(reached) else { continue };
             let position = Position { offset: position.offset.min(limit), ..position };
             let is_settled = |sent: &Sent| {
                 (sent.is_in_use || sent.position == position) && now.since(sent.at) < RESEND
@@ -321,10 +448,7 @@ impl Group {
                 due.insert(partition, position);
             }
         }
-        if !is_last {
-            (self.partitions, self.is_behind) = (partitions, is_behind);
-        }
-        Ok(due)
+        due
     }
 
     /// Notes what the coordinator has answered for `positions`. Returns the first error.
@@ -375,10 +499,13 @@ impl Group {
     }
 
     fn state(&self, now: Monotonic) -> GroupState {
+        let is_here = |(partition, position): (&TopicPartition, &Position)| {
+            self.sent.get(partition).is_some_and(|sent| sent.position == *position)
+        };
         match &self.failure {
             Some(failure) if failure.lasts_at <= now => GroupState::Failed,
             _ if self.sent.values().any(|sent| sent.is_in_use) => GroupState::InUseHere,
-            None if !self.is_behind => GroupState::Copied,
+            None if self.at_source.iter().all(is_here) => GroupState::Copied,
             _ => GroupState::Behind,
         }
     }
@@ -406,11 +533,6 @@ fn limits(image: &Image, source: &str, listing: &Listing, status: &MirrorStatus)
     limits
 }
 
-fn limit_of(status: &PartitionStatus) -> Option<Offset> {
-    let compared = status.is_compared.then_some(status.high_watermark);
-    status.mirrored_end.or(compared).filter(|_| !status.is_halted)
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -431,7 +553,8 @@ mod tests {
         let position = || Ok(Position { offset: Offset(offset), metadata: String::new() });
         let found =
             [(partition.clone(), position()), (TopicPartition::new("unmirrored", 0), position())];
-        let due = group.plan(found.into(), &limits, at(seconds), false).unwrap();
+        let latest = group.take_found(found.into(), &limits, false).unwrap();
+        let due = group.plan(latest, &limits, at(seconds), false);
         let sent = due.values().map(|position| position.offset.0).next();
         let outcomes = [(partition, ClientFailure::check(answer.code(), None))];
         match group.settle(due, outcomes.into(), &limits, at(seconds)) {
@@ -464,7 +587,7 @@ mod tests {
             ((77, 8, Some(20)), ok, Some(8), Copied),
         ] {
             let outcome =
-                (round(&mut group, step, answer), group.state(at(step.0)), group.partitions);
+                (round(&mut group, step, answer), group.state(at(step.0)), group.at_source.len());
             assert_eq!(outcome, (sent, state, 1), "{step:?}");
         }
     }
@@ -495,7 +618,7 @@ mod tests {
         assert_eq!(groups.take_listed(&mirror, vec![listed]), ["billing", "named"]);
         assert_eq!(groups.take_listed(&mirror, Vec::new()), ["billing", "named"]);
         for group in groups.by_id.values_mut() {
-            group.plan(PerPartition::new(), &Limits::new(), at(0), false).unwrap();
+            group.take_found(PerPartition::new(), &Limits::new(), false).unwrap();
         }
         assert_eq!(groups.take_listed(&mirror, Vec::new()), ["named"]);
     }

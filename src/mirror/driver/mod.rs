@@ -6,7 +6,8 @@
 //! - `parts`: [`MirrorDriver`], what all of this shares; `source_view`: the questions to a source
 //! - `start`: checks a source, and stores its mirror; `rights`: the rights that it takes there
 //! - `rounds`: the driver's loops; `topics`: new topics, partitions and settings; `settings`: which of
-//!   these come along; `groups`: committed offsets; `left_behind`: what does not come along
+//!   these come along; `groups`: committed offsets; `held`: the records that these wait for; `left_behind`:
+//!   what does not come along
 //! - `promote`: begins a promotion, or stops a mirror; `readiness`: what a promotion lacks; `sealing`: the
 //!   driver completes it
 //! - `describe`: this broker's part of the status; `differences`: what only the source has
@@ -15,6 +16,7 @@
 mod describe;
 mod differences;
 mod groups;
+mod held;
 mod left_behind;
 mod parts;
 mod promote;

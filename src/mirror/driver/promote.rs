@@ -148,7 +148,7 @@ impl MirrorDriver {
             topic.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
         });
         verdict.warnings.extend(sentence(
-            "only 'ottla mirror verify' sees whether the mirror has missed tombstones of these compacted topics",
+            "only 'ottla mirror verify', and 'ottla mirror promote' without --now, look for missed tombstones in these compacted topics",
             compacted.map(|topic| &topic.name),
             "",
         ));
@@ -183,8 +183,7 @@ impl MirrorDriver {
                 } else if verdict.missing.is_empty() && !request.validate_only {
                     // The last offsets that are known to stand for nothing that is left behind.
                     let mut groups = Groups::default();
-                    let source = (&view, *mirror, &state.listing);
-                    let copied = self.copy_groups(source, &mut groups, None);
+                    let copied = self.copy_groups((&view, *mirror), &mut groups, None);
                     let _ = tokio::time::timeout(FORCED_PATIENCE, copied).await;
                 }
             }

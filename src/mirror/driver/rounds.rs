@@ -150,7 +150,7 @@ impl MirrorDriver {
             };
         }
         let mut groups = source.groups.lock().await;
-        let copied = self.copy_groups((view, mirror, &listing), &mut groups, None).await;
+        let copied = self.copy_groups((view, mirror), &mut groups, None).await;
         let now = self.clock.monotonic();
         self.note(id, |findings| {
             (findings.groups, findings.contact) = (groups.describe(now), Some(now))

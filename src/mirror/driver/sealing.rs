@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 
-use crate::driver::groups::Groups;
+use crate::driver::groups::{Groups, LastOffsets};
+use crate::driver::held::Held;
 use crate::driver::parts::MirrorDriver;
 use crate::driver::readiness::{Lack, Lacks, SourceState, partitions_of};
 use crate::driver::source_view::{SourceView, topics_from};
@@ -16,7 +17,6 @@ use crate::driver::words::sentence;
 use ottla_client::mirrors::MirrorStatus;
 use ottla_controller::machine::{AlterMirrors, SealedEnd};
 use ottla_metadata::{Image, Mirror, MirrorPhase, MirroredTopic, NamePatterns, Topic};
-use ottla_types::TopicName;
 
 /// The longest that topics stay sealed, unless they are forced.
 const SEALED_AT_MOST: Duration = Duration::from_secs(30);
@@ -86,15 +86,16 @@ impl MirrorDriver {
     pub(super) async fn complete(&self, source: &Followed, seal: Seal) {
         self.note(&source.cluster_id, |findings| findings.last_resumption = None);
         if seal.is_forced {
-            while self.attempt(source, seal).await.is_err() {
+            while self.attempt(source, seal, &mut None).await.is_err() {
                 tokio::time::sleep(PAUSE).await;
             }
             return;
         }
         let mut last = "the source or a broker here is slow to answer".to_owned();
         let attempts = async {
+            let mut held = None;
             loop {
-                match self.attempt(source, seal).await {
+                match self.attempt(source, seal, &mut held).await {
                     Ok(()) => return None,
                     Err(Obstacle::Lasting(reason)) => return Some(reason),
                     Err(Obstacle::Passing(reason)) => last = reason,
@@ -110,7 +111,12 @@ impl MirrorDriver {
         }
     }
 
-    async fn attempt(&self, source: &Followed, seal: Seal) -> Result<(), Obstacle> {
+    async fn attempt(
+        &self,
+        source: &Followed,
+        seal: Seal,
+        held: &mut Option<Held>,
+    ) -> Result<(), Obstacle> {
         let image = self.metadata.image();
         let mut topics = topics_from(&image, &source.cluster_id);
         topics.retain(|(_, mirrored)| seal_of(mirrored) == Some(seal));
@@ -126,12 +132,14 @@ impl MirrorDriver {
                 self.exclude_groups(&source.cluster_id, seal).await?;
             }
         } else {
-            let names: BTreeSet<TopicName> =
-                topics.iter().map(|(topic, _)| topic.name.clone()).collect();
-            self.copy_last_offsets(source, (&names, &status)).await?;
+            let names = topics.iter().map(|(topic, _)| topic.name.clone()).collect();
+            let last = LastOffsets { topics: names, status: &status, held };
+            let copied = self.copy_last_offsets(source, last).await;
             let view = source.view.as_ref().map_err(Clone::clone)?;
             let state = view.state(&source.cluster_id, &topics).await?;
             check(&Lacks::of(&topics, &status, Some(&state)))?;
+            // Only now: they would wait in vain for what the source has got since the seal.
+            copied?;
         }
         let promoted = self.submit(AlterMirrors::Promote { seal: seal.id, ends }, None).await;
         promoted.map_err(|refusal| Obstacle::Passing(refusal.message))
@@ -160,16 +168,15 @@ impl MirrorDriver {
     async fn copy_last_offsets(
         &self,
         source: &Followed,
-        last_for: (&BTreeSet<TopicName>, &MirrorStatus),
+        last: LastOffsets<'_>,
     ) -> Result<(), String> {
         let view = source.view.as_ref().map_err(Clone::clone)?;
         let Some(mirror) = self.metadata.image().mirrors.sources.get(&source.cluster_id).cloned()
         else {
             return Ok(());
         };
-        let listing = view.list(&source.cluster_id).await?;
         let mut groups = source.groups.lock().await;
-        self.copy_groups((view, &*mirror, &listing), &mut groups, Some(last_for)).await?;
+        self.copy_groups((view, &*mirror), &mut groups, Some(last)).await?;
         groups.failures().map_or(Ok(()), Err)
     }
 

@@ -1,0 +1,220 @@
+//! Holds groups' offsets back until the records are here that the source had when they were read. Pure.
+//!
+//! A job commits an offset once it has written its results, and nothing tells to which topics. With the offset
+//! here and the results not, it would skip their inputs after a forced promotion.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::driver::source_view::{Ends, Listing, topics_from};
+use crate::driver::topics::Matching;
+use ottla_client::groups::positions::Positions;
+use ottla_client::mirrors::{MirrorStatus, PartitionStatus, Phase};
+use ottla_metadata::{Image, Mirror};
+use ottla_types::text::first_of;
+use ottla_types::{Monotonic, Offset, TopicId, TopicPartition};
+
+/// The time that a source gets to write all markers of a transaction whose offsets it already shows. It covers
+/// the failover of a coordinator.
+const MARKERS_WAIT: Duration = Duration::from_secs(30);
+/// The most partitions that are named. Each group's status repeats them.
+const MOST_NAMED: usize = 3;
+
+/// Positions by group id.
+pub(super) type Offsets = BTreeMap<String, Positions>;
+
+/// One reading of a source's offsets. No newer one replaces it while it waits, so a mirror that always lags
+/// still gets offsets.
+#[derive(Debug)]
+pub(super) struct Held {
+    pub offsets: Offsets,
+    read_by: Monotonic,
+    /// The topics here that the offsets are about.
+    topics: BTreeSet<TopicId>,
+    /// Where each partition that is not here yet ended after the reading. None until the source has told.
+    awaited: BTreeMap<TopicPartition, Option<Offset>>,
+}
+
+/// The source's partitions whose records are to come here, also those that this cluster does not have yet.
+pub(super) fn coming(
+    image: &Image,
+    mirror: &Mirror,
+    listing: &Listing,
+) -> BTreeSet<TopicPartition> {
+    let Matching { new, taken, .. } = Matching::of(image, mirror, listing);
+    let mirrored = topics_from(image, &mirror.cluster_id).into_iter();
+    let mirrored = mirrored.filter(|(_, it)| it.is_read_only());
+    let mirrored = mirrored.map(|(topic, it)| (it.source_topic.clone(), topic.partitions.len()));
+    let mut partitions = BTreeSet::new();
+    for (name, here) in new.into_iter().chain(taken).map(|name| (name, 1)).chain(mirrored) {
+        let Some(there) = listing.topics.get(&name) else { continue };
+        let count = there.partitions.max(i32::try_from(here).unwrap_or(i32::MAX));
+        partitions.extend((0..count).map(|index| TopicPartition::new(name.clone(), index)));
+    }
+    partitions
+}
+
+/// Where the committed records end that are known to be the source's.
+pub(super) fn limit_of(status: &PartitionStatus) -> Option<Offset> {
+    let compared = status.is_compared.then_some(status.high_watermark);
+    status.mirrored_end.or(compared).filter(|_| !status.is_halted)
+}
+
+impl Held {
+    /// `coming` must have been listed after `offsets` were read.
+    pub fn new(
+        offsets: Offsets,
+        topics: BTreeSet<TopicId>,
+        coming: &BTreeSet<TopicPartition>,
+        now: Monotonic,
+    ) -> Held {
+        let awaited = coming.iter().map(|name| (name.clone(), None)).collect();
+        Held { offsets, read_by: now, topics, awaited }
+    }
+
+    /// True if a topic was deleted here. If it is mirrored anew, its offsets may mean other records.
+    pub fn is_outdated(&self, image: &Image) -> bool {
+        self.topics.iter().any(|id| image.topic_by_id(*id).is_none())
+    }
+
+    /// Returns the partitions that it waits for, among those that are still `coming`.
+    pub fn awaited(&mut self, coming: &BTreeSet<TopicPartition>) -> BTreeSet<TopicPartition> {
+        self.awaited.retain(|name, _| coming.contains(name));
+        self.awaited.keys().cloned().collect()
+    }
+
+    /// Takes the ends that the source has told after `asked_at`, and the status here. Says what the offsets
+    /// still wait for, if for anything.
+    pub fn waits_for(
+        &mut self,
+        (source, ends, asked_at): (&str, &BTreeMap<TopicPartition, Ends>, Monotonic),
+        status: &MirrorStatus,
+    ) -> Option<String> {
+        let has_all_markers = asked_at.since(self.read_by) >= MARKERS_WAIT;
+        let mut reasons = Vec::new();
+        self.awaited.retain(|name, goal| {
+            let end = ends.get(name).map(|it| it.end);
+            // A log that the source has truncated may never get as far again.
+            *goal = goal.iter().copied().chain(end).min();
+            // The markers of a forced promotion raise the ends here, and are not the source's.
+            let topic = status.topics.get(&name.topic).filter(|it| {
+                it.source_cluster_id == source
+                    && matches!(it.phase, Phase::Mirroring | Phase::Sealing)
+            });
+            let here = topic.and_then(|it| it.partitions.get(&name.partition));
+            let lack = lack(*goal, here, end.filter(|_| has_all_markers));
+            reasons.extend(lack.map(|lack| format!("{name} ({lack})")));
+            lack.is_some()
+        });
+        (!reasons.is_empty())
+            .then(|| format!("offsets wait for the records of {}", first_of(reasons, MOST_NAMED)))
+    }
+}
+
+/// Says why a partition has not reached `goal`. A transaction that is open at `marked_end` was not committed
+/// when the offsets were read.
+fn lack(
+    goal: Option<Offset>,
+    here: Option<&PartitionStatus>,
+    marked_end: Option<Offset>,
+) -> Option<&'static str> {
+    let Some(goal) = goal else { return Some("no leader at the source") };
+    if goal == Offset::ZERO {
+        return None;
+    }
+    let Some(here) = here else { return Some("no leader mirrors it here") };
+    match limit_of(here) {
+        None if here.is_halted => Some("halted"),
+        None => Some("not compared with the source yet"),
+        Some(limit) if limit < goal => Some("behind"),
+        // A transaction's offsets can show before its other markers, and a forced promotion would abort it.
+        Some(limit) if here.last_stable < goal && marked_end.is_none_or(|end| limit < end) => {
+            Some("a transaction is open")
+        }
+        Some(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_client::mirrors::TopicStatus;
+    use ottla_types::{LeaderEpoch, NodeId, PartitionId};
+
+    /// The second, the source's end, and the last stable offset and high watermark here.
+    type Look = (u64, Option<i64>, i64, i64);
+
+    fn status(last_stable: i64, high_watermark: i64) -> MirrorStatus {
+        let here = PartitionStatus {
+            leader: NodeId(1),
+            leader_epoch: LeaderEpoch(5),
+            log_start: Offset::ZERO,
+            last_stable: Offset(last_stable),
+            high_watermark: Offset(high_watermark),
+            log_end: Offset(99),
+            source_start: None,
+            source_stable: None,
+            source_end: None,
+            source_age: None,
+            behind: None,
+            problem: None,
+            is_halted: false,
+            is_compared: true,
+            seal: None,
+            mirrored_end: None,
+            is_writable: false,
+        };
+        let topic = TopicStatus {
+            source_cluster_id: "old".to_owned(),
+            phase: Phase::Mirroring,
+            partition_count: 1,
+            partitions: [(PartitionId(0), here)].into(),
+        };
+        MirrorStatus { topics: [("out".into(), topic)].into(), ..Default::default() }
+    }
+
+    /// What offsets that were read at second 0 wait for after each look.
+    fn waits(looks: &[Look], change: fn(&mut TopicStatus)) -> Vec<String> {
+        let (name, at) = (TopicPartition::new("out", 0), |s| Monotonic(Duration::from_secs(s)));
+        let mut held = Held::new(Offsets::new(), BTreeSet::new(), &[name.clone()].into(), at(0));
+        let reasons = looks.iter().map(|&(second, end, last_stable, high_watermark)| {
+            let ends = end.map(|end| Ends { last_stable: Offset::ZERO, end: Offset(end) });
+            let ends = ends.map(|ends| (name.clone(), ends)).into_iter().collect();
+            let mut status = status(last_stable, high_watermark);
+            status.topics.values_mut().for_each(change);
+            let reason = held.waits_for(("old", &ends, at(second)), &status).unwrap_or_default();
+            reason.split(['(', ')']).nth(1).unwrap_or_default().to_owned()
+        });
+        reasons.collect()
+    }
+
+    #[test]
+    fn offsets_wait_until_all_that_the_source_had_is_here_and_decided() {
+        let (open, unled) = ("a transaction is open", "no leader at the source");
+        let table: [(&str, &[Look], &[&str]); 6] = [
+            ("always behind", &[(0, Some(10), 9, 9), (1, Some(20), 10, 10)], &["behind", ""]),
+            ("late marker", &[(0, Some(10), 4, 10), (1, Some(11), 11, 11)], &[open, ""]),
+            ("left open", &[(29, Some(10), 4, 10), (30, Some(10), 4, 10)], &[open, ""]),
+            ("marker not here", &[(0, Some(10), 4, 10), (99, Some(11), 4, 10)], &[open, open]),
+            ("election", &[(0, None, 9, 9), (1, Some(10), 9, 9)], &[unled, "behind"]),
+            ("truncated", &[(0, Some(10), 5, 5), (1, Some(7), 7, 7)], &["behind", ""]),
+        ];
+        for (case, looks, expected) in table {
+            assert_eq!(waits(looks, |_| {}), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn offsets_wait_for_a_partition_whose_end_here_proves_nothing() {
+        let changes: [fn(&mut TopicStatus); 5] = [
+            |topic| topic.partitions.clear(),
+            |topic| topic.partitions.values_mut().for_each(|it| it.is_halted = true),
+            |topic| topic.partitions.values_mut().for_each(|it| it.is_compared = false),
+            |topic| topic.phase = Phase::SealingByForce,
+            |topic| topic.source_cluster_id = "other".to_owned(),
+        ];
+        for (index, change) in changes.into_iter().enumerate() {
+            assert_ne!(waits(&[(99, Some(10), 10, 10)], change), [""], "change {index}");
+        }
+    }
+}
