@@ -187,6 +187,42 @@ fn forced_promotion_aborts_an_open_transaction_while_the_source_is_gone() {
     await_status(&new, 0, &["orders promoted"]);
 }
 
+#[test]
+fn promotion_is_refused_if_the_source_has_compacted_a_tombstone_that_never_came() {
+    let old = Cluster::start(1, &format!("{SMALL}\nlog.cleaner.backoff.ms=100"));
+    let mut new = Cluster::start(1, SMALL);
+    let eager = [
+        ("cleanup.policy", "compact"),
+        ("segment.ms", "100"),
+        ("delete.retention.ms", "0"),
+        ("min.cleanable.dirty.ratio", "0"),
+    ];
+    old.create_topic("users", 1, 1, &eager);
+    let producer: BaseProducer = old.client().create().unwrap();
+    let write = |key: &str, value: Option<&str>| {
+        let record = BaseRecord::<str, str>::to("users").key(key);
+        producer.send(BaseRecord { payload: value, ..record }).unwrap();
+        producer.flush(PATIENCE).unwrap();
+    };
+    write("gone", Some("value"));
+    expect(&new, &format!("mirror start --from {} --topic *", old.bootstrap()), 0, &[]);
+    expect(&new, "mirror status --wait --timeout 60", 0, &[]);
+    new.terminate(1);
+    write("gone", None);
+    eventually("the source to compact the tombstone", || {
+        write("kept", Some("value"));
+        (read(&old, "users", 0, 1)[0].offset() > 1).then_some(())
+    });
+    new.spawn(1);
+    new.await_brokers(1);
+    expect(&new, "mirror promote", 3, &["users-0", "1 key", "Nothing was promoted"]);
+    expect(&new, "mirror promote --dry-run", 3, &["users-0", "1 key"]);
+
+    expect(&new, "topics --delete --topic users", 0, &[]);
+    await_status(&new, 0, &["users mirroring 1 0"]);
+    expect(&new, "mirror promote", 0, &["Promoted 1 topic: users"]);
+}
+
 /// Gives a cluster of one a listener with TLS and SCRAM, and access rules. Returns that listener's address.
 fn secure(cluster: &mut Cluster, folder: &Path) -> String {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();

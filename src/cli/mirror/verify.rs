@@ -13,7 +13,7 @@ use futures::StreamExt;
 use crate::findings::{PROBLEM, Progress, list, print};
 use crate::mirror::patterns;
 use crate::table::Table;
-use ottla_client::mirrors::{MirrorStatus, Phase};
+use ottla_client::mirrors::{MirrorStatus, Missing, Phase};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
 use ottla_types::text::count;
@@ -99,20 +99,7 @@ pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<
     let mut status = cluster.mirror_status().await?;
     patterns::select(&mut status, &args.topic)?;
     let partitions = partitions(&status, args)?;
-    let mut outcomes: BTreeMap<TopicName, Outcome> = BTreeMap::new();
-    for (partition, _) in &partitions {
-        outcomes.entry(partition.topic.clone()).or_default().unfinished += 1;
-    }
-    let verification = Verification {
-        cluster,
-        progress: Progress::new(cluster.clock()),
-        total: Cell::default(),
-        partitions: partitions.len(),
-        finished: Cell::new(0),
-        max_waits: Cell::new(MAX_WAITS),
-    };
-    let mut failures = verification.compare_all(&partitions, &mut outcomes).await;
-    drop(verification);
+    let (mut outcomes, mut failures) = compare_partitions(cluster, &partitions).await;
     add_halts(&status, &mut outcomes);
     let of_topics = of_topics.unwrap_or_else(|failure| {
         failures.push(format!("the lists of topics: {failure}"));
@@ -127,6 +114,51 @@ pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<
         0 => bail!("the lists of topics could not be compared"),
         left => bail!("{} could not be compared", count(left, "partition")),
     }
+}
+
+/// Says what keeps these topics, which are not promoted, from being known as equal.
+pub(super) async fn differences(
+    cluster: &Cluster,
+    topics: &[TopicName],
+) -> anyhow::Result<Vec<Missing>> {
+    let mut status = cluster.mirror_status().await?;
+    status.topics.retain(|name, topic| topics.contains(name) && topic.phase != Phase::Promoted);
+    if status.topics.is_empty() {
+        return Ok(Vec::new());
+    }
+    let partitions = partitions(&status, &VerifyArgs { topic: Vec::new() })?;
+    let (outcomes, failures) = compare_partitions(cluster, &partitions).await;
+    let differences = outcomes.into_values().flat_map(|outcome| outcome.differences);
+    let differences = differences.map(|it| Missing {
+        sentence: format!("{it}; to mirror the topic anew, delete it here"),
+        is_lasting: true,
+    });
+    let failures = failures.into_iter().map(|it| Missing {
+        sentence: format!("a compacted partition could not be compared: {it}"),
+        is_lasting: false,
+    });
+    Ok(differences.chain(failures).collect())
+}
+
+/// Returns each topic's outcome, and a sentence for each partition that could not be compared.
+async fn compare_partitions(
+    cluster: &Cluster,
+    partitions: &[(TopicPartition, bool)],
+) -> (BTreeMap<TopicName, Outcome>, Vec<String>) {
+    let mut outcomes: BTreeMap<TopicName, Outcome> = BTreeMap::new();
+    for (partition, _) in partitions {
+        outcomes.entry(partition.topic.clone()).or_default().unfinished += 1;
+    }
+    let verification = Verification {
+        cluster,
+        progress: Progress::new(cluster.clock()),
+        total: Cell::default(),
+        partitions: partitions.len(),
+        finished: Cell::new(0),
+        max_waits: Cell::new(MAX_WAITS),
+    };
+    let failures = verification.compare_all(partitions, &mut outcomes).await;
+    (outcomes, failures)
 }
 
 /// Says which topics and partitions only the source has. Waits a while for those that the mirror will bring.
