@@ -189,6 +189,13 @@ fn has_queue(cluster: &Cluster) {
     assert_eq!(jobs, unfinished.map(|(count, job)| format!("Delivery:{count} job {job}")));
     expect(cluster, "share-groups --describe --group workers", &["workers jobs 0 10 0\n"]);
     expect(cluster, "dlq list --group workers", &["jobs-0:2 1 dead null job 2\n"]);
+    // Nothing tells whether `jobs` is still the topic in which that job died.
+    let redrive = "dlq redrive --group workers --all";
+    let (is_ok, text) = run(cluster, &format!("{redrive} --execute"));
+    assert!(!is_ok && text.contains("--trust-source"), "{text}");
+    expect(cluster, "get-offsets --topic jobs", &["jobs:0:10\n"]);
+    expect(cluster, &format!("{redrive} --trust-source --execute"), &[]);
+    expect(cluster, "get-offsets --topic jobs", &["jobs:0:11\n"]);
 }
 
 /// They are due in 2035. The checks hold after that too.

@@ -55,6 +55,9 @@ pub(super) struct RedriveArgs {
     /// Skip a record that was sent back so often and has died again
     #[arg(long, value_name = "COUNT", default_value_t = DEFAULT_MAX_REDRIVES)]
     max_redrives: NonZeroU32,
+    /// Say that no source topic was deleted and created again since its letters were written. Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source
+    #[arg(long)]
+    trust_source: bool,
     /// Do it
     #[arg(long)]
     execute: bool,
@@ -121,6 +124,9 @@ pub(super) async fn run(
     let redrive = Redrive { edit, rate, max_redrives, executes: args.execute };
     let mut scan =
         letters.scan(args.letter.map_or(Extent::all(), Extent::One), &args.filter).await?;
+    if args.trust_source {
+        scan.trust_sources();
+    }
     let has_bar = args.execute && args.letter.is_none() && std::io::stderr().is_terminal();
     let total = u64::try_from(scan.left_offsets()).unwrap_or(0);
     let mut printer = Printer {

@@ -150,7 +150,8 @@ pub enum Obstacle {
     TooOften(u32),
     #[error("it was sent back before")]
     Redriven,
-    #[error("its source refused it: {0}")]
+    /// By its source, or for a doubt about its original.
+    #[error("{0}")]
     Refused(String),
 }
 
@@ -242,6 +243,11 @@ pub struct Edit {
 }
 
 impl Edit {
+    /// True if nothing of the record stays.
+    pub(super) fn replaces_all(&self) -> bool {
+        self.key.is_some() && self.value.is_some() && self.headers.is_some()
+    }
+
     fn apply(&self, content: &mut Content) {
         if let Some(key) = &self.key {
             content.key.clone_from(key);

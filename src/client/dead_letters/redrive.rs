@@ -138,6 +138,13 @@ impl Run<'_> {
         let checked = self.scan.sources.check(&origin.source, Operation::Write).await?;
         let Redrive { edit, max_redrives, .. } = self.redrive;
         let content = checked.and_then(|_| letter.outgoing(edit, max_redrives.get()));
+        if content.is_ok()
+            && !letter.is_copy
+            && !edit.replaces_all()
+            && let Some(doubt) = self.scan.sources.doubt(origin)
+        {
+            return Ok(Err(doubt));
+        }
         Ok(content.map(|content| (origin.source.clone(), content)))
     }
 
@@ -180,7 +187,7 @@ impl Run<'_> {
                 Ok(_) => sent.extend(ids),
                 // One letter that is never taken must not hold up those behind it.
                 Err(failure) if failure.code().is_some() && !failure.is_retriable() => {
-                    let obstacle = Obstacle::Refused(failure.to_string());
+                    let obstacle = Obstacle::Refused(format!("its source refused it: {failure}"));
                     ids.for_each(|id| self.skip(id, &obstacle));
                 }
                 Err(failure) => lost = Some(failure),

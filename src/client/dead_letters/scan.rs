@@ -161,6 +161,12 @@ impl Scan {
         })
     }
 
+    /// Takes the user's word that no source of unknown age was deleted and created again since its
+    /// letters were written. Otherwise a redrive skips those of them that have only headers.
+    pub fn trust_sources(&mut self) {
+        self.sources.are_trusted = true;
+    }
+
     /// The topic in which a redrive notes the letters that it has sent back.
     pub fn ledger_topic(&self) -> &TopicName {
         self.ledger.topic()

@@ -44,6 +44,8 @@ pub(super) struct Sources {
     options: ConsumerOptions,
     letters: TopicName,
     permit: Option<Permit>,
+    /// True if the user says that no source was created again.
+    pub are_trusted: bool,
     /// For each source that can be used, an offset before which everything is deleted.
     known: BTreeMap<TopicPartition, Result<Offset, Obstacle>>,
     ahead: BTreeMap<(TopicPartition, Offset), (TimestampMs, Content)>,
@@ -59,7 +61,16 @@ impl Sources {
         permit: Option<Permit>,
     ) -> Sources {
         let (known, ahead) = (BTreeMap::new(), BTreeMap::new());
-        Sources { cluster, options, letters, permit, known, ahead, ahead_bytes: 0 }
+        Sources {
+            cluster,
+            options,
+            letters,
+            permit,
+            are_trusted: false,
+            known,
+            ahead,
+            ahead_bytes: 0,
+        }
     }
 
     /// Checks that a source can be read or written. Returns an offset before which it has nothing.
@@ -121,11 +132,25 @@ impl Sources {
         };
         self.ahead_bytes -= content.size_bytes();
         // After the read: the topic may be created anew during a scan.
-        let metadata = self.cluster.metadata();
-        let topic_id = metadata.topics.get(&source.topic).map_or(TopicId::ZERO, |it| it.id);
-        Ok(match is_replaced(written_at, (topic_id, timestamp)) {
+        Ok(match is_replaced(written_at, (self.topic_id(source), timestamp)) {
             true => Err(Obstacle::Replaced(key.0, key.1)),
             false => Ok(content),
+        })
+    }
+
+    fn topic_id(&self, source: &TopicPartition) -> TopicId {
+        self.cluster.metadata().topics.get(&source.topic).map_or(TopicId::ZERO, |it| it.id)
+    }
+
+    /// Says why the original that was just read must not be sent back unasked. Timestamps can show that a
+    /// record is another, but never that it is the same: a new topic may be filled with old records.
+    pub fn doubt(&self, Origin { source, offset, .. }: &Origin) -> Option<Obstacle> {
+        (!self.are_trusted && self.topic_id(source).creation_time().is_none()).then(|| {
+            Obstacle::Refused(format!(
+                "it has only headers, and its source does not tell when it was created, so the record at \
+                 offset {offset} of {source} may be another; if that topic was not created again since, say \
+                 so with --trust-source (over HTTP: trust_source)"
+            ))
         })
     }
 

@@ -16,6 +16,7 @@ const COUNT_HEADER = 'ottla.redrive.count';
 const path = (queue) => ['queues', queue, 'redrive'];
 const number = (value, more) => h('input', { type: 'number', min: 1, max: 1e9, required: true, value, ...more });
 const limitField = (input) => field('Skip a record after this many redrives', input, 'So that one that always fails does not go round for ever');
+const trustField = (input) => h('label.check', null, input, 'The source was not deleted and created again since (asked for topics of unknown age)');
 
 function everybody(topics) {
   return h('div.notice.warn', null, h('span', null, `Every group that reads ${topics.join(' or ')} gets what is sent back, not only this queue. `
@@ -36,6 +37,7 @@ export function sendMany(queue, search, begun) {
   const outcome = h('div.proposal', { role: 'status' });
   const rate = number(RATE, { oninput: () => tell() });
   const limit = number(MOST_REDRIVES, { oninput: () => limit.validity.valid && dryRun() });
+  const trust = h('input', { type: 'checkbox', onchange: () => dryRun() });
   let dry = null;
   let trying = new AbortController();
   let ready;
@@ -56,7 +58,7 @@ export function sendMany(queue, search, begun) {
     ready(false);
     draw(outcome, h('p.hint', null, 'A dry run counts the letters…'));
     try {
-      dry = await post(path(queue), { ...chosen, max_redrives: Number(limit.value) }, signal);
+      dry = await post(path(queue), { ...chosen, trust_source: trust.checked, max_redrives: Number(limit.value) }, signal);
       ready(dry.sent > 0 || dry.state !== 'done');
       tell();
     } catch (error) {
@@ -66,10 +68,10 @@ export function sendMany(queue, search, begun) {
   ask({
     title: search ? 'Send back all letters that match?' : 'Send back all letters?', action: 'Send back', wide: true,
     waits: (given) => { ready = given; },
-    fields: [outcome, h('div.pair', null, field('Letters per second', rate), limitField(limit)),
+    fields: [outcome, h('div.pair', null, field('Letters per second', rate), limitField(limit)), trustField(trust),
       h('p.hint', null, 'Each goes to the partition that it came from. Letters that were sent back before, or that arrive while it runs, are left out.')],
     submit: async () => {
-      await post(path(queue), { ...chosen, rate: Number(rate.value), max_redrives: Number(limit.value), execute: true });
+      await post(path(queue), { ...chosen, trust_source: trust.checked, rate: Number(rate.value), max_redrives: Number(limit.value), execute: true });
       begun();
     },
   }).then(() => trying.abort());
@@ -83,17 +85,20 @@ export function sendOne(queue, letter, edits, begun) {
   const value = datum('Value', message ? message.value : { text: '' }, 9);
   const headers = headerRows((message?.headers ?? []).filter(([name]) => name !== COUNT_HEADER));
   const limit = number(MOST_REDRIVES);
+  const trust = h('input', { type: 'checkbox' });
   value.input.autofocus = true;
   ask({
     title: `Send back letter ${letter.letter}${again ? ' again' : ''}?`, action: 'Send back', wide: edits,
     fields: [
       h('p', null, `It goes to the end of ${source.topic}-${source.partition}.`, again && ' It was sent back before.'),
       ...(edits ? [key.element, value.element, headers.element] : []),
+      ...(edits || letter.is_copy ? [] : [trustField(trust)]),
       ...(letter.redrives >= MOST_REDRIVES ? [limitField(limit)] : []), everybody([source.topic]),
     ],
     submit: async () => {
       const record = edits ? { key: key.read(), value: value.read(), headers: headers.read() } : undefined;
-      const done = await post(path(queue), { letter: letter.letter, record, again, max_redrives: Number(limit.value), execute: true });
+      const done = await post(path(queue), { letter: letter.letter, record, again, trust_source: trust.checked,
+        max_redrives: Number(limit.value), execute: true });
       // The form stays, with what was typed.
       const why = done.reason ?? done.skips[0]?.reason;
       if (why) throw Object.assign(new Error(`${why}.`), { code: done.sent ? 'Sent, but' : 'Not sent:' });

@@ -55,6 +55,10 @@ pub(in crate::api) struct NewRedrive {
     /// A record that was sent back so often is skipped: 3 by default.
     #[schema(minimum = 1)]
     max_redrives: Option<u32>,
+    /// True to say that no source topic was deleted and created again since its letters were written.
+    /// Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source.
+    #[serde(default)]
+    trust_source: bool,
     /// True to do it. Otherwise this is a dry run.
     #[serde(default)]
     execute: bool,
@@ -145,9 +149,13 @@ pub(in crate::api) async fn begin(
     Named(id): Named<String>,
     Body(wanted): Body<NewRedrive>,
 ) -> Result<Json<RedriveView>, ApiError> {
+    let trusts_source = wanted.trust_source;
     let (extent, filter, redrive) = wanted.read()?;
     let reservation = node.memory.scan().await?;
-    let (scan, rights) = scan(&node, rights, &id, (extent, &filter)).await?;
+    let (mut scan, rights) = scan(&node, rights, &id, (extent, &filter)).await?;
+    if trusts_source {
+        scan.trust_sources();
+    }
     let ledger = scan.ledger_topic().as_str();
     if node.image().topic(ledger).is_none() {
         rights.require_not_denied(Operation::Create, ResourceType::Topic, ledger)?;
