@@ -8,10 +8,9 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 
 use crate::error::ApiError;
-use crate::node::Node;
 use crate::rights::UserRights;
 use ottla_node::security::Rights;
-use ottla_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use ottla_security::acl::{Acl, Operation, PatternType, ResourceType};
 
 /// One user's view, by the ACLs of one moment.
 #[derive(Clone)]
@@ -23,17 +22,11 @@ pub(super) struct Visible {
 }
 
 impl Visible {
-    pub fn of(node: &Node, rights: &UserRights) -> Visible {
-        let image = node.image();
+    pub fn of(rights: &UserRights) -> Visible {
         let rights = rights.rights().map(Rights::current);
-        let is_denied = |acl: &&Acl| {
-            let (kind, name) = (acl.resource_type, &acl.name);
-            acl.permission == Permission::Deny
-                && [ResourceType::Topic, ResourceType::Group, ResourceType::TransactionalId]
-                    .contains(&kind)
-                && rights.as_ref().is_some_and(|it| it.is_denied(Operation::Describe, kind, name))
-        };
-        let denied = image.access.acls.iter().filter(is_denied);
+        let kinds = [ResourceType::Topic, ResourceType::Group, ResourceType::TransactionalId];
+        let denied = rights.iter().flat_map(|it| it.denials(Operation::Describe));
+        let denied = denied.filter(|acl| kinds.contains(&acl.resource_type));
         let denied = denied.map(|acl| (acl.pattern_type, acl.name.clone())).collect();
         Visible { rights, denied }
     }
@@ -85,14 +78,11 @@ fn mentions(text: &str, pattern: PatternType, name: &str) -> bool {
     (is_literal && name == Acl::ANY) || text.char_indices().any(|(at, _)| is_at(at))
 }
 
-impl FromRequestParts<Arc<Node>> for Visible {
+impl<S: Send + Sync> FromRequestParts<S> for Visible {
     type Rejection = Infallible;
 
-    async fn from_request_parts(
-        parts: &mut Parts,
-        node: &Arc<Node>,
-    ) -> Result<Visible, Infallible> {
-        Ok(Visible::of(node, &UserRights::from_request_parts(parts, node).await?))
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Visible, Infallible> {
+        Ok(Visible::of(&UserRights::from_request_parts(parts, state).await?))
     }
 }
 

@@ -102,7 +102,7 @@ fn clusters(
             let now = Some((image.version(), controller, at.node.vitals.version(), missing));
             if has_news || at.sent != now {
                 at.sent = now;
-                let visible = Visible::of(&at.node, &at.rights);
+                let visible = Visible::of(&at.rights);
                 return Some((view(&at.node, &visible, &image, controller), at));
             }
             // Changes of the controller and the vitals do not change the metadata, so they are

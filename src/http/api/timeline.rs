@@ -126,7 +126,7 @@ pub(super) fn events(
         versions.changed().await.ok()?;
         let image = node.image();
         let new = image.timeline.after(last);
-        let visible = Visible::of(&node, &rights);
+        let visible = Visible::of(&rights);
         let new: Vec<EventView> = new.filter_map(|it| EventView::of(it, false, &visible)).collect();
         let last = image.timeline.after(last).last().map_or(last, |event| event.id);
         Some((futures::stream::iter(new), (node, rights, versions, last)))

@@ -6,7 +6,7 @@ use super::queues::SMALL;
 use super::users::{RESTRICTED, signed_in};
 use super::*;
 use ottla_protocol::messages::alter_client_quotas::{
-    AlterClientQuotasRequest, EntityData, EntryData, OpData,
+    AlterClientQuotasEntry, AlterClientQuotasRequest, QuotaEntity, QuotaOp,
 };
 use ottla_protocol::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion,
@@ -154,10 +154,12 @@ async fn export_is_cut_off_when_its_user_loses_the_right() {
 async fn copy_fails_when_its_user_loses_a_right() {
     let served = with_large_topic().await;
     // The quota keeps the copies running.
-    let entity = vec![EntityData { entity_type: "user".into(), entity_name: None }];
-    let ops = vec![OpData { key: "consumer_byte_rate".into(), value: 100_000.0, remove: false }];
-    let request =
-        AlterClientQuotasRequest { entries: vec![EntryData { entity, ops }], ..Default::default() };
+    let entity = vec![QuotaEntity { entity_type: "user".into(), entity_name: None }];
+    let ops = vec![QuotaOp { key: "consumer_byte_rate".into(), value: 100_000.0, remove: false }];
+    let request = AlterClientQuotasRequest {
+        entries: vec![AlterClientQuotasEntry { entity, ops }],
+        ..Default::default()
+    };
     let response = served.broker.connect().await.call(&request).await.unwrap();
     assert_eq!(response.entries[0].error_code, 0, "{response:?}");
     let user = new_user(&served, 0).await;

@@ -38,6 +38,19 @@ async fn with_secrets() -> Served {
             root.post(&format!("/queues/{queue}/fetch?timeout=1000"), "").await;
         assert_eq!(status, 200, "{response}");
     }
+    let headers =
+        format!("{}Content-Type: application/vnd.kafka.v2+json\r\n", signed_in("root", "secret"));
+    for (path, body) in [
+        ("readers", r#"{"name": "0"}"#),
+        (
+            "readers/instances/0/assignments",
+            r#"{"partitions": [{"topic": "hush", "partition": 0}]}"#,
+        ),
+    ] {
+        let (status, response) =
+            served.send(&format!("POST /consumers/{path}"), &headers, body).await;
+        assert!(status < 300, "{response}");
+    }
     // The second producer of an id interrupts the first.
     let connection = served.broker.connect().await;
     let find = FindCoordinatorRequest {
@@ -105,7 +118,9 @@ async fn no_get_route_shows_a_name_that_is_denied() {
     for path in paths.flat_map(|(path, _)| filled(path)) {
         let (status, response) = get(&served, "ada", &path).await;
         let is_right = match path.contains("hush") {
-            true => status == 403 || (path.starts_with("/consumers/") && status == 404),
+            true => status == 403,
+            // Records are refused with the name of the missing right.
+            false if path.ends_with("/records") => !response.contains("offset"),
             false => !response.contains("hush"),
         };
         if !is_right {

@@ -13,7 +13,9 @@ use ottla_config::security::AccessConfig;
 use ottla_metadata::topic_name::is_unlisted;
 use ottla_metadata::{Access, Image, MetadataSource};
 use ottla_net::server::RequestContext;
-use ottla_security::acl::{AccessRequest, Acl, AclIndex, Operation, ResourceType, Ruling};
+use ottla_security::acl::{
+    AccessRequest, Acl, AclIndex, Operation, Permission, ResourceType, Ruling,
+};
 use ottla_types::{Clock, TopicId, TopicName};
 
 /// Keeps the rules of access.
@@ -170,6 +172,14 @@ impl Rights {
     /// True if a rule denies it, as opposed to none allowing it.
     pub fn is_denied(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         !self.is_super && matches!(self.ruling(operation, resource_type, name), Ruling::Denied(_))
+    }
+
+    /// The denying rules on whose names the client is denied `operation`.
+    pub fn denials(&self, operation: Operation) -> impl Iterator<Item = &Acl> {
+        self.image.access.acls.iter().filter(move |acl| {
+            acl.permission == Permission::Deny
+                && self.is_denied(operation, acl.resource_type, &acl.name)
+        })
     }
 
     fn ruling(&self, operation: Operation, resource_type: ResourceType, name: &str) -> Ruling<'_> {

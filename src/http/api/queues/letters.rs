@@ -156,7 +156,7 @@ pub(super) async fn scan(
         );
         return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
     };
-    let visible = Visible::of(node, &rights);
+    let visible = Visible::of(&rights);
     let ledger = format!("{}{LEDGER_SUFFIX}", found.topic);
     let rights = rights
         .with([

@@ -119,10 +119,13 @@ pub(super) struct Topics {
 )]
 pub(super) async fn subscription(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath((group, name)): Instance,
 ) -> Result<V2<Topics>, RestError> {
     let instance = node.instances.find(&group, &name)?;
-    let topics = instance.ask(|instance| Box::pin(async { Ok(instance.subscription()) })).await?;
+    let mut topics =
+        instance.ask(|instance| Box::pin(async { Ok(instance.subscription()) })).await?;
+    topics.retain(|topic| rights.sees_topic(Operation::Describe, topic));
     Ok(V2(Topics { topics }))
 }
 
@@ -184,10 +187,13 @@ pub(super) async fn assign(
 )]
 pub(super) async fn assignment(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     InPath((group, name)): Instance,
 ) -> Result<V2<PartitionNames>, RestError> {
     let instance = node.instances.find(&group, &name)?;
-    let positions = instance.ask(|instance| Box::pin(async { Ok(instance.positions()) })).await?;
+    let mut positions =
+        instance.ask(|instance| Box::pin(async { Ok(instance.positions()) })).await?;
+    positions.retain(|it, _| rights.sees_topic(Operation::Describe, it.topic.as_str()));
     Ok(V2(PartitionNames { partitions: positions.keys().map(PartitionName::from).collect() }))
 }
 
