@@ -4,10 +4,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::cache::ChunkCache;
 use super::metadata_client::RemoteMetadataClient;
+use super::owner::Watch;
 use ottla_config::LiveConfig;
 use ottla_controller::Controller;
 use ottla_remote_store::Bucket;
@@ -39,13 +41,15 @@ pub(super) struct TieringContext {
     copy_quota: Pace,
     /// The end of `log.initial.task.delay.ms`.
     deletes_from: Monotonic,
+    pub watch: Mutex<Watch>,
 }
 
 impl TieringContext {
     pub fn new(parts: TieringParts) -> Self {
         let copies = parts.live.current().remote.copies_at_once.clamp(1, Semaphore::MAX_PERMITS);
         let deletes_from = parts.clock.monotonic().plus(parts.live.current().initial_task_delay);
-        Self { parts, copies: Semaphore::new(copies), copy_quota: Pace::default(), deletes_from }
+        let (copies, copy_quota) = (Semaphore::new(copies), Pace::default());
+        Self { parts, copies, copy_quota, deletes_from, watch: Mutex::default() }
     }
 
     /// True during `log.initial.task.delay.ms`, in which no record expires and no object is deleted. It gives the

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures::StreamExt;
+use futures::future::join_all;
 
 use super::context::TieringContext;
-use super::{owner, sweep};
+use super::owner::{self, Evidence};
+use super::sweep;
 use ottla_coordinator::remote::command::{Operation, Response};
 use ottla_coordinator::remote_coordinator::RemoteCoordinator;
-use ottla_remote_store::{Bucket, StoreError};
+use ottla_remote_store::StoreError;
 use ottla_types::remote::{RemoteSegment, RemoteSegmentId};
 use ottla_types::{ErrorCode, Monotonic, TopicIdPartition};
 
@@ -20,6 +21,8 @@ enum Failure {
     Coordinator(ErrorCode),
     /// The store keeps the object with this key.
     Store(String, StoreError),
+    /// A copy of the cluster may need the objects.
+    HeldBack(String),
 }
 
 /// Looks for deleted topics once in every `remote.log.manager.task.interval.ms`, until it is dropped.
@@ -42,7 +45,7 @@ pub(super) async fn run(context: &TieringContext, coordinator: &RemoteCoordinato
                 );
             }
         }
-        if context.is_in_initial_delay() {
+        if context.is_in_initial_delay() || owner::has_watched(context) == Ok(false) {
             continue;
         }
         let (deleted, now) = (coordinator.deleted_partitions(), parts.clock.monotonic());
@@ -76,15 +79,10 @@ async fn clean_up(
     coordinator: &RemoteCoordinator,
     deleted: Vec<TopicIdPartition>,
 ) -> Option<String> {
-    if !deleted.is_empty()
-        && let Err(reason) = owner::check(context).await
-    {
-        return Some(reason);
-    }
-    let (bucket, mut kept) = (&context.parts.bucket, None);
+    let (mut evidence, mut kept) = (Evidence::default(), None);
     for partition in deleted {
         let (topic_id, index) = (partition.topic_id, partition.partition);
-        match clean_up_partition(coordinator, bucket, partition).await {
+        match clean_up_partition(context, coordinator, &mut evidence, partition).await {
             Ok(0) => {}
             Ok(objects) => {
                 tracing::info!(%topic_id, partition = %index, objects, "removed the objects of a deleted topic");
@@ -92,6 +90,7 @@ async fn clean_up(
             Err(Failure::Coordinator(error)) => {
                 tracing::debug!(%topic_id, partition = %index, error = error.name(), "the cleanup of a deleted topic is put off");
             }
+            Err(Failure::HeldBack(reason)) => return Some(reason),
             Err(Failure::Store(key, error)) => {
                 kept = Some(format!("{key}: {error}"));
                 if concerns_all(&error) {
@@ -110,8 +109,9 @@ fn concerns_all(error: &StoreError) -> bool {
 
 /// Returns the number of objects that were removed.
 async fn clean_up_partition(
+    context: &TieringContext,
     coordinator: &RemoteCoordinator,
-    bucket: &Bucket,
+    evidence: &mut Evidence,
     partition: TopicIdPartition,
 ) -> Result<usize, Failure> {
     let submit = |operation| coordinator.submit(partition, operation);
@@ -122,7 +122,7 @@ async fn clean_up_partition(
             return Err(Failure::Coordinator(ErrorCode::UnknownServerError));
         };
         after = page.next_after();
-        let (removed, failure) = remove(bucket, partition, page.segments).await;
+        let (removed, failure) = remove(context, evidence, partition, &page.segments).await?;
         // A store that refuses a whole page would refuse the others too, and each request costs money.
         let goes_on =
             !removed.is_empty() && !failure.as_ref().is_some_and(|it| concerns_all(&it.1));
@@ -137,22 +137,26 @@ async fn clean_up_partition(
 
 /// Returns the segments whose objects are gone, and one that the store has kept.
 async fn remove(
-    bucket: &Bucket,
+    context: &TieringContext,
+    evidence: &mut Evidence,
     partition: TopicIdPartition,
-    segments: Vec<RemoteSegment>,
-) -> (Vec<RemoteSegmentId>, Option<(String, StoreError)>) {
-    let removals = futures::stream::iter(segments).map(|segment| async move {
-        let key = segment.key(partition);
-        (key, bucket.remove(&key, segment.upload_id.as_deref()).await)
-    });
-    let mut removals = removals.buffered(REMOVALS_AT_ONCE);
-    let (mut removed, mut kept) = (Vec::new(), None);
-    while let Some((key, result)) = removals.next().await {
-        match result {
-            Ok(()) => removed.push(key.id),
-            Err(error) if concerns_all(&error) => return (removed, Some((key.to_string(), error))),
-            Err(error) => kept = Some((key.to_string(), error)),
+    segments: &[RemoteSegment],
+) -> Result<(Vec<RemoteSegmentId>, Option<(String, StoreError)>), Failure> {
+    let (bucket, mut removed, mut kept) = (&context.parts.bucket, Vec::new(), None);
+    for some in segments.chunks(REMOVALS_AT_ONCE) {
+        evidence.renew(context).await.map_err(Failure::HeldBack)?;
+        let keys: Vec<_> = some.iter().map(|it| it.key(partition)).collect();
+        let removals =
+            some.iter().zip(&keys).map(|(it, key)| bucket.remove(key, it.upload_id.as_deref()));
+        for (key, result) in keys.iter().zip(join_all(removals).await) {
+            match result {
+                Ok(()) => removed.push(key.id),
+                Err(error) if concerns_all(&error) => {
+                    return Ok((removed, Some((key.to_string(), error))));
+                }
+                Err(error) => kept = Some((key.to_string(), error)),
+            }
         }
     }
-    (removed, kept)
+    Ok((removed, kept))
 }

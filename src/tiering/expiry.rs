@@ -7,7 +7,7 @@ use futures::future::join_all;
 
 use super::claim::{Claim, Setback};
 use super::inventory::Retention;
-use super::owner;
+use super::owner::{self, Evidence};
 use super::view::Work;
 use ottla_types::remote::{RemoteChange, RemoteSegment, RemoteSegmentState};
 use ottla_types::{ErrorCode, Offset, TimestampMs};
@@ -81,10 +81,14 @@ pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
     if doomed.is_empty() || claim.context.is_in_initial_delay() {
         return Ok(false);
     }
-    owner::check(&claim.context).await.map_err(|reason| {
-        let (name, url) = (claim.view.name(), claim.context.parts.bucket.url());
+    let bucket = &claim.context.parts.bucket;
+    let held_back = |reason: String| {
+        let (name, url) = (claim.view.name(), bucket.url());
         Setback::Failed(format!("Objects of {name} cannot be deleted from {url}: {reason}."))
-    })?;
+    };
+    if !owner::has_watched(&claim.context).map_err(held_back)? {
+        return Ok(false);
+    }
     let uncommitted = doomed.iter().filter(|it| it.state != RemoteSegmentState::DeleteStarted);
     let starts: Vec<RemoteChange> =
         uncommitted.map(|it| RemoteChange::StartDelete(it.id)).collect();
@@ -93,9 +97,11 @@ pub(super) async fn delete_doomed(claim: &Claim) -> Result<bool, Setback> {
         inventory.write().note_deleting(doomed.len());
     }
 
-    let bucket = &claim.context.parts.bucket;
     let (mut deleted, mut failure) = (BTreeSet::new(), None);
+    let mut evidence = Evidence::default();
     for some in doomed.chunks(DELETIONS_AT_ONCE) {
+        // What is deleted so far stays doomed, and a later round finds it gone.
+        evidence.renew(&claim.context).await.map_err(held_back)?;
         let keys: Vec<_> = some.iter().map(|it| it.key(claim.view.partition())).collect();
         let removals =
             some.iter().zip(&keys).map(|(it, key)| bucket.remove(key, it.upload_id.as_deref()));

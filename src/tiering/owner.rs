@@ -1,9 +1,12 @@
 //! Finds out whether a copy of this broker uses the same folder in the store. Two restores of one backup, or a clone of
 //! the disks, have the same ids and the same list of objects: each would delete what the other needs.
 //!
-//! Whatever is on a disk is copied with it. So each run of a broker draws a random id, adds it to a file on its disk, and
-//! then writes a *marker* of that name into the store. A marker of this directory that the file lacks is a copy's. While
-//! there is one, this broker deletes no object. The copy finds this broker's marker, and does the same.
+//! Whatever is on a disk is copied with it. So a broker draws a random id, adds it to a file on its disk, and then writes
+//! a *marker* of that name into the store. It does so again and again. A marker of this directory that the file lacks is
+//! a copy's. While there is one, this broker deletes no object. The copy finds this broker's marker, and does the same.
+//!
+//! A clone of a running broker knows that broker's latest marker, and cannot tell it from one of its own last run. So
+//! each run begins with a *watch*: it deletes nothing until a living original would have written its next marker.
 //!
 //! A broker that was added to one of the two clusters has no copy. It learns of the other cluster from the *conflicts*:
 //! one object for each directory that has found a copy's marker.
@@ -15,16 +18,67 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::context::{TieringContext, TieringParts};
+use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
 use ottla_remote_store::StoreError;
 use ottla_storage::offload;
+use ottla_types::Monotonic;
 use ottla_types::ids::uuid_to_base64;
 
-/// The file in the metadata directory. It has the ids of all runs, one in each line.
+/// The file in the metadata directory. It has the ids of the latest markers, one in each line.
 const FILE: &str = "ottla-store-markers";
 const CONTENT: &[u8] = b"An Ottla broker needs the objects in this cluster's folder.\n";
-/// The longest time between two looks at the own marker. A clone of a running broker takes that marker for one of an
-/// earlier run and removes it, and finds out only from the next.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5 * 60);
+/// The file keeps so many ids of markers that are gone. A store may complete a write late, or list what it has removed.
+const REMEMBERED_IDS: usize = 1_000;
+/// The limits of the time between two markers.
+const SHORTEST_INTERVAL: Duration = Duration::from_millis(250);
+const LONGEST_INTERVAL: Duration = Duration::from_secs(5 * 60);
+/// The length of the watch: one interval for the original's next marker, one for the clone's other brokers to publish
+/// their conflicts, and one for retries.
+const WATCHED_INTERVALS: u32 = 3;
+/// Deletions that go on for longer than this look at the markers again.
+const EVIDENCE_LASTS: Duration = Duration::from_secs(5);
+
+/// The state of this run's watch.
+#[derive(Default)]
+pub(super) enum Watch {
+    #[default]
+    Running,
+    /// The marker cannot be written, or those of others cannot be read.
+    Stalled(String),
+    Over,
+}
+
+/// False during the watch. Fails, with the reason for people, while that makes no progress.
+pub(super) fn has_watched(context: &TieringContext) -> Result<bool, String> {
+    match &*context.watch.lock() {
+        Watch::Running => Ok(false),
+        Watch::Stalled(reason) => Err(format!("this broker cannot keep its marker: {reason}")),
+        Watch::Over => Ok(true),
+    }
+}
+
+/// What one round of deletions has seen of the markers.
+#[derive(Default)]
+pub(super) struct Evidence {
+    seen_at: Option<Monotonic>,
+}
+
+impl Evidence {
+    /// Comes right before each deletion. Fails, with the reason for people, unless the store has just shown that no
+    /// copy of this cluster needs its objects.
+    pub async fn renew(&mut self, context: &TieringContext) -> Result<(), String> {
+        let now = context.parts.clock.monotonic();
+        if self.seen_at.is_some_and(|at| now.since(at) < EVIDENCE_LASTS) {
+            return Ok(());
+        }
+        if !has_watched(context)? {
+            return Err("this broker still watches for a copy of its disk".to_owned());
+        }
+        check(&context.parts).await?;
+        self.seen_at = Some(now);
+        Ok(())
+    }
+}
 
 /// The markers of this broker's directory.
 struct Markers {
@@ -63,8 +117,14 @@ impl Markers {
         ))
     }
 
+    /// The markers in the store that this disk knows.
+    fn known(&self) -> impl Iterator<Item = &String> {
+        self.in_store.iter().filter(|id| self.own.contains(id))
+    }
+
     async fn write(&mut self, parts: &TieringParts, id: &str) -> Result<(), String> {
-        self.own.retain(|it| it != id);
+        let old = ..self.own.len().saturating_sub(REMEMBERED_IDS);
+        self.own.extract_if(old, |it| !self.in_store.contains(it)).for_each(drop);
         self.own.push(id.to_owned());
         let (disk, path) = (Arc::clone(&parts.disk), parts.directory.join(FILE));
         let content = self.own.join("\n") + "\n";
@@ -76,9 +136,7 @@ impl Markers {
     }
 }
 
-/// Fails, with the reason for people, unless the store has just shown that no copy of this broker needs its objects.
-pub(super) async fn check(context: &TieringContext) -> Result<(), String> {
-    let parts = &context.parts;
+async fn check(parts: &TieringParts) -> Result<(), String> {
     Markers::read(parts).await?.check()?;
     let (folder, own) = (conflict_folder(parts)?, parts.directory_id.to_string());
     match names_in(parts, &folder).await?.into_iter().find(|directory| *directory != own) {
@@ -121,73 +179,111 @@ async fn names_in(parts: &TieringParts, folder: &str) -> Result<Vec<String>, Str
     }
 }
 
-/// Keeps this run's marker in the store while any topic is tiered, until the node stops.
+/// Writes a new marker in each interval while any topic is tiered, until the node stops.
 pub(super) async fn keep_marker(context: &TieringContext) {
     let parts = &context.parts;
     let mut applied = parts.replicas.applied();
-    let mut marker = RunMarker { id: new_id(parts), is_written: false };
-    let (mut looked, mut failures) = (parts.clock.monotonic(), 0_u32);
+    let (mut run, mut failures) = (Run::default(), 0_u32);
+    let is_needed = || parts.replicas.image().tiered_topics().next().is_some();
     loop {
         drop(applied.borrow_and_update());
-        let is_needed = parts.replicas.image().tiered_topics().next().is_some();
-        let interval = parts.live.current().remote.sweep_interval.min(LOOK_INTERVAL);
-        let is_due = is_needed && parts.clock.monotonic().since(looked) >= interval;
-        if is_needed != marker.is_written || is_due || failures > 0 {
-            if let Err(reason) = marker.update(parts, is_needed).await {
-                failures = failures.saturating_add(1);
-                // The first failures are usual: the node does not know its cluster yet.
-                if failures == 8 {
-                    tracing::warn!(store = %parts.bucket.url(), "this broker cannot keep its marker in the store: {reason}");
-                }
-                // New metadata may bring the cluster's id.
-                let pause = tokio::time::timeout(context.backoff(failures), applied.changed());
-                if let Ok(Err(_)) = pause.await {
-                    return;
-                }
-                continue;
+        // The objects of topics that are not tiered any more wait for the watch too.
+        let image = parts.replicas.image();
+        let was_used = image.topic(REMOTE_LOG_METADATA).is_some_and(|it| it.is_remote_metadata());
+        drop(image);
+        let needs_marker = is_needed();
+        let has_work = needs_marker || run.has_markers || (was_used && !run.has_watched);
+        if !has_work {
+            if applied.changed().await.is_err() {
+                return;
             }
-            (looked, failures) = (parts.clock.monotonic(), 0);
+            continue;
         }
-        if let Ok(Err(_)) = tokio::time::timeout(interval, applied.changed()).await {
-            return;
+        let interval = parts.live.current().remote.task_interval.saturating_mul(4);
+        let interval = interval.clamp(SHORTEST_INTERVAL, LONGEST_INTERVAL);
+        let updated = run.update(parts, needs_marker, interval).await;
+        *context.watch.lock() = match &updated {
+            _ if run.has_watched => Watch::Over,
+            Ok(()) => Watch::Running,
+            Err(reason) => Watch::Stalled(reason.clone()),
+        };
+        if let Err(reason) = updated {
+            failures = failures.saturating_add(1);
+            // The first failures are usual: the node does not know its cluster yet.
+            if failures == 8 {
+                tracing::warn!(store = %parts.bucket.url(), "this broker cannot keep its marker in the store: {reason}");
+            }
+            tokio::time::sleep(context.backoff(failures).min(interval)).await;
+            continue;
+        }
+        failures = 0;
+        let need_changes = async {
+            while is_needed() == needs_marker {
+                applied.changed().await.ok()?;
+            }
+            Some(())
+        };
+        // Only whole intervals count, in which the store has worked for this broker, and so for an original too.
+        match tokio::time::timeout(interval, need_changes).await {
+            Ok(Some(())) => {}
+            Ok(None) => return,
+            Err(_) => run.watched += interval,
         }
     }
 }
 
-/// The marker of this run.
-struct RunMarker {
-    id: String,
-    is_written: bool,
+/// What this run of the broker has done with markers.
+#[derive(Default)]
+struct Run {
+    /// The marker that it wrote last.
+    latest: Option<String>,
+    /// True if the store may have markers of this disk.
+    has_markers: bool,
+    watched: Duration,
+    has_watched: bool,
 }
 
-impl RunMarker {
-    /// Writes the marker if it is needed and not there, and removes this disk's other ones.
-    async fn update(&mut self, parts: &TieringParts, is_needed: bool) -> Result<(), String> {
+impl Run {
+    /// Writes a new marker if one is needed, and removes this disk's old ones.
+    async fn update(
+        &mut self,
+        parts: &TieringParts,
+        is_needed: bool,
+        interval: Duration,
+    ) -> Result<(), String> {
         let mut markers = Markers::read(parts).await?;
         if let Err(reason) = markers.check() {
             tracing::error!(store = %parts.bucket.url(), "this broker deletes no objects: {reason}");
         }
         publish_conflict(parts, markers.check().is_err()).await?;
-        if self.is_written && !(is_needed && markers.in_store.contains(&self.id)) {
-            // A clone that has removed the marker knows its id.
-            *self = Self { id: new_id(parts), is_written: false };
+        // The original may have other settings than its clone.
+        let longest = markers.known().map(|id| interval_of(id)).fold(interval, Duration::max);
+        self.has_watched |= self.watched >= longest * WATCHED_INTERVALS;
+        self.has_markers = true;
+        // It stays for one more interval: a listing may miss both a marker that comes and one that goes.
+        let previous = self.latest.clone().filter(|_| is_needed);
+        if is_needed {
+            let id = format!("{}.{}", uuid_to_base64(parts.random.uuid()), interval.as_millis());
+            markers.write(parts, &id).await?;
+            self.latest = Some(id);
         }
-        if is_needed && !self.is_written {
-            markers.write(parts, &self.id).await?;
-            self.is_written = true;
-        }
-        for id in &markers.in_store {
-            if markers.own.contains(id) && !(is_needed && *id == self.id) {
+        // Until then they may be an original's, and the next run has to see their intervals too.
+        if self.has_watched {
+            let old: Vec<_> = markers.known().filter(|id| Some(*id) != previous.as_ref()).collect();
+            for id in old {
                 let key = format!("{}/{id}", markers.folder);
                 parts.bucket.remove_marker(&key).await.map_err(in_store)?;
             }
+            self.has_markers = is_needed;
         }
         Ok(())
     }
 }
 
-fn new_id(parts: &TieringParts) -> String {
-    uuid_to_base64(parts.random.uuid())
+/// The time after which the writer of a marker writes its next one.
+fn interval_of(id: &str) -> Duration {
+    let millis = id.rsplit_once('.').and_then(|(_, millis)| millis.parse().ok());
+    millis.map_or(LONGEST_INTERVAL, Duration::from_millis).min(LONGEST_INTERVAL)
 }
 
 fn in_store(error: StoreError) -> String {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::claim::Claim;
 use super::context::TieringContext;
-use super::owner;
+use super::owner::Evidence;
 use ottla_types::TopicIdPartition;
 use ottla_types::remote::ObjectKey;
 
@@ -58,7 +58,7 @@ async fn remove_where(
         for object in &listing.objects {
             if let Some(key) = ObjectKey::parse(&object.key).filter(&is_leftover) {
                 // The uploads of a copy of this cluster look like leftovers.
-                owner::check(context).await?;
+                Evidence::default().renew(context).await?;
                 bucket.remove(&key, None).await.map_err(|error| error.to_string())?;
                 tracing::info!(%key, "an object that was left behind is removed");
             }

@@ -1,10 +1,12 @@
 //! Records on their way into a store and back, for all who read them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::configs::set;
 use super::coordinators::coordinates_transactions;
@@ -32,7 +34,7 @@ use ottla_protocol::own::search_records::SearchRecordsRequest;
 use ottla_record::{BatchBuilder, batches};
 use ottla_remote_store::{MemoryStore, StoreCondition};
 use ottla_shares::in_flight::AcknowledgeType::{Accept, Reject};
-use ottla_storage::{Disk, MemoryDisk};
+use ottla_storage::{Catalog, Disk, MemoryCatalog, MemoryDisk};
 use ottla_types::remote::ObjectKey;
 use ottla_types::testing::until;
 use ottla_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TopicPartition};
@@ -61,6 +63,35 @@ fn seams_of(host: &str, switch: &Arc<Switch>, store: &MemoryStore) -> Seams {
     Seams { network, store_opener: store.opener(), ..seams() }
 }
 
+/// All that a node stores.
+#[derive(Default)]
+struct Volume {
+    disk: MemoryDisk,
+    catalogs: Arc<Mutex<BTreeMap<PathBuf, MemoryCatalog>>>,
+}
+
+impl Volume {
+    fn mounted(&self, seams: Seams) -> Seams {
+        let catalogs = Arc::clone(&self.catalogs);
+        let open = move |path: &Path| {
+            let catalog = catalogs.lock().entry(path.to_owned()).or_default().clone();
+            Ok(Arc::new(catalog) as Arc<dyn Catalog>)
+        };
+        Seams { disk: Arc::new(self.disk.clone()), catalog_opener: Arc::new(open), ..seams }
+    }
+
+    fn copy(&self) -> Volume {
+        let catalogs = self.catalogs.lock();
+        let catalogs = catalogs.iter().map(|(path, it)| (path.clone(), it.copy())).collect();
+        Volume { disk: self.disk.copy(), catalogs: Arc::new(Mutex::new(catalogs)) }
+    }
+
+    /// Starts a cluster of one node, in a network of its own.
+    async fn start(&self, store: &MemoryStore) -> Node {
+        Node::start_with(self.mounted(seams_of("1", &Arc::default(), store)), SETTINGS).await
+    }
+}
+
 impl World {
     async fn start() -> World {
         World::start_with(SETTINGS).await
@@ -71,8 +102,12 @@ impl World {
     }
 
     async fn start_on(disk: MemoryDisk, settings: &str) -> World {
+        World::start_from(&Volume { disk, catalogs: Arc::default() }, settings).await
+    }
+
+    async fn start_from(volume: &Volume, settings: &str) -> World {
         let (store, switch) = (MemoryStore::default(), Arc::default());
-        let seams = Seams { disk: Arc::new(disk), ..seams_of("1", &switch, &store) };
+        let seams = volume.mounted(seams_of("1", &switch, &store));
         let queue = Queue::start_with(seams, settings).await;
         queue.set_for_topic("remote.storage.enable", "true").await;
         queue.set_for_topic("local.retention.bytes", "0").await;
@@ -573,7 +608,7 @@ async fn broker_deletes_no_object_while_a_copy_of_its_disk_has_a_marker_in_the_s
     };
     let first = until("the marker", async || markers().pop()).await;
     world.queue = world.queue.restart().await;
-    let is_replaced = || markers().len() == 1 && !markers().contains(&first);
+    let is_replaced = || markers().len() == 2 && !markers().contains(&first);
     until("the next run's marker", async || is_replaced().then_some(())).await;
     world.upload(&[PLAIN]).await;
 
@@ -583,7 +618,7 @@ async fn broker_deletes_no_object_while_a_copy_of_its_disk_has_a_marker_in_the_s
     until_notice(&world.queue.node, "1", "a copy of this broker's disk").await;
     assert_eq!(world.objects(), [0, 1]);
     // Another broker has found a copy of its own disk.
-    let (owners, _) = first.rsplit_once('.').unwrap();
+    let (owners, _) = first.rsplit_once('/').unwrap().0.rsplit_once('.').unwrap();
     let conflict = format!("{owners}.conflicts/other");
     store.tamper(&conflict, Some(Bytes::new()));
     store.tamper(&of_copy, None);
@@ -595,4 +630,89 @@ async fn broker_deletes_no_object_while_a_copy_of_its_disk_has_a_marker_in_the_s
     world.delete_topic().await;
     until("an empty store", async || store.objects().is_empty().then_some(())).await;
     world.queue.node.stop().await;
+}
+
+/// The time between two markers of [`original`]. Its clones' settings say 250 ms.
+const MARKER_INTERVAL: Duration = Duration::from_secs(8);
+
+/// Starts a node with two objects. Returns with a copy of its volume, taken right after it has written a marker.
+async fn original(volume: &Volume) -> (World, Volume) {
+    let settings = SETTINGS.replace("task.interval.ms=10", "task.interval.ms=2000");
+    let world = World::start_from(volume, &settings).await;
+    for _ in 0..2 {
+        world.upload(&[PLAIN]).await;
+    }
+    // Its own watch ends, and all that it has stored is flushed.
+    tokio::time::sleep(MARKER_INTERVAL * 4).await;
+    let before = world.store.objects();
+    until("a marker", async || (world.store.objects() != before).then_some(())).await;
+    (world, volume.copy())
+}
+
+async fn delete_records(node: &Node, before: i64) {
+    let connection = node.connect().await;
+    let is_done = async || delete(&connection, TOPIC, &[(0, before)]).await == [(before, 0)];
+    until("the deletion of records", async || is_done().await.then_some(())).await;
+}
+
+/// Lets the node give up all records, and waits until it refuses to delete their objects.
+async fn until_held_back(node: &Node) {
+    delete_records(node, 2).await;
+    until_notice(node, "1", "a copy of this broker's disk").await;
+}
+
+fn count_segments(store: &MemoryStore) -> usize {
+    store.objects().keys().filter(|key| key.ends_with(".segment")).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn running_broker_and_its_clone_delete_none_of_each_others_objects() {
+    let (world, copy) = original(&Volume::default()).await;
+    let clone = copy.start(&world.store).await;
+    until_held_back(&clone).await;
+    until_held_back(&world.queue.node).await;
+    assert_eq!(world.objects(), [0, 1]);
+    clone.stop().await;
+    world.queue.node.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn clone_that_deletes_its_topic_at_once_leaves_the_objects_of_the_original() {
+    let (world, copy) = original(&Volume::default()).await;
+    let clone = copy.start(&world.store).await;
+    let topics = vec![DeleteTopicState { name: Some(TOPIC.into()), ..Default::default() }];
+    let request = DeleteTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() };
+    assert_eq!(clone.connect().await.call(&request).await.unwrap().responses[0].error_code, 0);
+    tokio::time::sleep(MARKER_INTERVAL * 5).await;
+    assert_eq!(world.objects(), [0, 1]);
+    clone.stop().await;
+    world.queue.node.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn clone_deletes_no_object_of_a_stopped_original_that_ran_on_after_the_copy() {
+    let (World { queue, store, .. }, copy) = original(&Volume::default()).await;
+    tokio::time::sleep(MARKER_INTERVAL + Duration::from_secs(1)).await;
+    queue.node.stop().await;
+    let clone = copy.start(&store).await;
+    until_held_back(&clone).await;
+    assert_eq!(count_segments(&store), 2);
+    clone.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn clone_of_a_stopped_original_deletes_objects_only_until_that_comes_back() {
+    let volume = Volume::default();
+    let (World { queue, store, .. }, copy) = original(&volume).await;
+    queue.node.stop().await;
+    // Nothing tells this from a restart.
+    let clone = copy.start(&store).await;
+    delete_records(&clone, 1).await;
+    until("the deletion", async || (count_segments(&store) == 1).then_some(())).await;
+    let returned = volume.start(&store).await;
+    until_held_back(&returned).await;
+    until_held_back(&clone).await;
+    assert_eq!(count_segments(&store), 1);
+    clone.stop().await;
+    returned.stop().await;
 }
