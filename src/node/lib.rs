@@ -1,6 +1,7 @@
 //! What the features and the handlers of a node share. Nothing here knows a handler.
 //!
 //! - [`seams`]: access to disks, sockets, clocks and randomness; [`open_files`]: the limit on open files
+//! - [`cluster_clock`]: the time by which data expires
 //! - [`directories`]: the open data directories; [`bootstrap_file`]: keeps a new cluster's id and users until the cluster
 //!   has them; [`gate`]: holds requests back during a start
 //! - [`controller_link`]: the link to the active controller; [`connections`]: to other brokers; [`coordinator_route`]: to
@@ -19,6 +20,7 @@ pub mod activity;
 pub mod auto_create;
 pub mod background;
 pub mod bootstrap_file;
+pub mod cluster_clock;
 pub mod connections;
 pub mod controller_link;
 pub mod coordinator_route;

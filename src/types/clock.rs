@@ -73,6 +73,18 @@ pub trait Clock: Send + Sync + fmt::Debug + 'static {
     fn monotonic(&self) -> Monotonic;
     /// For timestamps that people and clients see. May jump.
     fn wall(&self) -> TimestampMs;
+
+    /// The time by which data expires. A node's is earlier than [`Self::wall`] if that is ahead of the cluster's
+    /// time, and none while that is unknown.
+    fn expiry_time(&self) -> Option<TimestampMs> {
+        Some(self.wall())
+    }
+
+    /// For the timestamps from which an expiry counts. A node's is later than [`Self::wall`] if that is known to be
+    /// behind.
+    fn stamp_time(&self) -> TimestampMs {
+        self.wall()
+    }
 }
 
 /// The machine's clocks. The monotonic one is tokio's, so that a paused or simulated runtime

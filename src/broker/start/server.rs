@@ -32,6 +32,7 @@ use ottla_net::{HostPort, Network};
 use ottla_node::background::balancer::Balancer;
 use ottla_node::background::internal_topics::InternalTopics;
 use ottla_node::bootstrap_file::BootstrapFile;
+use ottla_node::cluster_clock::ClusterClock;
 use ottla_node::directories::Directories;
 use ottla_node::open_files;
 use ottla_node::own_client::OwnClient;
@@ -100,7 +101,8 @@ impl Server {
         let dialers = Dialers::load(&config)?;
         let network = dialers.secure(&config, &seams.network, &seams.random);
         let plain_network = Arc::clone(&seams.network);
-        let seams = Seams { network, ..seams };
+        let clock = ClusterClock::new(Arc::clone(&seams.clock));
+        let seams = Seams { network, clock: Arc::clone(&clock) as _, ..seams };
         let bucket = open_bucket(&config, &seams)?;
         let bound = bind(&config, &seams).await?;
         let config = Arc::new(config);
@@ -114,6 +116,7 @@ impl Server {
         let controller =
             start_controller(&config, &bound, &directories, new_id, prepared.metadata, &seams)
                 .await?;
+        clock.compare_through(&controller);
         dialers.learn(&controller);
         let parts = EntranceParts {
             metadata: controller.metadata(),

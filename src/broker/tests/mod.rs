@@ -24,6 +24,7 @@
 //! - `takeovers`: the first requests to a coordinator that was just named
 //! - `tiering`: records on their way into a store and back, for all who read them
 //! - `transactions`: transactions from their clients' side
+//! - `wrong_clocks`: what must not expire because of one
 //! - `scrubbing`: the verification of segments, at intervals and on demand
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
@@ -60,3 +61,4 @@ mod tiering;
 mod transactions;
 mod versions;
 pub(crate) mod world;
+mod wrong_clocks;

@@ -14,7 +14,7 @@ use crate::group::offsets::sweep::Sweep;
 use crate::group::share::state::ShareGroup;
 use crate::group::streams::state::StreamsGroup;
 use ottla_metadata::Image;
-use ottla_types::clock::Monotonic;
+use ottla_types::clock::{Monotonic, TimestampMs};
 
 /// A group of any protocol.
 #[derive(Debug, Clone, PartialEq)]
@@ -77,6 +77,8 @@ pub struct GroupMachine {
     pub(super) pending: PendingOffsets,
     pub(super) expiry_due: Option<Monotonic>,
     pub(super) sweep: Sweep,
+    /// See `ShardMachine::expire_by`. Without a shell the time of the decision counts.
+    pub(super) expiry_time: Option<TimestampMs>,
     /// The groups' deadlines, sorted by time and by group.
     pub(super) deadlines: BTreeSet<(Monotonic, GroupId)>,
     deadline_of: BTreeMap<GroupId, Monotonic>,
@@ -94,6 +96,7 @@ impl GroupMachine {
             pending: PendingOffsets::default(),
             expiry_due: None,
             sweep: Sweep::default(),
+            expiry_time: None,
             deadlines: BTreeSet::new(),
             deadline_of: BTreeMap::new(),
         }

@@ -9,7 +9,7 @@ use super::{Perform, Receiver, RequestId, ShardMachine, ShardOptions, batch, ref
 use ottla_metadata::Image;
 use ottla_replication::Partition;
 use ottla_types::machine::Now;
-use ottla_types::{ErrorCode, LeaderEpoch, Monotonic, Offset};
+use ottla_types::{ErrorCode, LeaderEpoch, Monotonic, Offset, TimestampMs};
 
 type ResponseResult<M> = Result<<M as ShardMachine>::Response, ErrorCode>;
 
@@ -219,6 +219,11 @@ impl<M: ShardMachine> Active<M> {
 
     pub(super) fn machine(&self) -> &M {
         &self.machine
+    }
+
+    /// Nothing is old while the cluster's time is unknown.
+    pub(super) fn expire_by(&mut self, time: Option<TimestampMs>) {
+        self.machine.expire_by(time.unwrap_or(TimestampMs(0)));
     }
 }
 

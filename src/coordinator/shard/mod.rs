@@ -45,7 +45,9 @@ use ottla_record::{Compression, TransactionEnd};
 use ottla_replication::Partition;
 use ottla_storage::Offload;
 use ottla_types::machine::Machine;
-use ottla_types::{Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, ProducerIdAndEpoch};
+use ottla_types::{
+    Clock, ErrorCode, LeaderEpoch, Monotonic, Offset, ProducerIdAndEpoch, TimestampMs,
+};
 
 use active::Active;
 pub use replay::replay_stopped;
@@ -99,6 +101,10 @@ pub trait ShardMachine:
     /// Says where in the log the record lies that is applied next. The records after it follow without
     /// gaps, until this is called again. For a machine that prunes its log.
     fn next_record_is_at(&mut self, _: Offset) {}
+
+    /// Says by which time things expire in the next [`Self::loaded`] or [`Self::tick`]: the cluster's, if this node's
+    /// clock is ahead. For a machine that gives up what is old.
+    fn expire_by(&mut self, _: TimestampMs) {}
 
     /// The time when the next [`Self::tick`] is due.
     fn next_deadline(&self) -> Option<Monotonic>;
@@ -324,7 +330,10 @@ impl<M: ShardMachine> Shard<M> {
 
 impl ShardSeams {
     fn now(&self) -> ottla_types::machine::Now {
-        ottla_types::machine::Now { monotonic: self.clock.monotonic(), wall: self.clock.wall() }
+        ottla_types::machine::Now {
+            monotonic: self.clock.monotonic(),
+            wall: self.clock.stamp_time(),
+        }
     }
 }
 

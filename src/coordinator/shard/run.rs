@@ -109,6 +109,7 @@ impl<M: ShardMachine> Shard<M> {
             Arc::clone(&self.perform),
         );
         let now = || self.seams.now();
+        active.expire_by(self.seams.clock.expiry_time());
         if self.until_taken(|| active.decide(now(), M::loaded())).await.is_err() {
             return Ok(None);
         }
@@ -223,6 +224,7 @@ impl<M: ShardMachine> Shard<M> {
             }
         }
         if active.tick_due().is_some_and(|due| due <= now.monotonic) {
+            active.expire_by(self.seams.clock.expiry_time());
             pending.not_before = match active.decide(now, M::tick()) {
                 Ok(()) => later(TICK_PAUSE),
                 Err(error) => {

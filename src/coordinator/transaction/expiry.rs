@@ -49,7 +49,8 @@ fn forget(draft: &mut Draft<'_>) {
 }
 
 fn is_expired(draft: &Draft<'_>, transaction: &Transaction) -> bool {
-    let age_ms = i128::from(draft.now.wall.0) - i128::from(transaction.updated_at.0);
+    let now = draft.machine.expiry_time.unwrap_or(draft.now.wall);
+    let age_ms = i128::from(now.0) - i128::from(transaction.updated_at.0);
     let limit = draft.machine.config.id_expiration.as_millis();
     match transaction.state {
         State::Empty | State::CompleteCommit | State::CompleteAbort => {

@@ -13,14 +13,15 @@ use crate::transaction::state::{Note, State, TransactionMachine, timeout};
 use crate::transaction::{admin, begin, encoding, end, expiry, partitions};
 use ottla_metadata::Image;
 use ottla_protocol::DecodeError;
-use ottla_types::Monotonic;
 use ottla_types::machine::{Decision, Machine, Now};
+use ottla_types::{Monotonic, TimestampMs};
 
 impl TransactionMachine {
     fn loaded(&self, draft: &mut Draft<'_>) {
+        let now = self.expiry_time.unwrap_or(draft.now.wall);
         for (id, transaction) in &self.transactions {
             if transaction.state == State::Ongoing {
-                let open_ms = draft.now.wall.0.saturating_sub(transaction.started_at.0);
+                let open_ms = now.0.saturating_sub(transaction.started_at.0);
                 let open = Duration::from_millis(u64::try_from(open_ms).unwrap_or(0));
                 let left = timeout(transaction.timeout_ms).saturating_sub(open);
                 draft.set_deadline(id, left);
@@ -97,6 +98,10 @@ impl ShardMachine for TransactionMachine {
 
     fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<TransactionRecord>, DecodeError> {
         encoding::decode(key, value)
+    }
+
+    fn expire_by(&mut self, time: TimestampMs) {
+        self.expiry_time = Some(time);
     }
 
     fn next_deadline(&self) -> Option<Monotonic> {

@@ -201,6 +201,8 @@ pub struct TransactionMachine {
     /// The time to look for expired ids, from this one on.
     pub(super) expiry_due: Option<Monotonic>,
     pub(super) expiry_after: Option<TransactionalId>,
+    /// See `ShardMachine::expire_by`. Without a shell the time of the decision counts.
+    pub(super) expiry_time: Option<TimestampMs>,
 }
 
 /// A change that is not durable.
@@ -226,6 +228,7 @@ impl TransactionMachine {
             deadline_of: BTreeMap::new(),
             expiry_due: None,
             expiry_after: None,
+            expiry_time: None,
         }
     }
 

@@ -99,6 +99,8 @@ pub struct Cleaning {
     log: Arc<Log>,
     limits: PassLimits,
     now: TimestampMs,
+    /// New delete horizons count from this time.
+    horizons_from: TimestampMs,
     part: Cleanable,
     /// The log's count of cuts that is expected: it includes those that this pass made.
     cuts: u64,
@@ -175,6 +177,7 @@ impl Cleaning {
             log: Arc::clone(log),
             limits,
             now,
+            horizons_from: now,
             part,
             cuts,
             stage: Stage::Mapping(Box::new(mapping)),
@@ -182,6 +185,12 @@ impl Cleaning {
             flags: Vec::new(),
             cleaned: Cleaned::default(),
         })
+    }
+
+    /// Lets new delete horizons count from `stamp`, if that is later than the time by which old ones end.
+    #[must_use]
+    pub fn with_horizons_from(self, stamp: TimestampMs) -> Cleaning {
+        Cleaning { horizons_from: stamp.max(self.now), ..self }
     }
 
     pub fn log(&self) -> &Arc<Log> {
@@ -277,7 +286,7 @@ impl Cleaning {
         let groups = groups(&sizes, end, segment_bytes);
         let log = &self.log;
         let retention_ms = i64::try_from(log.config().delete_retention.as_millis());
-        let horizon = self.now.0.saturating_add(retention_ms.unwrap_or(i64::MAX));
+        let horizon = self.horizons_from.0.saturating_add(retention_ms.unwrap_or(i64::MAX));
         let last = |(id, state): (ProducerId, ProducerState)| {
             (id, LastOf::of(&state, producers.get(&id).copied().flatten()))
         };

@@ -303,7 +303,7 @@ impl LogDirectory {
     ) -> Result<PathBuf, StorageError> {
         let since = match suffix {
             DirectoryName::STRAY => DirectoryName::NEVER_REMOVED,
-            _ => self.shared.clock.wall(),
+            _ => self.shared.clock.stamp_time(),
         };
         let name = discarded_name(topic_partition, since, &*self.environment.random, suffix);
         let renamed = self.shared.path.join(name);

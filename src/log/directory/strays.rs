@@ -153,10 +153,10 @@ impl LogDirectory {
     /// Removes the strays that are old enough. Looks for them only now and then, since listing a
     /// directory of many logs takes time.
     pub(super) fn remove_old_strays(&self) -> Result<(), StorageError> {
+        let Some(now) = self.shared.clock.expiry_time() else { return Ok(()) };
         if !self.shared.strays_are_due() {
             return Ok(());
         }
-        let now = self.shared.clock.wall();
         let kept_ms = i64::try_from(STRAY_KEPT.as_millis()).unwrap_or(i64::MAX);
         for stray in self.strays()? {
             if stray.since_ms.is_some_and(|since| now.0.saturating_sub(since) > kept_ms) {

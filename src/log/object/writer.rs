@@ -241,7 +241,9 @@ impl ObjectWriter {
             kept.set_mirrored(mirrored);
         }
         self.producers = Producers::default();
-        kept.expire(self.log.shared.clock.wall(), self.log.config().producer_id_expiration);
+        if let Some(now) = self.log.shared.clock.expiry_time() {
+            kept.expire(now, self.log.config().producer_id_expiration);
+        }
         self.written.producers =
             ProducerSnapshot { states: kept.states().clone(), forgotten: kept.forgotten() };
         (self.index.producers_bytes, self.index.producers_crc) =

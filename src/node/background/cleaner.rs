@@ -112,7 +112,7 @@ impl Cleaner {
         busy: &[TopicPartition],
         paused: &BTreeMap<TopicPartition, Monotonic>,
     ) -> Option<Arc<Log>> {
-        let now = self.clock.wall();
+        let now = self.clock.expiry_time()?;
         let mut filthiest: Option<(f64, Arc<Log>)> = None;
         for log in logs {
             let name = log.topic_partition();
@@ -133,7 +133,7 @@ impl Cleaner {
     /// Seals active segments whose records are overdue by `max.compaction.lag.ms`: only sealed
     /// segments are compacted.
     async fn roll_what_is_overdue(&self, logs: &[Arc<Log>]) {
-        let now = self.clock.wall();
+        let Some(now) = self.clock.expiry_time() else { return };
         for log in logs.iter().filter(|log| log.must_roll_for_compaction(now)) {
             let (name, log) = (log.topic_partition().clone(), Arc::clone(log));
             let roll = move || log.roll_for_compaction_blocking(now);
@@ -160,8 +160,9 @@ impl Cleaner {
             read_bytes: config.io_buffer_bytes.max(4 << 10),
             hash_key: [self.random.bits(), self.random.bits()],
         };
-        let now = self.clock.wall();
-        let begin = move || Cleaning::begin(&log, limits, now);
+        let Some(now) = self.clock.expiry_time() else { return Ok(None) };
+        let stamp = self.clock.stamp_time();
+        let begin = move || Some(Cleaning::begin(&log, limits, now)?.with_horizons_from(stamp));
         let Some(mut cleaning) = offload(&*self.offload, begin).await? else { return Ok(None) };
         loop {
             let rate = self.rate()?;

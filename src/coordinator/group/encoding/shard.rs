@@ -12,7 +12,7 @@ use crate::shard::{Framing, ShardMachine};
 use ottla_metadata::Image;
 use ottla_protocol::DecodeError;
 use ottla_record::TransactionEnd;
-use ottla_types::{Monotonic, ProducerIdAndEpoch};
+use ottla_types::{Monotonic, ProducerIdAndEpoch, TimestampMs};
 
 impl ShardMachine for GroupMachine {
     type Response = GroupResponse;
@@ -44,6 +44,10 @@ impl ShardMachine for GroupMachine {
 
     fn transaction_ended(end: TransactionEnd) -> Option<GroupRecord> {
         Some(GroupRecord::TransactionEnded(end))
+    }
+
+    fn expire_by(&mut self, time: TimestampMs) {
+        self.expiry_time = Some(time);
     }
 
     fn next_deadline(&self) -> Option<Monotonic> {

@@ -61,7 +61,8 @@ fn walk(draft: &mut Draft<'_>, sweep: &mut Sweep, budget: &mut Budget) {
 /// Removes the expired offsets of a group. Returns false if some are left for the next decision.
 fn look_at(draft: &mut Draft<'_>, id: &GroupId, budget: &mut Budget) -> bool {
     let Some(group) = draft.group(id).cloned() else { return true };
-    let (now, retention) = (draft.now.wall, draft.config().offsets_retention);
+    let now = draft.machine.expiry_time.unwrap_or(draft.now.wall);
+    let retention = draft.config().offsets_retention;
     let from = group.retention_from();
     let machine = draft.machine;
     let mut topic = None;

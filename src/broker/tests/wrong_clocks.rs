@@ -1,0 +1,177 @@
+//! A broker whose clock is wrong lets nothing expire early.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use super::configs::set;
+use super::coordinators::{coordinates_group, coordinates_transactions};
+use super::deleting::create;
+use super::world::{Node, seams};
+use crate::Server;
+use ottla_config::BrokerConfig;
+use ottla_controller::test_network::{NodeNetwork, Switch};
+use ottla_log::Log;
+use ottla_net::HostPort;
+use ottla_net::client::{ClientOptions, Connection};
+use ottla_node::seams::Seams;
+use ottla_protocol::messages::describe_transactions::DescribeTransactionsRequest;
+use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_protocol::messages::offset_commit::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
+use ottla_protocol::messages::offset_fetch::OffsetFetchRequest;
+use ottla_protocol::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use ottla_record::{BatchBuilder, batches};
+use ottla_types::clock::SystemClock;
+use ottla_types::testing::until;
+use ottla_types::{Clock, Monotonic, Offset, TimestampMs, TopicPartition};
+
+const QUORUM: &str =
+    "controller.quorum.voters=1@1:9093\ncontroller.listener.names=CONTROLLER\nlog.dirs=/one\n";
+const BROKER: &str = "process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://2:9092\n\
+    offsets.topic.num.partitions=1\noffsets.topic.replication.factor=1\n\
+    transaction.state.log.num.partitions=1\ntransaction.state.log.replication.factor=1\n\
+    transaction.state.log.min.isr=1\nlog.cleaner.backoff.ms=100\n\
+    offsets.retention.check.interval.ms=1000\n\
+    transaction.remove.expired.transaction.cleanup.interval.ms=1000\n";
+/// The topic, the group and the transactional id.
+const NAME: &str = "kept";
+const MONTH_MS: i64 = 30 * 86_400_000;
+
+/// Both of its clocks move with tokio's.
+#[derive(Debug)]
+struct SkewedClock {
+    system: Arc<SystemClock>,
+    ahead_ms: AtomicI64,
+}
+
+impl Clock for SkewedClock {
+    fn monotonic(&self) -> Monotonic {
+        self.system.monotonic()
+    }
+
+    fn wall(&self) -> TimestampMs {
+        let wall_ms = 1_800_000_000_000 + self.ahead_ms.load(Ordering::SeqCst);
+        TimestampMs(wall_ms.saturating_add_unsigned(self.monotonic().millis()))
+    }
+}
+
+/// A controller and a broker.
+struct World {
+    controller: Server,
+    broker: Node,
+    clocks: [Arc<SkewedClock>; 2],
+    client: Connection,
+}
+
+impl World {
+    async fn start() -> World {
+        let (switch, system) = (Arc::<Switch>::default(), Arc::new(SystemClock::new()));
+        let clocks = [0, 0].map(|ms| {
+            Arc::new(SkewedClock { system: Arc::clone(&system), ahead_ms: AtomicI64::new(ms) })
+        });
+        let seams_of = |node: usize| Seams {
+            network: Arc::new(NodeNetwork { switch: Arc::clone(&switch), host: node.to_string() }),
+            clock: Arc::clone(&clocks[node - 1]) as _,
+            ..seams()
+        };
+        let config =
+            format!("{QUORUM}process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://1:9093\n");
+        let config = BrokerConfig::load(&config, &[], |_| None).unwrap();
+        let controller = Server::start(config, seams_of(1)).await.unwrap();
+        let broker = Node::start_from(seams_of(2), &format!("{QUORUM}{BROKER}")).await;
+        let address = HostPort::new("2", 9092);
+        let client =
+            Connection::connect(&*broker.seams.network, &address, ClientOptions::default());
+        let client = client.await.unwrap();
+        create(&client, NAME, "compact").await;
+        set(&client, 2, NAME, "max.compaction.lag.ms", "1").await;
+        coordinates_group(&client, NAME).await;
+        coordinates_transactions(&client, NAME).await;
+        World { controller, broker, clocks, client }
+    }
+
+    /// Sets the controller's clock and the broker's. Then lets them be compared, and the coordinators look for what
+    /// has expired.
+    async fn set_clocks(&self, ahead_ms: [i64; 2]) {
+        for (clock, ahead_ms) in self.clocks.iter().zip(ahead_ms) {
+            clock.ahead_ms.store(ahead_ms, Ordering::SeqCst);
+        }
+        tokio::time::sleep(Duration::from_secs(25)).await;
+    }
+
+    fn log(&self) -> Arc<Log> {
+        let replicas = self.broker.server().replicas().unwrap();
+        replicas.partition(&TopicPartition::new(NAME, 0)).unwrap().log()
+    }
+
+    async fn produce_and_compact(&self, key: &str, value: Option<&[u8]>) {
+        let mut batch = BatchBuilder::new(Offset::ZERO);
+        batch.push(TimestampMs(1), Some(key.as_bytes()), value, &[]).unwrap();
+        let records = Some(batch.build().unwrap());
+        let partition_data = vec![PartitionProduceData { index: 0, records }];
+        let topic = TopicProduceData { name: NAME.into(), partition_data, ..Default::default() };
+        let request = ProduceRequest { acks: -1, topic_data: vec![topic], ..Default::default() };
+        let request = ProduceRequest { timeout_ms: 10_000, ..request };
+        let response = self.client.call_at(9, &request).await.unwrap();
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+        let is_compacted = |log: Arc<Log>| log.compacted_to() == log.log_end_offset();
+        until("the compaction", async || is_compacted(self.log()).then_some(())).await;
+    }
+
+    /// Writes a tombstone, an offset and a transactional id.
+    async fn write(&self) {
+        self.produce_and_compact("deleted", None).await;
+        let partitions =
+            vec![OffsetCommitRequestPartition { committed_offset: 1, ..Default::default() }];
+        let topic =
+            OffsetCommitRequestTopic { name: NAME.into(), partitions, ..Default::default() };
+        let commit = OffsetCommitRequest {
+            group_id: NAME.into(),
+            topics: vec![topic],
+            ..Default::default()
+        };
+        let response = self.client.call_at(8, &commit).await.unwrap();
+        assert_eq!(response.topics[0].partitions[0].error_code, 0);
+        let init = InitProducerIdRequest {
+            transactional_id: Some(NAME.into()),
+            transaction_timeout_ms: 60_000,
+            ..Default::default()
+        };
+        let is_given = async || self.client.call(&init).await.unwrap().error_code == 0;
+        until("a producer id", async || is_given().await.then_some(())).await;
+    }
+
+    /// Which of the three are left.
+    async fn left(&self) -> [bool; 3] {
+        self.produce_and_compact("other", Some(b"value")).await;
+        let log = self.log();
+        let read = log.read(log.log_start_offset(), log.log_end_offset(), 1 << 20, true).unwrap();
+        let mut records = batches(&read.records).flat_map(|it| it.unwrap().records().unwrap());
+        let fetch =
+            OffsetFetchRequest { group_id: NAME.into(), topics: None, ..Default::default() };
+        let describe = DescribeTransactionsRequest { transactional_ids: vec![NAME.into()] };
+        [
+            records.any(|record| record.value.is_none()),
+            !self.client.call_at(7, &fetch).await.unwrap().topics.is_empty(),
+            self.client.call(&describe).await.unwrap().transaction_states[0].error_code == 0,
+        ]
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn tombstones_offsets_and_transactional_ids_outlive_one_wrong_clock() {
+    // How far the broker's clock is ahead when they are written, and afterwards.
+    for (before_ms, after_ms) in [(0, MONTH_MS), (-MONTH_MS, 0)] {
+        let world = World::start().await;
+        world.set_clocks([0, before_ms]).await;
+        world.write().await;
+        world.set_clocks([0, after_ms]).await;
+        assert_eq!(world.left().await, [true; 3], "from {before_ms} to {after_ms}");
+        world.set_clocks([MONTH_MS; 2]).await;
+        assert_eq!(world.left().await, [false; 3], "from {before_ms} to {after_ms}");
+        world.broker.stop().await;
+        world.controller.stop().await;
+    }
+}
