@@ -91,6 +91,14 @@ impl Controller {
         if wall.0 >= agreed.0.saturating_add_unsigned(WRONG_MS) { agreed } else { wall }
     }
 
+    /// The time from which an expiry counts. A clock that is behind would stamp things as old already. It is
+    /// never earlier than this node's own clock.
+    pub fn stamp_time(&self) -> TimestampMs {
+        let wall = self.clock.wall();
+        let agreed = self.agreed_time.lock().map(|it| carried_on(it, self.clock.monotonic()));
+        agreed.filter(|it| it.0 >= wall.0.saturating_add_unsigned(WRONG_MS)).unwrap_or(wall)
+    }
+
     fn is_only_member(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();

@@ -41,10 +41,7 @@ impl Clock for ClusterClock {
         Some(self.controller()?.retention_time()).filter(|time| time.0 > 0)
     }
 
-    /// The active controller's time, if this clock was far behind it at the last comparison.
     fn stamp_time(&self) -> TimestampMs {
-        let offset = self.controller().and_then(|controller| controller.clock_offset());
-        let ahead_ms = offset.filter(|it| it.is_large()).map_or(0, |it| it.ahead.0);
-        TimestampMs(self.own.wall().0.saturating_sub(ahead_ms.min(0)))
+        self.controller().map_or_else(|| self.own.wall(), |controller| controller.stamp_time())
     }
 }

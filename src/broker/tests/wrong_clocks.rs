@@ -27,8 +27,7 @@ use ottla_types::clock::SystemClock;
 use ottla_types::testing::until;
 use ottla_types::{Clock, Monotonic, Offset, TimestampMs, TopicPartition};
 
-const QUORUM: &str =
-    "controller.quorum.voters=1@1:9093\ncontroller.listener.names=CONTROLLER\nlog.dirs=/one\n";
+const QUORUM: &str = "controller.quorum.voters=1@1:9093,3@3:9093\ncontroller.listener.names=CONTROLLER\nlog.dirs=/one\n";
 const BROKER: &str = "process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://2:9092\n\
     offsets.topic.num.partitions=1\noffsets.topic.replication.factor=1\n\
     transaction.state.log.num.partitions=1\ntransaction.state.log.replication.factor=1\n\
@@ -57,9 +56,9 @@ impl Clock for SkewedClock {
     }
 }
 
-/// A controller and a broker.
+/// Two controllers with one clock, and a broker.
 struct World {
-    controller: Server,
+    controllers: [Server; 2],
     broker: Node,
     clocks: [Arc<SkewedClock>; 2],
     client: Connection,
@@ -73,13 +72,17 @@ impl World {
         });
         let seams_of = |node: usize| Seams {
             network: Arc::new(NodeNetwork { switch: Arc::clone(&switch), host: node.to_string() }),
-            clock: Arc::clone(&clocks[node - 1]) as _,
+            clock: Arc::clone(&clocks[(node - 1) % 2]) as _,
             ..seams()
         };
-        let config =
-            format!("{QUORUM}process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://1:9093\n");
-        let config = BrokerConfig::load(&config, &[], |_| None).unwrap();
-        let controller = Server::start(config, seams_of(1)).await.unwrap();
+        let controller = async |node| {
+            let own = format!(
+                "process.roles=controller\nnode.id={node}\nlisteners=CONTROLLER://{node}:9093\n"
+            );
+            let config = BrokerConfig::load(&format!("{QUORUM}{own}"), &[], |_| None).unwrap();
+            Server::start(config, seams_of(node)).await.unwrap()
+        };
+        let controllers = tokio::join!(controller(1), controller(3)).into();
         let broker = Node::start_from(seams_of(2), &format!("{QUORUM}{BROKER}")).await;
         let address = HostPort::new("2", 9092);
         let client =
@@ -89,10 +92,10 @@ impl World {
         set(&client, 2, NAME, "max.compaction.lag.ms", "1").await;
         coordinates_group(&client, NAME).await;
         coordinates_transactions(&client, NAME).await;
-        World { controller, broker, clocks, client }
+        World { controllers, broker, clocks, client }
     }
 
-    /// Sets the controller's clock and the broker's. Then lets them be compared, and the coordinators look for what
+    /// Sets the controllers' clock and the broker's. Then lets them be compared, and the coordinators look for what
     /// has expired.
     async fn set_clocks(&self, ahead_ms: [i64; 2]) {
         for (clock, ahead_ms) in self.clocks.iter().zip(ahead_ms) {
@@ -172,6 +175,8 @@ async fn tombstones_offsets_and_transactional_ids_outlive_one_wrong_clock() {
         world.set_clocks([MONTH_MS; 2]).await;
         assert_eq!(world.left().await, [false; 3], "from {before_ms} to {after_ms}");
         world.broker.stop().await;
-        world.controller.stop().await;
+        for controller in world.controllers {
+            controller.stop().await;
+        }
     }
 }
