@@ -10,6 +10,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use ottla_net::server::{Server, ServerLimits};
 use ottla_storage::{Disk, Offload, offload};
 
+/// The logger that operators know these lines by.
+const TARGET: &str = "ottla_broker::start::open_files";
+
 /// The pause between two counts of the clients.
 const COUNTED_EVERY: Duration = Duration::from_secs(1);
 /// Files that neither clients nor segments get: catalogs, the console, other nodes. A fourth of the
@@ -32,7 +35,7 @@ pub fn raise_limit() {
     if current != maximum
         && let Err(error) = raise(maximum).or_else(|_| raise(Some(MACOS_MOST)))
     {
-        tracing::warn!(%error, "the limit on open files stays as it is");
+        tracing::warn!(target: TARGET, %error, "the limit on open files stays as it is");
     }
 }
 
