@@ -68,7 +68,7 @@ fn places(text: &str, phrase: &str) -> Vec<usize> {
         .collect()
 }
 
-/// Words that a pure room must not use, and what each brings in.
+/// Words that a pure module must not use, and what each brings in.
 const IMPURE: &[(&str, &str)] = &[
     ("async", "async"),
     (".await", "async"),
@@ -87,7 +87,7 @@ const IMPURE: &[(&str, &str)] = &[
     ("Uuid::new_v4", "randomness"),
 ];
 
-/// Codecs write into memory through these traits: no device is behind them in a pure room.
+/// Codecs write into memory through these traits: no device is behind them in a pure module.
 const IN_MEMORY: &[&str] = &[
     "std::io::Read",
     "std::io::Write",
@@ -101,7 +101,7 @@ const IN_MEMORY: &[&str] = &[
     "std::io;",
 ];
 
-/// Pure rooms have no async, no I/O, no clock, no randomness and iterate over no hash map.
+/// Pure modules have no async, no I/O, no clock, no randomness and iterate over no hash map.
 pub fn purity(source: &Source) -> Vec<String> {
     if !PURE.iter().any(|place| source.is_in(place)) {
         return Vec::new();
@@ -113,7 +113,7 @@ pub fn purity(source: &Source) -> Vec<String> {
             let here = &text[at..];
             if !IN_MEMORY.iter().any(|allowed| here.starts_with(allowed)) {
                 complaints.push(format!(
-                    "src/{}:{}: a pure room does without {what}: '{phrase}' (take it as an argument, \
+                    "src/{}:{}: a pure module does without {what}: '{phrase}' (take it as an argument, \
                      or leave it to the shell)",
                     source.path,
                     line_of(text, at)
@@ -254,17 +254,17 @@ pub fn name(source: &Source) -> Vec<String> {
         .collect()
 }
 
-/// A room has to open with its layout, and a request handler with its behaviour and deviations.
+/// A module has to open with its layout, and a request handler with its behaviour and deviations.
 pub fn header(source: &Source) -> Vec<String> {
     let handler = source.is_in("handlers") && !source.shipped.trim().is_empty();
-    let opens_room = source.path.ends_with("mod.rs") || source.path.ends_with("lib.rs");
-    if !(handler || opens_room) || source.raw.starts_with("//! ") {
+    let opens_module = source.path.ends_with("mod.rs") || source.path.ends_with("lib.rs");
+    if !(handler || opens_module) || source.raw.starts_with("//! ") {
         return Vec::new();
     }
     vec![format!(
         "src/{}:1: open it with a `//!` header: {}",
         source.path,
-        if opens_room { "the layout of the room" } else { "versions, behaviour, deviations" }
+        if opens_module { "the layout of the module" } else { "versions, behaviour, deviations" }
     )]
 }
 
@@ -392,7 +392,7 @@ fn crate_depends_only_on_lower_layers() {
 }
 
 #[test]
-fn pure_rooms_stay_pure() {
+fn pure_modules_stay_pure() {
     for (text, complaints) in [
         ("async fn a() {}", 1),
         ("fn a() { b.await }", 1),
@@ -456,7 +456,7 @@ fn empty_names_are_noticed() {
 }
 
 #[test]
-fn rooms_and_handlers_open_with_a_header() {
+fn modules_and_handlers_open_with_a_header() {
     for (path, text, complaints) in [
         ("net/mod.rs", "mod x;", 1),
         ("net/mod.rs", "//! Layout.\nmod x;", 0),

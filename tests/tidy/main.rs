@@ -1,4 +1,4 @@
-//! Checks the source text: floors, purity, seams, file sizes and names. Each check has a test that
+//! Checks the source text: layers, purity, seams, file sizes and names. Each check has a test that
 //! shows it can fail.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
@@ -132,7 +132,7 @@ const NATURAL_CIRCLES: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn floors_purity_seams_sizes_and_headers_hold() {
+fn layers_purity_seams_sizes_and_headers_hold() {
     let sources = read_folder("src");
     assert!(sources.len() > 5, "found only {} files: is this the right folder?", sources.len());
     let complaints = complaints(&sources);
@@ -180,8 +180,8 @@ fn every_function_that_the_list_of_deletions_names_exists() {
 }
 
 #[test]
-fn architecture_lists_the_rooms_by_floor() {
-    hold_against_the_source("ARCHITECTURE.md", |guide, _| pages::floors(guide));
+fn architecture_lists_the_crates_by_layer() {
+    hold_against_the_source("ARCHITECTURE.md", |guide, _| pages::layers(guide));
 }
 
 #[test]

@@ -3,15 +3,15 @@
 use crate::LAYERS;
 use crate::source::Source;
 
-/// The table of rooms has each room with its floor, the highest first.
-pub fn floors(guide: &str) -> Vec<String> {
+/// The table of crates has each crate with its layer, the highest first.
+pub fn layers(guide: &str) -> Vec<String> {
     let row = |line: &str| {
-        let (floor, rest) = line.strip_prefix("| ")?.split_once(" | `")?;
-        Some((rest.split('`').next()?.to_owned(), floor.parse::<u8>().ok()?))
+        let (layer, rest) = line.strip_prefix("| ")?.split_once(" | `")?;
+        Some((rest.split('`').next()?.to_owned(), layer.parse::<u8>().ok()?))
     };
     let rows: Vec<(String, u8)> = guide.lines().filter_map(row).collect();
-    let missing = LAYERS.iter().filter(|(room, floor)| !rows.contains(&(room.to_string(), *floor)));
-    let missing = missing.map(|(room, floor)| format!("the table lacks `{room}` on floor {floor}"));
+    let missing = LAYERS.iter().filter(|(name, layer)| !rows.contains(&(name.to_string(), *layer)));
+    let missing = missing.map(|(name, layer)| format!("the table lacks `{name}` on layer {layer}"));
     let rising = rows.windows(2).filter(|pair| pair[0].1 < pair[1].1);
     missing.chain(rising.map(|pair| format!("`{}` stands too low", pair[1].0))).collect()
 }
@@ -34,12 +34,12 @@ pub fn named_files_and_tests(page: &str, sources: &[Source], tests: &[Source]) -
 }
 
 #[test]
-fn missing_and_misplaced_rooms_are_found() {
-    let row = |(room, floor): &(&str, u8)| format!("| {floor} | `{room}` ◦ | text |\n");
+fn missing_and_misplaced_crates_are_found() {
+    let row = |(name, layer): &(&str, u8)| format!("| {layer} | `{name}` ◦ | text |\n");
     let table: String = LAYERS.iter().rev().map(row).collect();
-    assert_eq!(floors(&table).len(), 0);
-    assert_eq!(floors(&table.replace("`log`", "`logs`")).len(), 1);
-    assert_eq!(floors(&(row(&LAYERS[0]) + &table)).len(), 1);
+    assert_eq!(layers(&table).len(), 0);
+    assert_eq!(layers(&table.replace("`log`", "`logs`")).len(), 1);
+    assert_eq!(layers(&(row(&LAYERS[0]) + &table)).len(), 1);
 }
 
 #[test]

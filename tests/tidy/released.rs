@@ -3,7 +3,7 @@
 
 use crate::source::Source;
 
-/// The name of each message, and its fields. Two rooms may have messages of the same name.
+/// The name of each message, and its fields. Two modules may have messages of the same name.
 type Messages = Vec<(String, Vec<String>)>;
 
 /// Returns all messages that are Ottla's own: those that it stores, and those of its own APIs. Kafka's are held against

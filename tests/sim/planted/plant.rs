@@ -77,19 +77,10 @@ fn write_the_copy() {
     let to = Path::new(&to);
     let mut changed = changed_files().unwrap_or_else(|error| panic!("{error}"));
     let read = |file| fs::read_to_string(workspace().join(file)).unwrap();
-    changed.insert(
-        "src/types/lib.rs",
-        read("src/types/lib.rs")
-            + "pub mod planted;
-",
-    );
+    changed.insert("src/types/lib.rs", read("src/types/lib.rs") + "pub mod planted;\n");
     changed.insert("src/types/planted.rs", CHOICE.to_owned());
     // With a version of its own, Cargo shares only the dependencies between the copy and this workspace.
-    let version = concat!(
-        "
-version = \"",
-        env!("CARGO_PKG_VERSION")
-    );
+    let version = concat!("\nversion = \"", env!("CARGO_PKG_VERSION"));
     for file in ["Cargo.toml", "Cargo.lock"] {
         changed.insert(
             file,
