@@ -9,13 +9,22 @@ use tokio::sync::Semaphore;
 
 use super::cache::ChunkCache;
 use super::metadata_client::RemoteMetadataClient;
-use super::owner::Watch;
 use ottla_config::LiveConfig;
 use ottla_controller::Controller;
 use ottla_remote_store::Bucket;
 use ottla_replication::{Pace, Replicas};
 use ottla_storage::{Disk, Offload};
 use ottla_types::{Clock, DirectoryId, ExponentialBackoff, Monotonic, Random};
+
+/// The state of this run's watch for a copy of its disk (`owner`).
+#[derive(Default)]
+pub(super) enum Watch {
+    #[default]
+    Running,
+    /// The marker cannot be written, or those of others cannot be read.
+    Stalled(String),
+    Over,
+}
 
 /// The parts of a broker that tiering needs.
 pub struct TieringParts {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::context::{TieringContext, TieringParts};
+use super::context::{TieringContext, TieringParts, Watch};
 use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
 use ottla_remote_store::StoreError;
 use ottla_storage::offload;
@@ -37,16 +37,6 @@ const LONGEST_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const WATCHED_INTERVALS: u32 = 3;
 /// Deletions that go on for longer than this look at the markers again.
 const EVIDENCE_LASTS: Duration = Duration::from_secs(5);
-
-/// The state of this run's watch.
-#[derive(Default)]
-pub(super) enum Watch {
-    #[default]
-    Running,
-    /// The marker cannot be written, or those of others cannot be read.
-    Stalled(String),
-    Over,
-}
 
 /// False during the watch. Fails, with the reason for people, while that makes no progress.
 pub(super) fn has_watched(context: &TieringContext) -> Result<bool, String> {

@@ -83,14 +83,14 @@ impl Held {
         self.awaited.keys().cloned().collect()
     }
 
-    /// Takes the ends that the source has told after `asked_at`, and the status here. Says what the offsets
+    /// Takes the ends that the source has told after `requested_at`, and the status here. Says what the offsets
     /// still wait for, if for anything.
     pub fn waits_for(
         &mut self,
-        (source, ends, asked_at): (&str, &BTreeMap<TopicPartition, Ends>, Monotonic),
+        (source, ends, requested_at): (&str, &BTreeMap<TopicPartition, Ends>, Monotonic),
         status: &MirrorStatus,
     ) -> Option<String> {
-        let has_all_markers = asked_at.since(self.read_by) >= MARKERS_WAIT;
+        let has_all_markers = requested_at.since(self.read_by) >= MARKERS_WAIT;
         let mut reasons = Vec::new();
         self.awaited.retain(|name, goal| {
             let end = ends.get(name).map(|it| it.end);
