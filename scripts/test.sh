@@ -207,6 +207,7 @@ for part in "${failures[@]}"; do
   say "the end of $part, which failed"
   tail -n 50 "$results/$part.log"
 done
+[ ${#failures[@]} -eq 0 ] || grep '^UNSTEADY ' <<<"$unsteady"
 summary="parts in $SECONDS s"
 [ -z "$unsteady" ] || summary+="; $(grep -c '^UNSTEADY ' <<<"$unsteady") unsteady"
 say "$summary${failures[*]:+; failed: ${failures[*]}}"
