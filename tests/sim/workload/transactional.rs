@@ -71,6 +71,9 @@ struct Transactional {
     producer: Option<ProducerIdAndEpoch>,
     /// The next sequence number of each partition, in this epoch.
     sequences: BTreeMap<i32, i32>,
+    /// True once a batch that may be written was given up. Another batch with its sequence number would count as its
+    /// retry, so Kafka's clients write no more in that epoch.
+    needs_new_epoch: bool,
     /// The request that ended the last transaction.
     last_end: Option<EndTxnRequest>,
     group: Group,
@@ -103,6 +106,7 @@ pub async fn run(
         random,
         producer: None,
         sequences: BTreeMap::new(),
+        needs_new_epoch: false,
         last_end: None,
         group: Group(1_000 + number),
         transactions: 0,
@@ -117,8 +121,8 @@ pub async fn run(
             tokio::time::sleep(Duration::from_micros(pause_us)).await;
         }
         match producer.producer {
-            None => producer.begin().await,
-            Some(_) => producer.transaction().await?,
+            Some(_) if !producer.needs_new_epoch => producer.transaction().await?,
+            _ => producer.begin().await,
         }
     }
     Ok(())
@@ -187,6 +191,7 @@ impl Transactional {
     fn set_producer(&mut self, producer: Option<ProducerIdAndEpoch>) {
         if producer != self.producer {
             self.sequences.clear();
+            self.needs_new_epoch = false;
         }
         self.producer = producer;
     }
@@ -227,7 +232,9 @@ impl Transactional {
         &mut self,
         transaction: TransactionId,
     ) -> Result<bool, Box<dyn std::error::Error>> {
-        let Some(producer) = self.producer else { return Ok(false) };
+        let Some(producer) = self.producer.filter(|_| !self.needs_new_epoch) else {
+            return Ok(false);
+        };
         let partition = self.around.some_partition(&*self.random);
         let Some((topic_id, _)) = self.client.leader(TOPIC, partition).await else {
             return Ok(false);
@@ -275,6 +282,10 @@ impl Transactional {
                 Err(Setback::Silence) => is_doubtful = true,
             }
             tokio::time::sleep(PAUSE).await;
+        }
+        if is_doubtful {
+            self.needs_new_epoch = true;
+            self.around.trace.note(&self.name, format_args!("gives up {batch:?}"));
         }
         let outcome = || if is_doubtful { Outcome::Unknown } else { Outcome::Failed };
         places.iter().for_each(|place| self.around.recorder.sent(*place, outcome()));
@@ -502,6 +513,7 @@ impl Transactional {
     /// Another producer takes the id. The one before does not know, and goes on for a moment.
     async fn be_replaced(&mut self, transaction: TransactionId) -> turmoil::Result {
         let (before, sequences) = (self.producer, self.sequences.clone());
+        let needed_new_epoch = self.needs_new_epoch;
         for _ in 0..ATTEMPTS {
             self.begin().await;
             if self.producer != before {
@@ -510,7 +522,9 @@ impl Transactional {
         }
         let after = (self.producer, std::mem::replace(&mut self.sequences, sequences));
         self.producer = before;
-        self.write(transaction).await?;
+        if !needed_new_epoch {
+            self.write(transaction).await?;
+        }
         (self.producer, self.sequences) = after;
         Ok(())
     }
