@@ -231,6 +231,12 @@ fn takes_each_once(history: &History, member: Member) {
     await_all_taken(&acknowledged, || taken().into_iter().collect());
     let mut seen = BTreeSet::new();
     let twice: Vec<u64> = taken().into_iter().filter(|number| !seen.insert(*number)).collect();
-    assert_eq!(twice, Vec::<u64>::new(), "taken twice");
+    // They tell a refused commit before a rebalance from an acknowledged one that was lost.
+    let mut unusual = member.events();
+    unusual.retain(|event| match event {
+        Event::Got { number, .. } => twice.contains(number),
+        other => !matches!(other, Event::Committed { .. }),
+    });
+    assert_eq!(twice, Vec::<u64>::new(), "taken twice: {unusual:?}");
     member.leave();
 }
