@@ -70,6 +70,10 @@ impl Tiered {
         self.ledger.stable = self.ledger.stable.max(log.last_stable_offset());
         let start = log.log_start_offset();
         if start > self.ledger.start {
+            // Retention by size has counted the batches of this step too.
+            if !self.ledger.learn(&log) {
+                return Ok(());
+            }
             let of = recorder.log(partition.topic_id().0, self.name.partition.0);
             let (requested, retention) = (recorder.requested_start(of), moment.plan.retention);
             replicas::check_start(&self.ledger, start, requested, retention, moment.latest)?;
