@@ -8,6 +8,7 @@ use crate::history::{Load, settle_and_check};
 
 const TOPIC: &str = "disks";
 const PARTITIONS: i32 = 4;
+const WAITS: &str = "is log.dirs right, and the disk mounted?";
 
 fn cluster_with_load() -> (Cluster, Load) {
     let cluster = Cluster::start_with_directories(3, 2, "");
@@ -66,6 +67,42 @@ fn broker_runs_without_a_missing_log_dir_until_it_returns() {
     assert_eq!(in_second(&cluster), lost, "they are where they were");
     load.await_progress(500);
     settle_and_check(&mut cluster, load, TOPIC, PARTITIONS);
+}
+
+/// A mount point without its disk is an empty directory.
+#[test]
+fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
+    let mut cluster = Cluster::start_with_directories(1, 2, "");
+    cluster.create_topic(TOPIC, PARTITIONS, 1, &[]);
+    let load = Load::start(&cluster, TOPIC, PARTITIONS, 2_000);
+    load.await_progress(500);
+    let history = load.finish();
+    let second = cluster.node(1).directories[1].clone();
+    let (disk, lost) = (second.with_extension("disk"), in_second(&cluster));
+    let start_without_the_disk = |cluster: &mut Cluster| {
+        let warnings = |cluster: &Cluster| cluster.node(1).log_output().matches(WAITS).count();
+        cluster.terminate(1);
+        let before = warnings(cluster);
+        fs::rename(&second, &disk).unwrap();
+        fs::create_dir(&second).unwrap();
+        cluster.spawn(1);
+        eventually("the broker's warning", || (warnings(cluster) > before).then_some(()));
+        let offline = cluster.ottla(&["topics", "--describe", "--unavailable-partitions"]);
+        assert_eq!(offline.matches(&format!("Topic: {TOPIC}")).count(), lost.len(), "{offline}");
+    };
+
+    start_without_the_disk(&mut cluster);
+    cluster.terminate(1);
+    fs::remove_dir_all(&second).unwrap();
+    fs::rename(&disk, &second).unwrap();
+    cluster.spawn(1);
+    cluster.await_in_sync(TOPIC, 1);
+    history.check(&cluster, TOPIC, PARTITIONS);
+
+    start_without_the_disk(&mut cluster);
+    cluster.ottla(&["leader-election", "--election-type", "unclean", "--all-topic-partitions"]);
+    cluster.await_in_sync(TOPIC, 1);
+    Load::start(&cluster, TOPIC, PARTITIONS, 2_000).await_progress(500);
 }
 
 #[test]

@@ -53,6 +53,15 @@ pub(super) fn usable(online: &[DirectoryId], cordoned: &[DirectoryId]) -> Vec<Di
     if open.is_empty() { online.to_vec() } else { open }
 }
 
+/// True if the broker is in service, and has neither the replica's directory nor a failed one that may be it: the
+/// disk was replaced, is not mounted, or is missing from `log.dirs`.
+pub(super) fn lacks_directory(image: &Image, partition: &Partition, node: NodeId) -> bool {
+    let recorded = partition.directory_of(node).filter(|it| *it != DirectoryId::ZERO);
+    recorded.zip(image.broker(node)).is_some_and(|(directory, broker)| {
+        broker.is_active() && !broker.has_offline_directories && !broker.has_directory(directory)
+    })
+}
+
 fn count(image: &Image) -> BTreeMap<DirectoryId, usize> {
     let mut counts = BTreeMap::new();
     for (_, _, partition) in image.partitions() {
@@ -182,7 +191,11 @@ fn moved(
 ) -> Option<(Partition, Cause)> {
     let node = broker.node_id;
     let position = partition.replicas.iter().position(|replica| *replica == node)?;
-    if partition.directories.get(position) == Some(&directory) {
+    let recorded = *partition.directories.get(position)?;
+    let is_gone = recorded != DirectoryId::ZERO && !broker.has_directory(recorded);
+    let is_awaited = is_gone && partition.last_known_elr.contains(&node);
+    // The recovery has to know that this may not be the log that was in sync.
+    if recorded == directory || (is_awaited && partition.is_lost()) {
         return None;
     }
     let cause = Cause::DirectoryAssigned(node);
@@ -194,6 +207,7 @@ fn moved(
     let cause = left.as_ref().map_or(cause, |outcome| cause_of(outcome, cause));
     let mut next = left.map_or_else(|| partition.clone(), |outcome| outcome.partition);
     *next.directories.get_mut(position)? = directory;
+    next.last_known_elr.retain(|member| !is_awaited || *member != node);
     next.partition_epoch = partition.partition_epoch.next();
     Some((next, cause))
 }

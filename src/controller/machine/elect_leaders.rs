@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
+use crate::machine::directories::DirectoryLoads;
 use crate::machine::draft::{Draft, cause_of, min_isr};
-use crate::machine::{ControllerRefusal, Decision, ElectedLeader, ElectionType, Reply, Situation};
+use crate::machine::{
+    ControllerRefusal, Decision, ElectedLeader, ElectionType, Reply, Situation, recovery,
+};
 use ottla_metadata::election::{self, Change, Outcome, Search};
 use ottla_metadata::{Cause, Partition, Topic};
 use ottla_types::{ErrorCode, PartitionId, TopicPartition};
@@ -17,8 +20,9 @@ pub(super) fn elect(
 ) -> Decision {
     let mut draft = Draft::default();
     let mut results = Vec::new();
+    let mut loads = DirectoryLoads::of(situation.image);
     let mut elect = |topic_partition: TopicPartition| {
-        let result = elect_one(situation, &mut draft, election, &topic_partition);
+        let result = elect_one(situation, &mut draft, &mut loads, election, &topic_partition);
         ElectedLeader { topic_partition, result }
     };
     match partitions {
@@ -44,6 +48,7 @@ pub(super) fn elect(
 fn elect_one(
     situation: &Situation<'_>,
     draft: &mut Draft,
+    loads: &mut DirectoryLoads<'_>,
     election: ElectionType,
     wanted: &TopicPartition,
 ) -> Result<(), ControllerRefusal> {
@@ -61,6 +66,13 @@ fn elect_one(
     };
     if needless {
         return Err(ControllerRefusal::from(ErrorCode::ElectionNotNeeded));
+    }
+    if election == ElectionType::Unclean
+        && let Some((next, cause)) =
+            recovery::force(situation, loads, (topic, wanted.partition, partition))
+    {
+        draft.push_partition(topic, wanted.partition, next, cause);
+        return Ok(());
     }
     let (search, code) = match election {
         ElectionType::Preferred => (Search::Preferred, ErrorCode::PreferredLeaderNotAvailable),

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::machine::recovery::{self, Candidate};
 use crate::machine::settings::Settings;
-use crate::machine::situation::{LogEnds, Situation};
+use crate::machine::situation::Situation;
 use ottla_metadata::{Cause, Image, LeaderRecoveryState, Partition, Topic, election};
 use ottla_types::{LeaderEpoch, NodeId, Offset};
 
@@ -17,39 +18,33 @@ pub(super) fn elect(
     situation: &Situation<'_>,
     topic: &Topic,
     partition: &Partition,
-    ends: &LogEnds,
+    candidates: &[Candidate],
 ) -> Option<(Partition, Cause)> {
-    let was_in_sync = |node: &NodeId| partition.last_known_elr.contains(node);
-    let (mut reported, mut is_any_away) = (Vec::new(), false);
-    for &node in &partition.replicas {
-        let Some(broker) = situation.image.broker(node) else { continue };
-        if election::is_active_replica(situation.image, partition, node) {
-            let end = ends.get(&node).filter(|end| end.broker_epoch == broker.broker_epoch)?;
-            reported.push((node, (end.last_epoch, end.log_end)));
-            continue;
-        }
+    let mut is_any_away = false;
+    for node in recovery::away(situation.image, partition, candidates) {
+        let broker = situation.image.broker(node)?;
         // Before Kafka 3.7 replicas had no directories. Their brokers are about to name them.
         let is_unplaced = broker.is_active() && !broker.has_offline_directories;
-        if was_in_sync(&node) || is_unplaced {
+        if partition.last_known_elr.contains(&node) || is_unplaced {
             return None;
         }
         is_any_away = true;
     }
-    let greatest = reported.iter().map(|(_, end)| *end).max()?;
+    let greatest = candidates.iter().map(|it| it.end).max()?;
     // The last leader's log has at least its epoch. So that broker has come with an empty disk, and
     // the records are elsewhere.
     if greatest == BLANK && is_any_away {
         return None;
     }
-    let is_heard = reported.iter().any(|(node, _)| was_in_sync(node));
+    let is_heard = candidates.iter().any(|it| it.was_in_sync);
     if !is_heard && !Settings::of(situation, topic).unclean_leader_election() {
         return None;
     }
-    let equals = reported.iter().filter(|(_, end)| *end == greatest).map(|(node, _)| *node);
-    let (isr, others): (Vec<NodeId>, Vec<NodeId>) = equals.partition(was_in_sync);
+    let equals = || candidates.iter().filter(|it| it.end == greatest);
+    let isr: Vec<NodeId> = equals().filter(|it| it.was_in_sync).map(|it| it.node).collect();
     let Some(&leader) = isr.first() else {
         // Those that were in sync have less than one that was not: records may be lost.
-        let leader = *others.first()?;
+        let leader = equals().next()?.node;
         return Some((election::recover(partition, leader), Cause::UncleanRecovery(leader)));
     };
     let recovery = LeaderRecoveryState::Recovered;

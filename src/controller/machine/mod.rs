@@ -17,7 +17,7 @@
 //! - `features`: the feature levels of the cluster; `tiering`: which topics may be tiered
 //! - `once`: clients' commands are carried out once, however often they are sent
 //! - `elect_leaders`: elections on request, and the return of preferred leaders
-//! - `tick`: work that is due as time passes; recovery of lost partitions
+//! - `tick`: work that is due as time passes; `recovery`: leaders for lost partitions
 //! - `first_leaders`: the first leaders of partitions that were taken over from Kafka
 //! - `decision`: the consequences of a command; `draft`: a decision under construction; `settings`: the settings that elections depend on
 
@@ -39,6 +39,7 @@ mod mirror_command;
 mod mirrors;
 mod once;
 mod reassign;
+mod recovery;
 mod remote_topic;
 mod replicas;
 mod reply;
@@ -115,7 +116,7 @@ pub fn decide(situation: &Situation<'_>, command: Command) -> Decision {
             allocate_producer_ids(situation, node_id, broker_epoch)
         }
         Command::ReportLogEnds { node_id, broker_epoch, logs } => {
-            tick::report(situation, node_id, broker_epoch, logs)
+            recovery::report(situation, node_id, broker_epoch, logs)
         }
         Command::DirectoriesOffline { node_id, broker_epoch, directories } => {
             directories::offline(situation, node_id, broker_epoch, &directories)

@@ -109,7 +109,7 @@ pub(super) fn registrations(
 }
 
 /// Gives the replica on `node` another directory, as its own is gone. Does nothing while the
-/// partition waits for the log that was there.
+/// partition waits for the log that was there. The new log was never in sync.
 pub(super) fn relocate(
     partition: &mut Partition,
     node: NodeId,
@@ -125,6 +125,7 @@ pub(super) fn relocate(
         && let Some(directory) = loads.place(online)
     {
         *place = directory;
+        partition.last_known_elr.retain(|member| *member != node);
     }
 }
 

@@ -276,7 +276,7 @@ fn about_topic(topic: &Topic, counts: PartitionCounts) -> Option<Attention> {
     let (severity, sentence) = if offline > 0 {
         let sentence = format!(
             "{offline} of {total} partitions of {} have no leader: they cannot be written or read. \
-             Start the brokers that hold their replicas.",
+             Start the brokers that hold their replicas, with their disks.",
             topic.name
         );
         (Severity::Error, sentence)

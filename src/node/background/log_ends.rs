@@ -20,7 +20,8 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The most logs in one report, so that it stays far below the size of a frame.
 const LOGS_IN_REPORT: usize = 10_000;
 
-/// Interval at which a broker says what its lost partitions still wait for.
+/// How long lost partitions wait before a broker says what for, and the interval at which it repeats that.
+const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
 
 /// Reports the log ends of lost partitions.
@@ -38,11 +39,12 @@ impl LogEndReports {
     /// Reports this broker's lost partitions until they are recovered.
     pub async fn run(self) {
         let mut versions = self.metadata.subscribe();
-        let mut explained = self.clock.monotonic();
+        let mut explain_at = None;
         loop {
             versions.borrow_and_update();
             let logs = self.awaited(&self.metadata.image());
             if logs.is_empty() {
+                explain_at = None;
                 if versions.changed().await.is_err() {
                     return;
                 }
@@ -53,8 +55,9 @@ impl LogEndReports {
                     self.report(broker_epoch, logs.to_vec()).await;
                 }
             }
-            if self.clock.monotonic().since(explained) >= EXPLAIN_EVERY {
-                explained = self.clock.monotonic();
+            let now = self.clock.monotonic();
+            if now >= *explain_at.get_or_insert(now.plus(EXPLAIN_AFTER)) {
+                explain_at = Some(now.plus(EXPLAIN_EVERY));
                 self.explain(&logs);
             }
             // The controller keeps reports only in memory, so they are repeated while a partition
@@ -65,18 +68,21 @@ impl LogEndReports {
 
     fn explain(&self, logs: &[LogEnd]) {
         let image = self.metadata.image();
-        let is_blank_member = |log: &&LogEnd| {
+        let lacks_its_log = |log: &&LogEnd| {
             let partition =
                 image.topic_by_id(log.topic_id).and_then(|it| it.partition(log.partition));
-            log.last_epoch == LeaderEpoch::NONE
-                && partition.is_some_and(|it| it.last_known_elr.contains(&self.node_id))
+            partition.filter(|it| it.last_known_elr.contains(&self.node_id)).is_some_and(|it| {
+                log.last_epoch == LeaderEpoch::NONE
+                    || it.directory_of(self.node_id) != Some(log.directory)
+            })
         };
-        let blank = logs.iter().filter(is_blank_member).count();
-        if blank > 0 {
+        let lacking = logs.iter().filter(lacks_its_log).count();
+        if lacking > 0 {
             tracing::warn!(
-                "this broker was last in sync for {blank} partitions, and has no records of them: is log.dirs \
-                 right, and the disk mounted? They have no leader until their other replicas run. If those are \
-                 lost, `ottla leader-election --election-type unclean` goes on without the records"
+                "this broker was last in sync for {lacking} partitions, and lacks their logs, so they have no \
+                 leader: is log.dirs right, and the disk mounted? If the disk is lost, start the other \
+                 replicas. `ottla leader-election --election-type unclean --all-topic-partitions` then goes on \
+                 with the longest logs, without the records that only this broker had"
             );
         }
         let awaited = awaited_brokers(&image);

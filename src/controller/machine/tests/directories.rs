@@ -160,15 +160,17 @@ fn an_unclean_recovery_waits_for_a_directory_that_is_offline() {
         restart(&mut world, 2, &[directory(2), second(2)], false);
         assert_eq!(world.state(), (-1, vec![], vec![], vec![1, 2]));
         restart(&mut world, 1, &[second(1)], is_offline);
-        let log = LogEnd {
-            topic_id: world.image.topic("t").unwrap().id,
-            partition: PartitionId(0),
-            directory: directory(2),
-            last_epoch: LeaderEpoch(0),
-            log_end: Offset(3),
-        };
-        let (node_id, broker_epoch) = (NodeId(2), world.epoch(2));
-        world.run(Command::ReportLogEnds { node_id, broker_epoch, logs: vec![log] });
+        for (node, directory, last_epoch, end) in [(1, second(1), -1, 0), (2, directory(2), 0, 3)] {
+            let log = LogEnd {
+                topic_id: world.image.topic("t").unwrap().id,
+                partition: PartitionId(0),
+                directory,
+                last_epoch: LeaderEpoch(last_epoch),
+                log_end: Offset(end),
+            };
+            let (node_id, broker_epoch) = (NodeId(node), world.epoch(node));
+            world.run(Command::ReportLogEnds { node_id, broker_epoch, logs: vec![log] });
+        }
         assert_eq!(world.state().0, if is_offline { -1 } else { 2 }, "offline: {is_offline}");
     }
 }

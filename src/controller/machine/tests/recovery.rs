@@ -24,7 +24,7 @@ fn report(world: &mut World, node: i32, last_epoch: i32, log_end: i64) -> Reply 
     let log = LogEnd {
         topic_id: world.image.topic("t").unwrap().id,
         partition: PartitionId(0),
-        directory: directory(node),
+        directory: world.image.broker(NodeId(node)).unwrap().directories[0],
         last_epoch: LeaderEpoch(last_epoch),
         log_end: Offset(log_end),
     };
@@ -170,7 +170,7 @@ fn unclean_recovery_does_not_wait_for_a_wiped_or_removed_broker() {
     world.pass(Duration::from_secs(1));
     assert_eq!(world.state().0, -1, "broker 1 is fenced: its logs may not be loaded");
     world.unfence(1);
-    world.pass(Duration::from_secs(1));
+    report(&mut world, 1, -1, 0);
     assert_eq!(world.state().0, 2);
 
     let mut world = all_lost();
@@ -178,6 +178,90 @@ fn unclean_recovery_does_not_wait_for_a_wiped_or_removed_broker() {
     world.run(Command::UnregisterBroker { node_id: NodeId(1) });
     world.pass(Duration::from_secs(1));
     assert_eq!(world.state().0, 2);
+}
+
+/// Starts the broker on a directory that it has never had. It has a log there, and says so.
+fn start_on_another_disk(world: &mut World, node: i32) {
+    world.liveness.live.remove(&NodeId(node));
+    let directory = second(node);
+    world.register_on(node, 900, &[(directory, PreviousRun::Fresh)]);
+    world.unfence(node);
+    let topic_id = world.image.topic("t").unwrap().id;
+    let replicas = vec![AssignedDirectory { topic_id, partition: PartitionId(0), directory }];
+    let (node_id, broker_epoch) = (NodeId(node), world.epoch(node));
+    world.run(Command::AssignDirectories { node_id, broker_epoch, replicas });
+}
+
+/// Broker 1 was the whole ISR, in epoch 0, and runs on another disk. The others are stale, and have reported.
+fn last_leader_on_another_disk(replicas: &[i32]) -> World {
+    let mut world = World::of(3);
+    world.create(replicas, &[("min.insync.replicas", "1")]);
+    world.set_isr(&[1]);
+    world.fence(1);
+    start_on_another_disk(&mut world, 1);
+    for &node in &replicas[1..] {
+        report(&mut world, node, 0, i64::from(node));
+    }
+    world
+}
+
+#[test]
+fn rule_eligible_last_leader_on_the_wrong_disk_is_awaited_on_the_right_one() {
+    for replicas in [&[1][..], &[1, 2, 3]] {
+        let mut world = last_leader_on_another_disk(replicas);
+        report(&mut world, 1, -1, 0);
+        world.pass(Duration::from_secs(60));
+        assert_eq!(world.state(), (-1, vec![], vec![], vec![1]));
+        world.liveness.live.remove(&NodeId(1));
+        world.start(1, PreviousRun::Unclean);
+        report(&mut world, 1, 0, 500);
+        assert_eq!(world.state().0, 1);
+    }
+}
+
+#[test]
+fn a_disk_is_given_up_by_an_unclean_election_and_the_longest_log_leads() {
+    for (replicas, leader) in [(&[1][..], 1), (&[1, 2, 3], 3)] {
+        let mut world = last_leader_on_another_disk(replicas);
+        report(&mut world, 1, -1, 0);
+        world.run(Command::ElectLeaders { election: ElectionType::Unclean, partitions: None });
+        assert_eq!(world.state(), (leader, vec![leader], vec![], vec![]));
+        assert_eq!(world.partition().directory_of(NodeId(1)), Some(second(1)));
+    }
+    let mut world = last_leader_on_another_disk(&[1]);
+    configure(&mut world, "unclean.leader.election.enable", "true");
+    report(&mut world, 1, -1, 0);
+    assert_eq!(world.state().0, 1);
+}
+
+#[test]
+fn a_log_that_was_moved_by_hand_leads_and_an_old_copy_does_not() {
+    for (epochs_behind, leader) in [(0, 1), (1, -1)] {
+        let mut world = World::of(1);
+        world.create(&[1], &[]);
+        world.fence(1);
+        world.start(1, world.died(1));
+        let led_in = world.partition().leader_epoch.0;
+        world.fence(1);
+        start_on_another_disk(&mut world, 1);
+        report(&mut world, 1, led_in - epochs_behind, 500);
+        assert_eq!(world.state().0, leader);
+    }
+}
+
+#[test]
+fn rule_eligible_wrong_disks_that_are_rolled_out_to_all_brokers_elect_nobody() {
+    let mut world = World::of(3).with_topic();
+    for node in [3, 2, 1] {
+        world.fence(node);
+        start_on_another_disk(&mut world, node);
+    }
+    // The first two have fetched a part of the log from the last.
+    for (node, last_epoch, end) in [(3, 0, 20), (2, 0, 10), (1, -1, 0)] {
+        report(&mut world, node, last_epoch, end);
+    }
+    world.pass(Duration::from_secs(60));
+    assert_eq!(world.state(), (-1, vec![], vec![], vec![1]));
 }
 
 #[test]

@@ -1,0 +1,187 @@
+//! Leaders for lost partitions: no replica is known to have all committed records, so the logs are compared
+//! (rule `eligible`).
+
+use std::cmp::Reverse;
+
+use crate::machine::directories::{DirectoryLoads, lacks_directory, usable};
+use crate::machine::draft::Draft;
+use crate::machine::fencing::current;
+use crate::machine::settings::Settings;
+use crate::machine::{
+    Decision, LogEnd, LogEnds, Note, Reply, ReportedLogEnd, Situation, first_leaders, replicas,
+};
+use ottla_metadata::{Cause, Image, Partition, Topic, election};
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId};
+
+/// The log of a replica whose broker is in service.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Candidate {
+    pub(super) node: NodeId,
+    /// The last epoch and the log end. Greater is better.
+    pub(super) end: (LeaderEpoch, Offset),
+    /// True if this is the log that was last in the ISR or ELR, or what is left of it.
+    pub(super) was_in_sync: bool,
+}
+
+/// Takes in reports about lost partitions. The last one that a partition waits for brings its
+/// recovery.
+pub(super) fn report(
+    situation: &Situation<'_>,
+    node: NodeId,
+    epoch: BrokerEpoch,
+    logs: Vec<LogEnd>,
+) -> Decision {
+    let mut draft = Draft::default();
+    let known = match current(situation, node, epoch) {
+        Ok(known) => known,
+        Err(refusal) => return draft.reply(refusal),
+    };
+    if known.fenced {
+        let message = format!("Broker {node} is fenced: its logs may not be loaded");
+        return draft.reply(Reply::refused(ErrorCode::InvalidRequest, message));
+    }
+    let mut loads = DirectoryLoads::of(situation.image);
+    for log in logs {
+        let found = situation.image.topic_by_id(log.topic_id);
+        let Some((topic, partition)) =
+            found.and_then(|topic| Some((topic, topic.partition(log.partition)?)))
+        else {
+            continue;
+        };
+        let is_its_log = partition.directory_of(node) == Some(log.directory)
+            || lacks_directory(situation.image, partition, node);
+        if !partition.is_lost() || !is_its_log {
+            continue;
+        }
+        let index = log.partition;
+        let known = situation.liveness.log_ends(topic.id, index);
+        let mut ends = known.cloned().unwrap_or_default();
+        ends.insert(node, ReportedLogEnd::new(&log, epoch));
+        draft.notes.push(Note::LogEnd { node_id: node, broker_epoch: epoch, log });
+        recover(situation, &mut draft, &mut loads, (topic, index, partition), &ends);
+    }
+    draft.reply(Reply::Done)
+}
+
+/// Recovers partitions that only waited for a member that has since been given up or wiped, and
+/// forgets reports that are no longer needed.
+pub(super) fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
+    let mut loads = DirectoryLoads::of(situation.image);
+    for (key, ends) in situation.liveness.reported() {
+        let topic = situation.image.topic_by_id(key.topic_id);
+        let found = topic.and_then(|topic| Some((topic, topic.partition(key.partition)?)));
+        match found {
+            Some((topic, partition)) if partition.is_lost() => {
+                recover(situation, draft, &mut loads, (topic, key.partition, partition), ends);
+            }
+            _ => {
+                draft.notes.push(Note::Settled { topic_id: key.topic_id, partition: key.partition })
+            }
+        }
+    }
+}
+
+/// Returns the logs of the replicas in service, in the order of replicas. None until all have reported: one that
+/// had just left the ISR may have what all others have lost.
+pub(super) fn candidates(
+    image: &Image,
+    partition: &Partition,
+    ends: &LogEnds,
+) -> Option<Vec<Candidate>> {
+    let mut candidates = Vec::new();
+    for &node in &partition.replicas {
+        let is_in_place = election::is_active_replica(image, partition, node);
+        if !is_in_place && !lacks_directory(image, partition, node) {
+            continue;
+        }
+        let broker_epoch = image.broker(node)?.broker_epoch;
+        let end = ends.get(&node).filter(|end| end.broker_epoch == broker_epoch)?;
+        // A log in another directory was moved there by hand, or is a new or an old one: the broker runs on the
+        // wrong disk. The epoch rose by one when the last leader went.
+        let is_recent =
+            end.last_epoch != LeaderEpoch::NONE && end.last_epoch.next() >= partition.leader_epoch;
+        let was_in_sync = partition.last_known_elr.contains(&node) && (is_in_place || is_recent);
+        candidates.push(Candidate { node, end: (end.last_epoch, end.log_end), was_in_sync });
+    }
+    Some(candidates)
+}
+
+/// Returns the registered replicas that are not among `candidates`. They may come back with their logs.
+pub(super) fn away<'a>(
+    image: &'a Image,
+    partition: &'a Partition,
+    candidates: &'a [Candidate],
+) -> impl Iterator<Item = NodeId> + 'a {
+    let replicas = partition.replicas.iter().copied();
+    replicas.filter(|node| {
+        image.broker(*node).is_some() && !candidates.iter().any(|it| it.node == *node)
+    })
+}
+
+/// Among equals the first in the order of replicas.
+fn longest(candidates: &[Candidate]) -> Option<NodeId> {
+    candidates.iter().min_by_key(|it| Reverse(it.end)).map(|it| it.node)
+}
+
+/// Elects the longest log, once every member of the last ISR and ELR is back. An unregistered member was given up
+/// by an administrator. One of them must have its log: otherwise the records may be on a disk that is only not
+/// mounted, and an administrator decides. If they all come without an epoch, their logs or first segments are
+/// gone: then the replicas that are away have the records, and are awaited too.
+fn recover(
+    situation: &Situation<'_>,
+    draft: &mut Draft,
+    loads: &mut DirectoryLoads<'_>,
+    (topic, index, partition): (&Topic, PartitionId, &Partition),
+    ends: &LogEnds,
+) {
+    let image = situation.image;
+    let Some(candidates) = candidates(image, partition, ends) else { return };
+    let elected = if image.awaits_first_leader(topic.id, index) {
+        first_leaders::elect(situation, topic, partition, &candidates)
+    } else {
+        let members = || candidates.iter().filter(|it| it.was_in_sync);
+        let has_members_log = members().any(|it| it.end.0 != LeaderEpoch::NONE);
+        let is_awaited = |node| !has_members_log || partition.last_known_elr.contains(&node);
+        let is_due =
+            members().next().is_some() && !away(image, partition, &candidates).any(is_awaited);
+        // Where such an election finds an active replica, it is held without reports.
+        let is_allowed = Settings::of(situation, topic).unclean_leader_election()
+            && !candidates.iter().any(|it| election::is_active_replica(image, partition, it.node));
+        let cause = if is_due { Cause::UncleanRecovery } else { Cause::UncleanElection };
+        let leader = longest(&candidates).filter(|_| is_due || is_allowed);
+        leader.map(|leader| (election::recover(partition, leader), cause(leader)))
+    };
+    if let Some((next, cause)) = elected {
+        draft.push_partition(topic, index, with_directories(image, next, loads), cause);
+    }
+}
+
+/// The unclean election that an administrator asks for: the longest log leads, whoever is missing. None if the
+/// partition is not lost, or the logs are not reported yet.
+pub(super) fn force(
+    situation: &Situation<'_>,
+    loads: &mut DirectoryLoads<'_>,
+    (topic, index, partition): (&Topic, PartitionId, &Partition),
+) -> Option<(Partition, Cause)> {
+    let ends = situation.liveness.log_ends(topic.id, index).filter(|_| partition.is_lost())?;
+    let leader = longest(&candidates(situation.image, partition, ends)?)?;
+    let next = with_directories(situation.image, election::recover(partition, leader), loads);
+    Some((next, Cause::UncleanElection(leader)))
+}
+
+/// Gives other directories to the replicas whose own are gone, now that nothing waits for these.
+fn with_directories(
+    image: &Image,
+    mut next: Partition,
+    loads: &mut DirectoryLoads<'_>,
+) -> Partition {
+    for node in next.replicas.clone() {
+        let Some(broker) = image.broker(node) else { continue };
+        let is_gone = |directory| !broker.has_directory(directory);
+        if next.directory_of(node).is_some_and(is_gone) && !broker.has_offline_directories {
+            let usable = usable(&broker.directories, &broker.cordoned);
+            replicas::relocate(&mut next, node, &usable, loads);
+        }
+    }
+    next
+}
