@@ -73,10 +73,10 @@ pub(super) async fn admit(
     next.run(request).await
 }
 
-/// Returns the decoded parts of a path; none if it cannot be read.
+/// Returns the decoded parts of a path; none if it cannot be read. The router takes an empty part for a name.
 fn parts(path: &str) -> Option<Vec<String>> {
-    path.split('/')
-        .filter(|part| !part.is_empty())
+    path.split_terminator('/')
+        .skip(1)
         .map(|part| Some(percent_decode_str(part).decode_utf8().ok()?.into_owned()))
         .collect()
 }
@@ -181,7 +181,9 @@ mod tests {
             ),
             (Method::POST, "/api/v1/topics/t/purge", "Alter kafka-cluster"),
             (Method::POST, "/topics/t", "Write t"),
-            (Method::POST, "//topics//t/", "Write t"),
+            (Method::POST, "/topics/t/", "Write t"),
+            (Method::POST, "/queues//t/fetch", "Read , Read t"),
+            (Method::POST, "/contexts//subjects/subjects/versions", "Write _schemas"),
             (Method::POST, "/topics/t/partitions/0", "Write t"),
             (Method::POST, "/v3/clusters/c/topics/t/records", "Write t"),
             (Method::GET, "/consumers/g/instances/i/records", "Read g, Read *"),

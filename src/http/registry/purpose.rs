@@ -16,7 +16,8 @@ pub(crate) enum Purpose {
 
 /// What a request does; none if it is not for the registry.
 pub(crate) fn purpose(method: &Method, path: &str) -> Option<Purpose> {
-    let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
+    // The router takes an empty part for a name, so it counts here too.
+    let parts: Vec<&str> = path.split_terminator('/').skip(1).collect();
     if !parts.first().is_some_and(|root| ROOTS.contains(root)) && !path.starts_with("/v1/metadata/")
     {
         return None;
@@ -50,6 +51,8 @@ mod tests {
             (Method::POST, "/compatibility/subjects/a/versions/1", read),
             (Method::POST, "/subjects/a/versions", change),
             (Method::POST, "/contexts/.b/subjects/a/versions", change),
+            (Method::POST, "/contexts//subjects/subjects/versions", change),
+            (Method::POST, "/subjects//versions", change),
             (Method::DELETE, "/subjects/a", change),
             (Method::DELETE, "/contexts/.b", change),
             (Method::PUT, "/config", change),
