@@ -7,6 +7,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
 use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_broker::metrics::{CONTENT_TYPE, Names};
 
 /// Returns this node's metrics in Prometheus' text format.
@@ -16,8 +17,8 @@ use ottla_broker::metrics::{CONTENT_TYPE, Names};
     tag = "health",
     responses((status = 200, body = String, content_type = "text/plain"), (status = 503, body = String))
 )]
-pub(super) async fn scrape(State(node): State<Arc<Node>>) -> Response {
-    page(&node, Names::Own).await
+pub(super) async fn scrape(State(node): State<Arc<Node>>, rights: UserRights) -> Response {
+    page(&node, &rights, Names::Own).await
 }
 
 /// Returns the same metrics, and those that dashboards for Kafka read, under the JMX exporter's names.
@@ -27,12 +28,13 @@ pub(super) async fn scrape(State(node): State<Arc<Node>>) -> Response {
     tag = "health",
     responses((status = 200, body = String, content_type = "text/plain"), (status = 503, body = String))
 )]
-pub(super) async fn scrape_with_jmx(State(node): State<Arc<Node>>) -> Response {
-    page(&node, Names::WithJmx).await
+pub(super) async fn scrape_with_jmx(State(node): State<Arc<Node>>, rights: UserRights) -> Response {
+    page(&node, &rights, Names::WithJmx).await
 }
 
-async fn page(node: &Node, names: Names) -> Response {
-    match node.metrics.scrape(names).await {
+async fn page(node: &Node, rights: &UserRights, names: Names) -> Response {
+    let probe = node.metrics.read_by(rights.rights().cloned());
+    match probe.scrape(names).await {
         Ok(text) => ([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response(),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(),
     }

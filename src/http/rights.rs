@@ -3,7 +3,6 @@
 //! Whatever outlasts a moment asks [`UserRights::current`] before each step.
 
 use std::convert::Infallible;
-use std::fmt;
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
@@ -26,7 +25,7 @@ pub(super) enum Need {
 }
 
 /// What the user of a request may do.
-#[derive(Clone, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct UserRights {
     /// None if the cluster has no authorizer.
     rights: Option<Rights>,
@@ -107,12 +106,6 @@ impl UserRights {
     pub fn may_create_topic(&self, topic: &str) -> bool {
         let create = Operation::Create;
         self.rights().is_none_or(|it| it.sees_cluster(create) || it.topic(create, topic))
-    }
-}
-
-impl fmt::Debug for UserRights {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("UserRights").field(&self.rights().map(Rights::principal)).finish()
     }
 }
 

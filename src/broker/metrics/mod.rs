@@ -35,6 +35,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::encoding::prometheus_text;
 use prometheus_client::registry::Registry;
 
+use ottla_node::security::Rights;
 use ottla_storage::{Offload, OffloadError, offload};
 
 use families::LEFT_OUT;
@@ -58,11 +59,12 @@ pub enum Names {
 struct PageCollector {
     sources: Arc<Sources>,
     jmx: Option<Arc<jmx::Jmx>>,
+    reader: Option<Rights>,
 }
 
 impl Collector for PageCollector {
     fn encode(&self, encoder: DescriptorEncoder) -> fmt::Result {
-        let page = &mut Page::new(encoder);
+        let page = &mut Page::new(encoder, self.reader.as_ref());
         self.sources.write_metrics(page)?;
         if let Some(jmx) = &self.jmx {
             jmx.write_metrics(page, &self.sources)?;
@@ -78,13 +80,20 @@ pub struct MetricsProbe {
     sources: Arc<Sources>,
     jmx: Arc<jmx::Jmx>,
     offload: Arc<dyn Offload>,
+    reader: Option<Rights>,
 }
 
 impl MetricsProbe {
     /// The node's requests must be handled on the runtime that calls this.
     pub(super) fn new(sources: Sources, offload: Arc<dyn Offload>) -> MetricsProbe {
         let jmx = Arc::new(jmx::Jmx::new(sources.clock.monotonic()));
-        MetricsProbe { sources: Arc::new(sources), jmx, offload }
+        MetricsProbe { sources: Arc::new(sources), jmx, offload, reader: None }
+    }
+
+    /// The same without the topics and groups on which an ACL denies `reader` Describe.
+    #[must_use]
+    pub fn read_by(&self, reader: Option<Rights>) -> MetricsProbe {
+        MetricsProbe { reader, ..self.clone() }
     }
 
     /// Returns all metrics. With ten thousand partitions this takes a while, and it reads the file
@@ -95,6 +104,7 @@ impl MetricsProbe {
         registry.register_collector(Box::new(PageCollector {
             sources: Arc::clone(&self.sources),
             jmx,
+            reader: self.reader.clone(),
         }));
         let mut text = String::new();
         if let Err(error) = prometheus_text::encode(&mut text, &registry) {

@@ -11,6 +11,8 @@ use prometheus_client::metrics::MetricType;
 
 use super::families::{Family, Kind};
 use ottla_meters::histogram::{BOUNDS_MICROS, Recorded};
+use ottla_node::security::Rights;
+use ottla_security::acl::{Operation, ResourceType};
 
 /// The most samples of a family on a page. The rest are left out, and counted.
 pub(super) const MAX_SAMPLES: usize = 20_000;
@@ -37,6 +39,21 @@ struct Labels<'a> {
     values: &'a [Value<'a>],
 }
 
+impl Labels<'_> {
+    /// True if they name a topic or a group on which an ACL denies Describe.
+    fn are_denied(&self, reader: &Rights) -> bool {
+        let is_denied = |kind, name: &str| reader.is_denied(Operation::Describe, kind, name);
+        self.names.iter().zip(self.values).any(|(label, value)| match (*label, *value) {
+            // The sample without a topic is the sum.
+            ("topic", Value::Text(name)) => {
+                !name.is_empty() && is_denied(ResourceType::Topic, name)
+            }
+            ("group", Value::Text(id)) => is_denied(ResourceType::Group, id),
+            _ => false,
+        })
+    }
+}
+
 impl EncodeLabelSet for Labels<'_> {
     fn encode(&self, encoder: &mut LabelSetEncoder) -> fmt::Result {
         debug_assert_eq!(self.names.len(), self.values.len(), "{:?}", self.names);
@@ -50,11 +67,14 @@ impl EncodeLabelSet for Labels<'_> {
 pub(super) struct Page<'a> {
     encoder: DescriptorEncoder<'a>,
     left_out: Cell<u64>,
+    /// The reader's rights, if an ACL denies that user Describe on anything.
+    reader: Option<Rights>,
 }
 
 impl<'a> Page<'a> {
-    pub fn new(encoder: DescriptorEncoder<'a>) -> Page<'a> {
-        Page { encoder, left_out: Cell::new(0) }
+    pub fn new(encoder: DescriptorEncoder<'a>, reader: Option<&Rights>) -> Page<'a> {
+        let reader = reader.filter(|it| it.denials(Operation::Describe).next().is_some());
+        Page { encoder, left_out: Cell::new(0), reader: reader.cloned() }
     }
 
     /// Returns the number of samples that there was no room for.
@@ -72,7 +92,8 @@ impl<'a> Page<'a> {
         // The encoder adds the ending of counters itself.
         let name = family.name.strip_suffix("_total").unwrap_or(family.name);
         let encoder = self.encoder.encode_descriptor(name, family.help, None, kind)?;
-        Ok(Samples { encoder, family, room: MAX_SAMPLES, left_out: &self.left_out })
+        let reader = self.reader.as_ref();
+        Ok(Samples { encoder, family, room: MAX_SAMPLES, left_out: &self.left_out, reader })
     }
 
     /// Writes a family of one gauge.
@@ -102,6 +123,7 @@ pub(super) struct Samples<'a> {
     family: &'static Family,
     room: usize,
     left_out: &'a Cell<u64>,
+    reader: Option<&'a Rights>,
 }
 
 impl Samples<'_> {
@@ -110,12 +132,15 @@ impl Samples<'_> {
         values: &[Value<'_>],
         write: impl FnOnce(&mut MetricEncoder<'_>) -> fmt::Result,
     ) -> fmt::Result {
+        let labels = Labels { names: self.family.labels, values };
+        if self.reader.is_some_and(|reader| labels.are_denied(reader)) {
+            return Ok(());
+        }
         let Some(room) = self.room.checked_sub(1) else {
             self.left_out.set(self.left_out.get() + 1);
             return Ok(());
         };
         self.room = room;
-        let labels = Labels { names: self.family.labels, values };
         write(&mut self.encoder.encode_family(&labels)?)
     }
 

@@ -8,8 +8,6 @@ use ottla_protocol::messages::find_coordinator::FindCoordinatorRequest;
 use ottla_protocol::messages::init_producer_id::InitProducerIdRequest;
 use ottla_security::acl::{Acl, Operation, Permission, ResourceType};
 
-/// Operators' dashboards need every partition. These take Describe on the cluster.
-const FOR_OPERATORS: [&str; 2] = ["/metrics", "/metrics/jmx"];
 const KINDS: [ResourceType; 3] =
     [ResourceType::Topic, ResourceType::Group, ResourceType::TransactionalId];
 
@@ -112,8 +110,7 @@ async fn no_get_route_shows_a_name_that_is_denied() {
     let document = get(&served, "ada", "/openapi.json").await.1;
     let document: Value = serde_json::from_str(&document).unwrap();
     let paths = document["paths"].as_object().unwrap().iter();
-    let paths =
-        paths.filter(|(path, it)| it["get"].is_object() && !FOR_OPERATORS.contains(&&***path));
+    let paths = paths.filter(|(_, it)| it["get"].is_object());
     let mut wrong = Vec::new();
     for path in paths.flat_map(|(path, _)| filled(path)) {
         let (status, response) = get(&served, "ada", &path).await;
@@ -130,6 +127,8 @@ async fn no_get_route_shows_a_name_that_is_denied() {
     assert!(wrong.is_empty(), "{wrong:#?}");
     // There was something to hide, and the rest is still shown.
     for (path, open) in [
+        ("/metrics", r#"topic="t""#),
+        ("/metrics/jmx", r#"topic="t""#),
         ("/topics", "copy"),
         ("/api/v1/topics", "copy"),
         ("/api/v1/groups", "readers"),
@@ -160,6 +159,9 @@ async fn describe_on_the_cluster_shows_no_topic_and_describe_on_a_topic_no_confi
     served.with_user("ada", &[(Operation::Describe, ResourceType::Cluster, Acl::CLUSTER)]).await;
     assert_eq!(get(&served, "ada", "/topics").await, (200, "[]".to_owned()));
     assert_eq!(get(&served, "ada", "/api/v1/topics/t").await.0, 403);
+    // A scraper needs no right on topics.
+    post_as_root(&served, "topics/t/messages", &json!({})).await;
+    assert!(get(&served, "ada", "/metrics").await.1.contains(r#"topic="t""#));
     for (operation, has_configs) in
         [(Operation::Describe, false), (Operation::DescribeConfigs, true)]
     {

@@ -1,6 +1,7 @@
 //! Who may do what. The rules are those of the committed metadata, arranged anew whenever they have
 //! changed, and read without a lock.
 
+use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -127,6 +128,12 @@ pub struct Rights {
     host: Arc<str>,
     image: Arc<Image>,
     is_authenticated: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+}
+
+impl fmt::Debug for Rights {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Rights").field(&self.principal).finish()
+    }
 }
 
 impl Rights {
