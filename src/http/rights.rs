@@ -50,12 +50,21 @@ impl UserRights {
 
     /// The rights of this moment. Fails if the request would not be admitted any more.
     pub fn current(&self) -> Result<UserRights, ApiError> {
+        let ended =
+            |message: &str| ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message);
         if self.rights().is_some_and(|it| !it.is_authenticated()) {
-            let message = "the user was deleted, or the password has changed";
-            return Err(ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message));
+            return Err(ended("the user was deleted, or the password has changed"));
+        }
+        if self.rights().is_some_and(|it| !it.is_signed_in()) {
+            return Err(ended("the session has ended, or the token has expired"));
         }
         let rights = self.rights().map(Rights::current);
         UserRights { rights, needs: Arc::clone(&self.needs) }.checked()
+    }
+
+    /// For a job that hands out no records. It needs its user's rights, but not the session or the token.
+    pub fn for_job(self) -> UserRights {
+        UserRights { rights: self.rights.map(Rights::beyond_session), needs: self.needs }
     }
 
     fn checked(self) -> Result<UserRights, ApiError> {

@@ -84,7 +84,7 @@ impl OneCopy {
             status: watch::Sender::new(CopyStatus::Running),
         });
         node.copies.add(Arc::clone(&copy));
-        let (node, task) = (Arc::clone(node), Arc::clone(&copy));
+        let (node, task, rights) = (Arc::clone(node), Arc::clone(&copy), rights.for_job());
         // Not joined: the task ends by itself, as the head of this file says, and reports its
         // result.
         tokio::spawn(async move {

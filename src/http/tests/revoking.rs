@@ -1,9 +1,11 @@
-//! Tests that streams and jobs end when their user loses a right, or is deleted.
+//! Tests that streams and jobs end when their user loses a right or is deleted, and streams with their credential.
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::queues::SMALL;
-use super::users::{RESTRICTED, signed_in};
+use super::users::{RESTRICTED, signed_in, with_cookie};
 use super::*;
 use ottla_protocol::messages::alter_client_quotas::{
     AlterClientQuotasEntry, AlterClientQuotasRequest, QuotaEntity, QuotaOp,
@@ -20,6 +22,9 @@ const EVERYTHING: [(Operation, ResourceType, &str); 4] = [
     (Operation::All, ResourceType::Group, Acl::ANY),
     (Operation::All, ResourceType::TransactionalId, Acl::ANY),
 ];
+
+const CONSOLE: &str = "X-Ottla-Console: 1\r\nContent-Type: application/json\r\n";
+const TAIL: &str = "GET /api/v1/topics/t/tail";
 
 /// Starts a node on which the user `root` may do everything.
 pub(super) async fn with_root() -> Served {
@@ -39,14 +44,19 @@ pub(super) struct Open(TcpStream, Vec<u8>);
 
 impl Open {
     pub async fn begin(served: &Served, user: &str, request: &str, headers: &str) -> Open {
+        Open::with_headers(served, request, &format!("{}{headers}", signed_in(user, "secret")))
+            .await
+    }
+
+    async fn with_headers(served: &Served, request: &str, headers: &str) -> Open {
         let socket = TcpSocket::new_v4().unwrap();
         // Otherwise a whole export fits into the buffers.
         socket.set_recv_buffer_size(16 << 10).unwrap();
         let address = served.address.to_string();
         let stream = socket.connect(address.parse().unwrap()).await.unwrap();
-        let (mut open, user) = (Open(stream, Vec::new()), signed_in(user, "secret"));
+        let mut open = Open(stream, Vec::new());
         let head = format!("{request} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n");
-        open.write(&format!("{head}{user}{headers}\r\n")).await;
+        open.write(&format!("{head}{headers}\r\n")).await;
         open
     }
 
@@ -231,5 +241,54 @@ async fn stream_of_produced_records_is_refused_when_its_user_loses_the_right() {
     stream.write(&format!("{chunk}0\r\n\r\n")).await;
     let responses = stream.rest().await;
     assert!(responses.contains(&says) && !responses.contains(r#""offset":1"#), "{responses}");
+    served.stop().await;
+}
+
+/// Writes a record, which the open tail must not show.
+async fn assert_has_ended(served: &Served, tail: Open) {
+    post_as_root(served, "topics/t/messages", &json!({"value": {"text": "bonus"}})).await;
+    let events = tail.rest().await;
+    assert!(events.contains("NOT_SIGNED_IN") && !events.contains("bonus"), "{events}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sign_out_ends_a_stream_but_no_job() {
+    let served = with_root().await;
+    served.with_user("admin", &EVERYTHING).await;
+    served.with_letters(&["t"; 3]).await;
+    let proof = r#"{"user": "admin", "password": "secret"}"#;
+    let (_, cookie) = with_cookie(&served.exchange("POST /api/v1/session", CONSOLE, proof).await);
+    let shown = format!("{CONSOLE}Cookie: {cookie}\r\n");
+    let mut tail = Open::with_headers(&served, TAIL, &shown).await;
+    tail.until("200 OK").await;
+    let all = r#"{"all": true, "rate": 1, "execute": true}"#;
+    assert_eq!(served.send("POST /api/v1/queues/g/redrive", &shown, all).await.0, 200);
+    assert_eq!(served.send("DELETE /api/v1/session", &shown, "").await.0, 204);
+    assert_has_ended(&served, tail).await;
+    let job = ended(&served, "/api/v1/queues/g/redrive").await;
+    assert!(job.contains(r#""state":"done""#), "{job}");
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stream_ends_with_its_token() {
+    let served = Served::start_with(&format!(
+        "{RESTRICTED}listeners=PLAINTEXT://1:9092,CONTROLLER://1:9093,SASL_PLAINTEXT://1:9094\n\
+         sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.clock.skew.seconds=0\n\
+         sasl.server.callback.handler.class=org.apache.kafka.common.security.oauthbearer.\
+         internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler\n"
+    ))
+    .await;
+    served.with_user("root", &EVERYTHING).await;
+    post_as_root(&served, "topics", &json!({"name": "t", "partitions": 1})).await;
+    let now_s = served.broker.seams.clock.wall().0 / 1_000;
+    let parts = [json!({"alg": "none"}), json!({"sub": "root", "exp": now_s + 6})];
+    let [head, claims] = parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
+    let shown = format!("Authorization: Bearer {head}.{claims}.\r\n");
+    let mut tail = Open::with_headers(&served, TAIL, &shown).await;
+    tail.until("200 OK").await;
+    let refused = async { while served.send("GET /api/v1/session", &shown, "").await.0 != 401 {} };
+    tokio::time::timeout(PATIENCE / 2, refused).await.expect("the end of the token");
+    assert_has_ended(&served, tail).await;
     served.stop().await;
 }

@@ -262,7 +262,7 @@ async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
 }
 
 /// Returns an answer's body and the cookie that it sets.
-fn with_cookie(response: &[u8]) -> (String, String) {
+pub(super) fn with_cookie(response: &[u8]) -> (String, String) {
     let text = String::from_utf8_lossy(response).into_owned();
     let line = text.lines().find_map(|line| line.strip_prefix("set-cookie: "));
     let cookie = line.and_then(|line| line.split(';').next()).unwrap_or_default().to_owned();

@@ -69,6 +69,7 @@ impl Authority {
             host: host(address).into(),
             image,
             is_authenticated: None,
+            is_signed_in: None,
         }
     }
 
@@ -127,8 +128,11 @@ pub struct Rights {
     principal: Arc<str>,
     host: Arc<str>,
     image: Arc<Image>,
-    is_authenticated: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    is_authenticated: Option<Condition>,
+    is_signed_in: Option<Condition>,
 }
+
+type Condition = Arc<dyn Fn() -> bool + Send + Sync>;
 
 impl fmt::Debug for Rights {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -137,12 +141,28 @@ impl fmt::Debug for Rights {
 }
 
 impl Rights {
-    /// The same rights, for a client whose credentials count only while `is_authenticated` says so.
+    /// The same rights, for a client whose credentials count only while both of these say so.
     pub(super) fn lasting_while(
         self,
         is_authenticated: impl Fn() -> bool + Send + Sync + 'static,
+        is_signed_in: impl Fn() -> bool + Send + Sync + 'static,
     ) -> Rights {
-        Rights { is_authenticated: Some(Arc::new(is_authenticated)), ..self }
+        Rights {
+            is_authenticated: Some(Arc::new(is_authenticated)),
+            is_signed_in: Some(Arc::new(is_signed_in)),
+            ..self
+        }
+    }
+
+    /// The same rights, for work that goes on after its session or token has ended.
+    #[must_use]
+    pub fn beyond_session(self) -> Rights {
+        Rights { is_signed_in: None, ..self }
+    }
+
+    /// False once the session or the token of an HTTP request has ended.
+    pub fn is_signed_in(&self) -> bool {
+        self.is_signed_in.as_ref().is_none_or(|is_so| is_so())
     }
 
     /// False once the user of an HTTP request was deleted, or has another password.

@@ -38,7 +38,7 @@ pub struct HttpAuthenticator {
     offload: Arc<dyn Offload>,
     random: Arc<dyn Random>,
     known: Mutex<BTreeMap<Digest, (Login, Monotonic)>>,
-    sessions: Mutex<BTreeMap<Digest, Session>>,
+    sessions: Arc<Mutex<BTreeMap<Digest, Session>>>,
     /// One password is checked at a time, so that guessers leave the threads to others.
     turn: Semaphore,
 }
@@ -57,6 +57,8 @@ struct Session {
 struct Login {
     user: String,
     password: Digest,
+    /// The time from which the user's token is refused; none without a token.
+    ends_at_ms: Option<i64>,
 }
 
 impl Login {
@@ -79,7 +81,7 @@ impl HttpAuthenticator {
         offload: Arc<dyn Offload>,
         random: Arc<dyn Random>,
     ) -> HttpAuthenticator {
-        let (known, sessions) = (Mutex::default(), Mutex::default());
+        let (known, sessions) = (Mutex::default(), Arc::default());
         let turn = Semaphore::new(1);
         HttpAuthenticator { authority, accounts, clock, offload, random, known, sessions, turn }
     }
@@ -97,16 +99,18 @@ impl HttpAuthenticator {
         address: IpAddr,
     ) -> Result<Rights, &'static str> {
         let Some(shown) = shown else {
-            let user = sessions.iter().find_map(|id| self.user_of(id));
+            let found = sessions.iter().find_map(|id| Some((self.user_of(id)?, self.digest(id))));
+            let (user, session) = found.unzip();
             let user = user.or_else(|| certified.map(str::to_owned));
             let user =
                 user.ok_or("sign in with a user's name and password, or with a bearer token")?;
-            return Ok(self.rights(self.login(&user), address));
+            return Ok(self.rights(self.login(&user), session, address));
         };
         let digest = self.digest(shown);
         let now = self.clock.monotonic();
         let known = self.known.lock().get(&digest).cloned();
         let known = known.filter(|(_, since)| now.since(*since) < REMEMBERED);
+        let known = known.filter(|(login, _)| is_ahead(login.ends_at_ms, &*self.clock));
         let login = match known.filter(|(login, _)| login.is_valid(&self.accounts)) {
             Some((login, _)) => login,
             None => {
@@ -115,7 +119,7 @@ impl HttpAuthenticator {
                 login
             }
         };
-        Ok(self.rights(login, address))
+        Ok(self.rights(login, None, address))
     }
 
     /// Begins a session. Returns its id, and what the user may do.
@@ -147,8 +151,9 @@ impl HttpAuthenticator {
         if sessions.len() >= MAX_REMEMBERED {
             return Err("too many people have signed in; end another session first");
         }
-        sessions.insert(self.digest(&id), session);
-        Ok((id, self.rights(login, address)))
+        let digest = self.digest(&id);
+        sessions.insert(digest, session);
+        Ok((id, self.rights(login, Some(digest), address)))
     }
 
     /// Ends a session.
@@ -172,13 +177,20 @@ impl HttpAuthenticator {
 
     /// The user as of now.
     fn login(&self, user: &str) -> Login {
-        Login { user: user.to_owned(), password: password_of(&self.accounts, user) }
+        let password = password_of(&self.accounts, user);
+        Login { user: user.to_owned(), password, ends_at_ms: None }
     }
 
-    fn rights(&self, login: Login, address: IpAddr) -> Rights {
+    fn rights(&self, login: Login, session: Option<Digest>, address: IpAddr) -> Rights {
         let rights = self.authority.rights_of(format!("User:{}", login.user).into(), address);
         let accounts = Arc::clone(&self.accounts);
-        rights.lasting_while(move || login.is_valid(&accounts))
+        let (sessions, clock) = (Arc::clone(&self.sessions), Arc::clone(&self.clock));
+        let ends_at_ms = login.ends_at_ms;
+        let is_signed_in = move || match session {
+            Some(id) => sessions.lock().get(&id).is_some_and(|it| it.ends_at > clock.monotonic()),
+            None => is_ahead(ends_at_ms, &*clock),
+        };
+        rights.lasting_while(move || login.is_valid(&accounts), is_signed_in)
     }
 
     /// Returns who shows this.
@@ -198,7 +210,11 @@ impl HttpAuthenticator {
             tokio::time::sleep(REFUSAL_DELAY).await;
         }
         let identity = identity.ok_or(WRONG)?;
-        Ok((before.unwrap_or_else(|| self.login(&identity.name)), identity))
+        let login = before.unwrap_or_else(|| self.login(&identity.name));
+        let skew = self.accounts.config.bearer.as_ref().map_or(Duration::ZERO, |it| it.clock_skew);
+        let skew_ms = i64::try_from(skew.as_millis()).unwrap_or(i64::MAX);
+        let ends_at_ms = identity.expires_at_ms.map(|ms| ms.saturating_add(skew_ms));
+        Ok((Login { ends_at_ms, ..login }, identity))
     }
 
     async fn identify(&self, shown: HttpCredentials) -> Option<Identity> {
@@ -232,6 +248,11 @@ impl HttpAuthenticator {
             known.insert(digest, (login, now));
         }
     }
+}
+
+/// True if there is no end, or it has not come yet.
+fn is_ahead(ends_at_ms: Option<i64>, clock: &dyn Clock) -> bool {
+    ends_at_ms.is_none_or(|end_ms| clock.wall().0 < end_ms)
 }
 
 /// Returns a digest that changes with the user's password.

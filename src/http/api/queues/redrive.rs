@@ -165,7 +165,7 @@ pub(in crate::api) async fn begin(
         ResourceType::Topic,
         ledger.to_owned(),
     ))])?;
-    let job = Arc::new(Job::new(&redrive, &scan, rights));
+    let job = Arc::new(Job::new(&redrive, &scan, rights.for_job()));
     if !redrive.executes {
         let (clock, until) = (Arc::clone(&node.clock), node.clock.monotonic().plus(DRY_RUN_TIME));
         job.run((redrive, scan), &node.writing, move || clock.monotonic() >= until).await?;
