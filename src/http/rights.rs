@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 
 use crate::error::ApiError;
 use ottla_node::security::Rights;
-use ottla_security::acl::{Operation, ResourceType};
+use ottla_security::acl::{Acl, Operation, ResourceType};
 
 /// An operation on a resource.
 pub(super) type Right = (Operation, ResourceType, String);
@@ -77,14 +77,14 @@ impl UserRights {
         Ok(self)
     }
 
-    /// Fails unless the ACLs allow it.
+    /// Fails unless the ACLs allow it by now.
     pub fn require(
         &self,
         operation: Operation,
         resource_type: ResourceType,
         name: &str,
     ) -> Result<(), ApiError> {
-        match self.rights().is_none_or(|it| it.may(operation, resource_type, name)) {
+        match self.rights().is_none_or(|it| it.current().may(operation, resource_type, name)) {
             true => Ok(()),
             false => Err(forbidden(operation, resource_type, name)),
         }
@@ -101,9 +101,20 @@ impl UserRights {
         resource_type: ResourceType,
         name: &str,
     ) -> Result<(), ApiError> {
-        match self.rights().is_some_and(|it| it.is_denied(operation, resource_type, name)) {
+        match self.rights().is_some_and(|it| it.current().is_denied(operation, resource_type, name))
+        {
             true => self.require(operation, resource_type, name),
             false => Ok(()),
+        }
+    }
+
+    /// Fails if an ACL denies Create on the topic, or on the cluster unless the topic's own ACLs allow it.
+    pub fn require_create_not_denied(&self, topic: &str) -> Result<(), ApiError> {
+        let create = Operation::Create;
+        self.require_not_denied(create, ResourceType::Topic, topic)?;
+        match self.rights().is_none_or(|it| it.current().sees(create, ResourceType::Topic, topic)) {
+            true => Ok(()),
+            false => self.require_not_denied(create, ResourceType::Cluster, Acl::CLUSTER),
         }
     }
 

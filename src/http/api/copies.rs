@@ -112,7 +112,8 @@ pub(super) async fn create(
     Body(wanted): Body<NewCopy>,
 ) -> Result<(StatusCode, Json<CopyMade>), ApiError> {
     rights.require_not_denied(Operation::DescribeConfigs, ResourceType::Topic, &wanted.from)?;
-    rights.require_not_denied(Operation::Create, ResourceType::Topic, &wanted.to)?;
+    rights.require_not_denied(Operation::Describe, ResourceType::Topic, &wanted.from)?;
+    rights.require_create_not_denied(&wanted.to)?;
     let source = node.known_topic(&wanted.from)?;
     let of_records = [
         Need::Allowed((Operation::Read, ResourceType::Topic, wanted.from.clone())),

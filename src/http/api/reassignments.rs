@@ -15,6 +15,7 @@ use crate::api::plans::{Move, check_idle, refusal};
 use crate::error::{ApiError, ErrorDetail, Refused};
 use crate::extract::Body;
 use crate::node::Node;
+use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_client::ClientFailure;
 use ottla_client::log_sizes::LogSizes;
@@ -22,6 +23,7 @@ use ottla_client::throttles::{RATES, REPLICAS};
 use ottla_metadata::layout::{Held, Layout};
 use ottla_metadata::plan::{NewReplicas, cost};
 use ottla_metadata::{ConfigResource, Image, Topic};
+use ottla_security::acl::{Acl, Operation, ResourceType};
 use ottla_types::{ErrorCode, NodeId, TopicPartition};
 
 /// The largest body with a plan, enough for some hundred thousand partitions.
@@ -202,10 +204,14 @@ struct RefusedMove {
 )]
 pub(super) async fn begin(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Body(wanted): Body<Wanted>,
 ) -> Result<(StatusCode, Json<Outcome>), ApiError> {
     if wanted.throttle.is_some_and(|rate| rate < 1) {
         return Err(ApiError::invalid("the limit is at least 1 byte per second"));
+    }
+    if wanted.throttle.is_some() {
+        check_limiting(&rights, wanted.moves.iter().map(|one| &one.topic))?;
     }
     let outcome = to_the_end(async move { carry_out(&node, &wanted).await }).await?;
     Ok((StatusCode::ACCEPTED, Json(outcome)))
@@ -312,17 +318,24 @@ pub(super) struct NewLimit {
 )]
 pub(super) async fn change_limit(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     Body(NewLimit { throttle }): Body<NewLimit>,
 ) -> Result<StatusCode, ApiError> {
-    to_the_end(async move { limit_to(&node, throttle).await }).await?;
+    to_the_end(async move { limit_to(&node, &rights, throttle).await }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn limit_to(node: &Arc<Node>, throttle: Option<i64>) -> Result<(), ApiError> {
+async fn limit_to(
+    node: &Arc<Node>,
+    rights: &UserRights,
+    throttle: Option<i64>,
+) -> Result<(), ApiError> {
     let _turn = node.moving.lock().await;
     let image = node.image();
     let Some(rate) = throttle else {
-        free(node, limited_topics(&image)).await?;
+        let topics = limited_topics(&image);
+        check_limiting(rights, &topics)?;
+        free(node, topics).await?;
         node.until(|image| limit(image).is_none()).await;
         return Ok(());
     };
@@ -335,10 +348,23 @@ async fn limit_to(node: &Arc<Node>, throttle: Option<i64>) -> Result<(), ApiErro
     if topics.is_empty() {
         return Err(nothing_moves());
     }
+    check_limiting(rights, &topics)?;
     end_limit_later(node, topics);
     node.cluster()?.limit_copying(&NewReplicas::new(), rate).await?;
     node.until(|image| limit(image) == Some(rate)).await;
     Ok(())
+}
+
+/// A limit is kept in the configs of brokers and topics.
+fn check_limiting<'a>(
+    rights: &UserRights,
+    topics: impl IntoIterator<Item = &'a String>,
+) -> Result<(), ApiError> {
+    let check = |kind, name: &str| rights.require_not_denied(Operation::AlterConfigs, kind, name);
+    for topic in topics {
+        check(ResourceType::Topic, topic).map_err(|error| Visible::of(rights).error(error))?;
+    }
+    check(ResourceType::Cluster, Acl::CLUSTER)
 }
 
 fn nothing_moves() -> ApiError {

@@ -16,7 +16,6 @@ use crate::node::Node;
 use crate::rights::UserRights;
 use crate::visible::Visible;
 use ottla_client::admin::NewTopic;
-use ottla_security::acl::{Operation, ResourceType};
 
 /// All topics.
 #[derive(Debug, Serialize, ToSchema)]
@@ -109,7 +108,7 @@ pub(super) async fn create(
     rights: UserRights,
     Body(wanted): Body<NewTopicBody>,
 ) -> Result<(StatusCode, Json<Made>), ApiError> {
-    rights.require_not_denied(Operation::Create, ResourceType::Topic, &wanted.name)?;
+    rights.require_create_not_denied(&wanted.name)?;
     let topic = NewTopic {
         name: wanted.name,
         partitions: wanted.partitions,

@@ -18,6 +18,7 @@ use crate::health::is_about_health;
 use crate::memory::delivery::Delivery;
 use crate::memory::pools::{Memory, in_time};
 use crate::memory::upload::Upload;
+use crate::rights::UserRights;
 use crate::{assets, programs, queues, rest};
 use ottla_client::memory::Reservation;
 use ottla_types::guarded;
@@ -83,7 +84,8 @@ pub(crate) async fn admit(
             Admission::Free => None,
         };
         let uploaded = Arc::default();
-        let request = request.map(|body| upload(body, &memory, Arc::clone(&uploaded)));
+        let rights = request.extensions().get::<UserRights>().cloned().unwrap_or_default();
+        let request = request.map(|body| upload(body, &memory, rights, Arc::clone(&uploaded)));
         let mut response = next.run(request).await;
         let _parsed = uploaded.lock().take().transpose()?;
         let delivery = response.extensions_mut().remove::<Delivery>();
@@ -102,10 +104,11 @@ pub(crate) async fn admit(
 type Uploaded = Mutex<Option<Result<(Upload, Reservation), ApiError>>>;
 
 /// Returns a body that ends once there is memory to parse it. The route still limits its length.
-fn upload(body: Body, memory: &Arc<Memory>, uploaded: Arc<Uploaded>) -> Body {
-    let start = Some((Upload::whole(body, Arc::clone(memory)), uploaded));
+/// The client decides when that is, so the body fails unless the request would still be admitted then.
+fn upload(body: Body, memory: &Arc<Memory>, rights: UserRights, uploaded: Arc<Uploaded>) -> Body {
+    let start = Some((Upload::whole(body, Arc::clone(memory)), rights, uploaded));
     let chunks = stream::unfold(start, |state| async {
-        let (mut upload, uploaded) = state?;
+        let (mut upload, rights, uploaded) = state?;
         let mut joined = BytesMut::new();
         let parsed = loop {
             match upload.next().await {
@@ -114,9 +117,10 @@ fn upload(body: Body, memory: &Arc<Memory>, uploaded: Arc<Uploaded>) -> Body {
                 Err(error) => break Err(error),
             }
             if joined.len() >= CHUNK_BYTES {
-                return Some((Ok(joined.freeze()), Some((upload, uploaded))));
+                return Some((Ok(joined.freeze()), Some((upload, rights, uploaded))));
             }
         };
+        let parsed = rights.current().and(parsed);
         let last = match &parsed {
             Ok(_) => Ok(joined.freeze()),
             Err(error) => Err(io::Error::other(error.message.clone())),

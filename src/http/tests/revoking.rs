@@ -292,3 +292,19 @@ async fn stream_ends_with_its_token() {
     assert_has_ended(&served, tail).await;
     served.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn change_is_refused_if_its_user_loses_the_right_before_the_body_arrives() {
+    let served = with_root().await;
+    post_as_root(&served, "topics", &json!({"name": "t", "partitions": 1})).await;
+    let user = new_user(&served, 0).await;
+    let headers = format!("{CONSOLE}Expect: 100-continue\r\nContent-Length: 2\r\n");
+    let mut purge = Open::begin(&served, &user, "POST /api/v1/topics/t/purge", &headers).await;
+    purge.until("100 Continue").await;
+    let loss = Loss::Denied(Operation::Delete, ResourceType::Topic, "t");
+    let says = loss.befall(&served, &user).await;
+    purge.write("{}").await;
+    let response = purge.rest().await;
+    assert!(response.contains(&says), "{response}");
+    served.stop().await;
+}

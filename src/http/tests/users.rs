@@ -165,6 +165,7 @@ async fn consumer_instance_gives_no_record_of_a_denied_topic() {
     let new = r#"{"name": "i", "format": "json", "auto.offset.reset": "earliest"}"#;
     let pay = r#"{"partitions": [{"topic": "pay", "partition": 0}]}"#;
     let offsets = r#"{"offsets": [{"topic": "pay", "partition": 0, "offset": 0}]}"#;
+    let absent = r#"{"partitions": [{"topic": "pay", "partition": 99}]}"#;
     let subscribe = "POST /consumers/g/instances/i/subscription";
     let assign = "POST /consumers/g/instances/i/assignments";
     let read = "GET /consumers/g/instances/i/records?timeout=30000";
@@ -178,6 +179,7 @@ async fn consumer_instance_gives_no_record_of_a_denied_topic() {
         ("root", assign, pay, 204, ""),
         ("ada", read, "", 403, denied),
         ("ada", "POST /consumers/g/instances/i/positions/end", pay, 403, denied),
+        ("ada", "POST /consumers/g/instances/i/positions/end", absent, 403, denied),
         ("root", read, "", 200, "salary"),
         ("ada", "DELETE /consumers/g/instances/i/subscription", "", 204, ""),
         ("ada", subscribe, r#"{"topic_pattern": "news|pay"}"#, 204, ""),
@@ -229,7 +231,10 @@ async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
         (Operation::All, ResourceType::Topic, "pay"),
         (Operation::All, ResourceType::Group, "hr"),
         (Operation::AlterConfigs, ResourceType::Cluster, Acl::CLUSTER),
+        (Operation::Create, ResourceType::Cluster, Acl::CLUSTER),
+        (Operation::Describe, ResourceType::Topic, "plans"),
     ];
+    served.with_user("ops", &[(Operation::Create, ResourceType::Topic, "copy")]).await;
     served.with_acls("ops", Permission::Deny, &denied).await;
     let writes = |name| (Operation::Write, ResourceType::Topic, name);
     served.with_user("bob", &[writes("news"), writes("absent")]).await;
@@ -237,6 +242,9 @@ async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
     let reset = |topic| format!(r#"{{"topic": "{topic}", "to": "latest"}}"#);
     let (copy_pay, copy_news) = (copy("pay"), copy("news"));
     let (reset_pay, reset_news) = (reset("pay"), reset("news"));
+    let copy_plans = copy("plans");
+    let limited =
+        r#"{"moves": [{"topic": "pay", "partition": 0, "from": [1], "to": [1]}], "throttle": 9}"#;
     let with_schema = r#"{"value_schema": "\"string\"", "records": [{"value": "x"}]}"#;
     let dialogue = [
         ("ops", "POST /api/v1/topics/pay/messages", "{}", 403, "Write on the Topic pay"),
@@ -245,7 +253,11 @@ async fn deny_wins_over_alter_on_the_cluster_and_producers_only_produce() {
         ("ops", "PATCH /api/v1/topics/pay/configs", "{}", 403, "on the Topic pay"),
         ("ops", "POST /api/v1/topics/pay/partitions", "{}", 403, "Alter on the Topic pay"),
         ("ops", "POST /api/v1/topics", r#"{"name": "pay"}"#, 403, "Create on the Topic pay"),
+        ("ops", "POST /api/v1/topics", r#"{"name": "new"}"#, 403, "Create on the Cluster"),
         ("ops", "PATCH /api/v1/brokers/configs", "{}", 403, "on the Cluster"),
+        ("ops", "POST /api/v1/reassignments", limited, 403, "concerns a topic"),
+        ("ops", "PATCH /api/v1/reassignments", r#"{"throttle": null}"#, 403, "on the Cluster"),
+        ("ops", "POST /api/v1/copies", copy_plans.as_str(), 403, "Describe on the Topic plans"),
         ("ops", "POST /api/v1/copies", copy_pay.as_str(), 403, "on the Topic pay"),
         ("ops", "POST /api/v1/copies", copy_news.as_str(), 403, "Read on the Topic news"),
         ("ops", "POST /api/v1/groups/g/offsets", reset_pay.as_str(), 403, "Read on the Topic pay"),

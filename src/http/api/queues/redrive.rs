@@ -158,7 +158,7 @@ pub(in crate::api) async fn begin(
     }
     let ledger = scan.ledger_topic().as_str();
     if node.image().topic(ledger).is_none() {
-        rights.require_not_denied(Operation::Create, ResourceType::Topic, ledger)?;
+        rights.require_create_not_denied(ledger)?;
     }
     let rights = rights.with([Need::NotDenied((
         Operation::Write,

@@ -307,7 +307,8 @@ pub(super) async fn seek(
 ) -> Result<StatusCode, RestError> {
     let mut positions = request.offsets()?;
     for (partition, time) in request.times()? {
-        positions.extend(node.find(BTreeSet::from([partition]), LogPoint::At(time)).await?);
+        positions
+            .extend(node.find(BTreeSet::from([partition]), LogPoint::At(time), &rights).await?);
     }
     node.move_instance(&group, &name, positions, &rights).await
 }
@@ -326,7 +327,7 @@ pub(super) async fn seek_to_beginning(
     rights: UserRights,
     RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
-    let positions = node.find(request.topic_partitions(), LogPoint::Start).await?;
+    let positions = node.find(request.topic_partitions(), LogPoint::Start, &rights).await?;
     node.move_instance(&group, &name, positions, &rights).await
 }
 
@@ -344,7 +345,7 @@ pub(super) async fn seek_to_end(
     rights: UserRights,
     RestBody(request): RestBody<PartitionNames>,
 ) -> Result<StatusCode, RestError> {
-    let positions = node.find(request.topic_partitions(), LogPoint::End).await?;
+    let positions = node.find(request.topic_partitions(), LogPoint::End, &rights).await?;
     node.move_instance(&group, &name, positions, &rights).await
 }
 
@@ -354,8 +355,10 @@ impl Node {
         &self,
         partitions: BTreeSet<TopicPartition>,
         point: LogPoint,
+        rights: &UserRights,
     ) -> Result<Offsets, RestError> {
         for topic_partition in &partitions {
+            rights.require_read(topic_partition.topic.as_str())?;
             self.partition(topic_partition.topic.as_str(), topic_partition.partition.0)?;
         }
         let cluster = self.cluster()?;
