@@ -118,11 +118,6 @@ impl UserRights {
         }
     }
 
-    /// True if the ACLs allow it by now. For lists and patterns, which leave out the other topics.
-    pub fn sees_topic(&self, operation: Operation, topic: &str) -> bool {
-        self.rights().is_none_or(|it| it.current().sees(operation, ResourceType::Topic, topic))
-    }
-
     pub fn may_create_topic(&self, topic: &str) -> bool {
         let create = Operation::Create;
         self.rights().is_none_or(|it| it.sees_cluster(create) || it.topic(create, topic))

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, Extension, State};
+use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
@@ -16,6 +16,7 @@ use crate::connection::Peer;
 use crate::error::{ApiError, Refused};
 use crate::extract::Body;
 use crate::node::Node;
+use crate::rights::UserRights;
 use ottla_node::security::Rights;
 use ottla_node::security::http_authenticator::{HttpCredentials, SESSION};
 use ottla_security::acl::Operation;
@@ -63,8 +64,8 @@ fn view(rights: Option<&Rights>) -> SessionView {
     tag = "session",
     responses((status = 200, body = SessionView), (status = 401, body = Refused))
 )]
-async fn show(rights: Option<Extension<Rights>>) -> Json<SessionView> {
-    Json(view(rights.as_deref()))
+async fn show(rights: UserRights) -> Json<SessionView> {
+    Json(view(rights.rights()))
 }
 
 /// Signs in for 8 hours, by a cookie.

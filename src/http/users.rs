@@ -65,11 +65,10 @@ pub(super) async fn admit(
     };
     let allowed = needs(&method, &path, &parts).into_iter().map(Need::Allowed);
     let not_denied = granted_by_cluster(&method, &parts).map(Need::NotDenied);
-    match UserRights::of(rights.clone()).with(allowed.chain(not_denied)) {
+    match UserRights::of(rights).with(allowed.chain(not_denied)) {
         Ok(admitted) => request.extensions_mut().insert(admitted),
         Err(error) => return programs::refusal(&method, &path, error),
     };
-    request.extensions_mut().insert(rights);
     next.run(request).await
 }
 

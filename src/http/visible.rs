@@ -2,7 +2,7 @@
 //! that lists them asks here. `tests/visible.rs` walks the routes for one that does not.
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::OnceLock;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -17,18 +17,20 @@ use ottla_security::acl::{Acl, Operation, PatternType, ResourceType};
 pub(super) struct Visible {
     /// None if the cluster has no authorizer.
     rights: Option<Rights>,
-    /// The patterns on which the user is denied Describe.
-    denied: Arc<[(PatternType, String)]>,
+    /// The patterns on which the user is denied Describe. Finding them takes a walk over all ACLs.
+    denied: OnceLock<Vec<(PatternType, String)>>,
 }
 
 impl Visible {
     pub fn of(rights: &UserRights) -> Visible {
-        let rights = rights.rights().map(Rights::current);
+        Visible { rights: rights.rights().map(Rights::current), denied: OnceLock::new() }
+    }
+
+    fn find_denied(&self) -> Vec<(PatternType, String)> {
         let kinds = [ResourceType::Topic, ResourceType::Group, ResourceType::TransactionalId];
-        let denied = rights.iter().flat_map(|it| it.denials(Operation::Describe));
+        let denied = self.rights.iter().flat_map(|it| it.denials(Operation::Describe));
         let denied = denied.filter(|acl| kinds.contains(&acl.resource_type));
-        let denied = denied.map(|acl| (acl.pattern_type, acl.name.clone())).collect();
-        Visible { rights, denied }
+        denied.map(|acl| (acl.pattern_type, acl.name.clone())).collect()
     }
 
     /// True if a Kafka client of this user would be allowed it.
@@ -51,7 +53,8 @@ impl Visible {
     /// False if free text may name something that the user is denied. Nothing marks the names in it, so
     /// this errs towards hiding.
     pub fn text(&self, text: &str) -> bool {
-        !self.denied.iter().any(|(pattern, name)| mentions(text, *pattern, name))
+        let denied = self.denied.get_or_init(|| self.find_denied());
+        !denied.iter().any(|(pattern, name)| mentions(text, *pattern, name))
     }
 
     /// The same error, with another sentence if its own cannot be shown.

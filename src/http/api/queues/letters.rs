@@ -20,7 +20,7 @@ use crate::rights::{Need, UserRights};
 use crate::visible::Visible;
 use ottla_client::consumed::{ConsumedRecord, TimestampKind};
 use ottla_client::dead_letters::Permit;
-use ottla_client::dead_letters::letter::{Content, LEDGER_SUFFIX, Letter, LetterId};
+use ottla_client::dead_letters::letter::{Content, Letter, LetterId};
 use ottla_client::dead_letters::scan::{Extent, Scan, Selection};
 use ottla_record::{Search, SearchQuery};
 use ottla_schema::reader::Reader;
@@ -157,13 +157,9 @@ pub(super) async fn scan(
         return Err(ApiError::kafka(ErrorCode::ResourceNotFound, message));
     };
     let visible = Visible::of(&rights);
-    let ledger = format!("{}{LEDGER_SUFFIX}", found.topic);
-    let rights = rights
-        .with([
-            Need::Allowed((Operation::Read, ResourceType::Topic, found.topic.to_string())),
-            Need::NotDenied((Operation::Read, ResourceType::Topic, ledger)),
-        ])
-        .map_err(|error| visible.error(error))?;
+    let read = |topic: &TopicName| (Operation::Read, ResourceType::Topic, topic.to_string());
+    let rights =
+        rights.with([Need::Allowed(read(&found.topic))]).map_err(|it| visible.error(it))?;
     let permit = rights.rights().cloned().map(|rights| -> Permit {
         Arc::new(move |operation: Operation, topic: &str| rights.current().topic(operation, topic))
     });
@@ -177,7 +173,9 @@ pub(super) async fn scan(
         search,
         with_redriven: filter.redriven == Some(true),
     };
-    Ok((Scan::begin(&cluster, &node.reading, selection, permit).await?, rights))
+    let scan = Scan::begin(&cluster, &node.reading, selection, permit).await?;
+    let rights = rights.with([Need::NotDenied(read(scan.ledger_topic()))]);
+    Ok((scan, rights.map_err(|it| visible.error(it))?))
 }
 
 /// Lists or searches the dead letters of a share group.

@@ -21,13 +21,14 @@ use crate::rest::embedded::Decoder;
 use crate::rest::error::RestError;
 use crate::rest::schemas::SchemaReader;
 use crate::rights::UserRights;
+use crate::visible::Visible;
 use ottla_client::consumer::group::assigned::AssignedConsumer;
 use ottla_client::consumer::group::{GroupConsumer, Subscription};
 use ottla_client::groups::offsets::Offsets;
 use ottla_client::{ClientFailure, Cluster};
 use ottla_metadata::topic_name::is_internal;
 use ottla_node::schemas::Schemas;
-use ottla_security::acl::Operation;
+use ottla_security::acl::{Operation, ResourceType};
 use ottla_types::{Monotonic, TopicName, TopicPartition, watch};
 
 /// The time without a request after which an instance ends (`consumer.instance.timeout.ms`).
@@ -106,7 +107,11 @@ impl Subscribed {
                 Ok(Subscription::Matching(Arc::new(move |topic: &TopicName| {
                     pattern.is_match(topic.as_str().as_bytes())
                         && !is_internal(topic.as_str())
-                        && rights.sees_topic(Operation::Read, topic.as_str())
+                        && Visible::of(&rights).allows(
+                            Operation::Read,
+                            ResourceType::Topic,
+                            topic.as_str(),
+                        )
                 })))
             }
         }

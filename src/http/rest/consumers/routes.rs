@@ -22,9 +22,9 @@ use crate::rest::error::RestError;
 use crate::rest::extract::{InPath, InQuery, RestBody};
 use crate::rest::media::V2;
 use crate::rights::UserRights;
+use crate::visible::Visible;
 use ottla_client::groups::offsets::{Committed, Offsets};
 use ottla_client::log_offsets::LogPoint;
-use ottla_security::acl::Operation;
 use ottla_types::random::SystemRandom;
 use ottla_types::{LeaderEpoch, Random, TopicPartition};
 
@@ -119,13 +119,13 @@ pub(super) struct Topics {
 )]
 pub(super) async fn subscription(
     State(node): State<Arc<Node>>,
-    rights: UserRights,
+    visible: Visible,
     InPath((group, name)): Instance,
 ) -> Result<V2<Topics>, RestError> {
     let instance = node.instances.find(&group, &name)?;
     let mut topics =
         instance.ask(|instance| Box::pin(async { Ok(instance.subscription()) })).await?;
-    topics.retain(|topic| rights.sees_topic(Operation::Describe, topic));
+    topics.retain(|topic| visible.topic(topic));
     Ok(V2(Topics { topics }))
 }
 
@@ -187,13 +187,13 @@ pub(super) async fn assign(
 )]
 pub(super) async fn assignment(
     State(node): State<Arc<Node>>,
-    rights: UserRights,
+    visible: Visible,
     InPath((group, name)): Instance,
 ) -> Result<V2<PartitionNames>, RestError> {
     let instance = node.instances.find(&group, &name)?;
     let mut positions =
         instance.ask(|instance| Box::pin(async { Ok(instance.positions()) })).await?;
-    positions.retain(|it, _| rights.sees_topic(Operation::Describe, it.topic.as_str()));
+    positions.retain(|it, _| visible.topic(it.topic.as_str()));
     Ok(V2(PartitionNames { partitions: positions.keys().map(PartitionName::from).collect() }))
 }
 
@@ -273,12 +273,12 @@ pub(super) struct CommittedOffsets {
 pub(super) async fn committed(
     State(node): State<Arc<Node>>,
     InPath((group, name)): Instance,
-    rights: UserRights,
+    visible: Visible,
     RestBody(requested): RestBody<Option<PartitionNames>>,
 ) -> Result<V2<CommittedOffsets>, RestError> {
     node.instances.find(&group, &name)?.ask(|_| Box::pin(async { Ok(()) })).await?;
     let mut committed = node.cluster()?.committed_offsets(&group).await?;
-    committed.retain(|it, _| rights.sees_topic(Operation::Describe, it.topic.as_str()));
+    committed.retain(|it, _| visible.topic(it.topic.as_str()));
     if let Some(requested) = requested.map(|requested| requested.topic_partitions()) {
         committed.retain(|partition, _| requested.contains(partition));
     }
