@@ -1,5 +1,6 @@
 //! The node's clock, checked against the other nodes' wherever time gives up data.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use ottla_controller::Controller;
@@ -11,11 +12,13 @@ pub struct ClusterClock {
     own: Arc<dyn Clock>,
     /// The data directories are opened first, and the controller has this clock too.
     controller: OnceLock<Weak<Controller>>,
+    /// True once the cluster's time was known. It spares each append the question.
+    has_compared: AtomicBool,
 }
 
 impl ClusterClock {
     pub fn new(own: Arc<dyn Clock>) -> Arc<Self> {
-        Arc::new(Self { own, controller: OnceLock::new() })
+        Arc::new(Self { own, controller: OnceLock::new(), has_compared: AtomicBool::new(false) })
     }
 
     /// Until this is called nothing expires.
@@ -42,6 +45,16 @@ impl Clock for ClusterClock {
     }
 
     fn stamp_time(&self) -> TimestampMs {
-        self.controller().map_or_else(|| self.own.wall(), |controller| controller.stamp_time())
+        let Some(controller) = self.controller() else { return self.own.wall() };
+        if self.has_compared.load(Ordering::Relaxed) {
+            return controller.stamp_time();
+        }
+        if self.expiry_time().is_some() {
+            self.has_compared.store(true, Ordering::Relaxed);
+            return controller.stamp_time();
+        }
+        // A broker serves before its first comparison, but not before it has seen its registration.
+        let (image, own) = (controller.metadata().image(), controller.stamp_time());
+        image.timeline.newest_first().next().map_or(own, |event| event.at.max(own))
     }
 }

@@ -96,7 +96,7 @@ impl DeadLetters {
             if *copies_record {
                 self.add_originals(context, partition, &mut letters, &settings).await?;
             }
-            self.send(partition, &mut letters, &destination, context.clock.wall()).await?;
+            self.send(partition, &mut letters, &destination, context.clock.stamp_time()).await?;
             self.written.fetch_add(letters.len() as u64, Ordering::Relaxed);
         }
         partition.change(&mut partition.state(), &settings, |queue| {

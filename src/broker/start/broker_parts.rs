@@ -416,7 +416,11 @@ impl BrokerParts<'_> {
         };
         tasks.spawn(filling.run());
         let live = LiveConfig::clone(live);
-        tasks.spawn(housekeeping::run(Arc::clone(replicas), Arc::clone(controller), live.clone()));
+        tasks.spawn(housekeeping::run(
+            Arc::clone(replicas),
+            Arc::clone(&seams.clock),
+            live.clone(),
+        ));
         let cleaner = Cleaner {
             replicas: Arc::clone(replicas),
             clock: Arc::clone(&seams.clock),

@@ -65,9 +65,10 @@ struct World {
 }
 
 impl World {
-    async fn start() -> World {
+    /// The broker's clock is so far ahead from its start on.
+    async fn start(ahead_ms: i64) -> World {
         let (switch, system) = (Arc::<Switch>::default(), Arc::new(SystemClock::new()));
-        let clocks = [0, 0].map(|ms| {
+        let clocks = [0, ahead_ms].map(|ms| {
             Arc::new(SkewedClock { system: Arc::clone(&system), ahead_ms: AtomicI64::new(ms) })
         });
         let seams_of = |node: usize| Seams {
@@ -109,7 +110,8 @@ impl World {
         replicas.partition(&TopicPartition::new(NAME, 0)).unwrap().log()
     }
 
-    async fn produce_and_compact(&self, key: &str, value: Option<&[u8]>) {
+    /// Returns the append time.
+    async fn produce(&self, key: &str, value: Option<&[u8]>) -> i64 {
         let mut batch = BatchBuilder::new(Offset::ZERO);
         batch.push(TimestampMs(1), Some(key.as_bytes()), value, &[]).unwrap();
         let records = Some(batch.build().unwrap());
@@ -118,7 +120,13 @@ impl World {
         let request = ProduceRequest { acks: -1, topic_data: vec![topic], ..Default::default() };
         let request = ProduceRequest { timeout_ms: 10_000, ..request };
         let response = self.client.call_at(9, &request).await.unwrap();
-        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+        let produced = &response.responses[0].partition_responses[0];
+        assert_eq!(produced.error_code, 0);
+        produced.log_append_time_ms
+    }
+
+    async fn produce_and_compact(&self, key: &str, value: Option<&[u8]>) {
+        self.produce(key, value).await;
         let is_compacted = |log: Arc<Log>| log.compacted_to() == log.log_end_offset();
         until("the compaction", async || is_compacted(self.log()).then_some(())).await;
     }
@@ -146,6 +154,13 @@ impl World {
         until("a producer id", async || is_given().await.then_some(())).await;
     }
 
+    async fn stop(self) {
+        self.broker.stop().await;
+        for controller in self.controllers {
+            controller.stop().await;
+        }
+    }
+
     /// Which of the three are left.
     async fn left(&self) -> [bool; 3] {
         self.produce_and_compact("other", Some(b"value")).await;
@@ -167,16 +182,26 @@ impl World {
 async fn tombstones_offsets_and_transactional_ids_outlive_one_wrong_clock() {
     // How far the broker's clock is ahead when they are written, and afterwards.
     for (before_ms, after_ms) in [(0, MONTH_MS), (-MONTH_MS, 0)] {
-        let world = World::start().await;
+        let world = World::start(0).await;
         world.set_clocks([0, before_ms]).await;
         world.write().await;
         world.set_clocks([0, after_ms]).await;
         assert_eq!(world.left().await, [true; 3], "from {before_ms} to {after_ms}");
         world.set_clocks([MONTH_MS; 2]).await;
         assert_eq!(world.left().await, [false; 3], "from {before_ms} to {after_ms}");
-        world.broker.stop().await;
-        for controller in world.controllers {
-            controller.stop().await;
-        }
+        world.stop().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn append_time_is_the_clusters_from_the_start_of_a_broker_whose_clock_is_behind() {
+    let world = World::start(-MONTH_MS).await;
+    set(&world.client, 2, NAME, "message.timestamp.type", "LogAppendTime").await;
+    for moment in ["at once", "after a comparison"] {
+        let stamp_ms = world.produce("key", Some(b"value")).await;
+        let behind_ms = world.clocks[0].wall().0 - stamp_ms;
+        assert!(behind_ms.abs() < 60_000, "{moment}: {behind_ms}");
+        world.set_clocks([0, -MONTH_MS]).await;
+    }
+    world.stop().await;
 }

@@ -55,7 +55,7 @@ impl Accumulator {
     /// Adds a record to the last batch, or to a new one if that is full.
     pub(super) fn add(&self, mut record: ProducerRecord, size_bytes: usize, clock: &dyn Clock) {
         if record.timestamp.is_none_or(|timestamp| timestamp == TimestampMs::NONE) {
-            record.timestamp = Some(clock.wall());
+            record.timestamp = Some(clock.stamp_time());
         }
         let mut state = self.state.lock();
         state.is_flushing = false;

@@ -327,7 +327,7 @@ pub(super) async fn write(
     let bytes = |data: Option<Data>| data.map(Data::read).transpose();
     let headers = message.headers.into_iter();
     let headers = headers.map(|(key, value)| Ok(Header { key: key.into(), value: bytes(value)? }));
-    let timestamp = node.clock.wall();
+    let timestamp = node.clock.stamp_time();
     let record = ProducerRecord {
         partition: message.partition.map(PartitionId),
         timestamp: Some(timestamp),

@@ -150,7 +150,7 @@ impl Target {
     async fn write(&mut self, objects: Vec<Bytes>) -> Vec<u8> {
         let (mut records, mut described) = (Vec::new(), Vec::new());
         for object in objects {
-            let now = self.node.clock.wall();
+            let now = self.node.clock.stamp_time();
             let converted = convert(&mut self.finder, &object, now).await;
             described.push(converted.map(|(record, described)| {
                 records.push(record);

@@ -123,7 +123,7 @@ impl Log {
     pub fn prepare(&self, records: Bytes, origin: AppendOrigin) -> Result<Prepared, AppendError> {
         self.check_appendable()?;
         let config = self.config.load();
-        let at = self.shared.clock.wall();
+        let at = self.shared.clock.stamp_time();
         let mut batches = validate(records, origin, &config, at)
             .inspect_err(|invalid| self.warn_of_invalid_header(invalid))?;
         if let Some(codec) = config.compression {

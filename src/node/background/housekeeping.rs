@@ -4,17 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_config::{BrokerConfig, LiveConfig};
-use ottla_controller::Controller;
 use ottla_replication::Replicas;
+use ottla_types::Clock;
 
 /// Longer pauses are cut to this, which is as good as never.
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Runs until the node stops. The first round begins after `log.initial.task.delay.ms`.
-pub async fn run(replicas: Arc<Replicas>, controller: Arc<Controller>, live: LiveConfig) {
+pub async fn run(replicas: Arc<Replicas>, clock: Arc<dyn Clock>, live: LiveConfig) {
     pause(&live, |config| config.initial_task_delay).await;
     loop {
-        apply_retention(&replicas, &controller).await;
+        apply_retention(&replicas, &*clock).await;
         pause(&live, |config| config.retention_check_interval).await;
     }
 }
@@ -37,10 +37,11 @@ async fn pause(live: &LiveConfig, length: impl Fn(&BrokerConfig) -> Duration) {
     }
 }
 
-async fn apply_retention(replicas: &Replicas, controller: &Controller) {
+async fn apply_retention(replicas: &Replicas, clock: &dyn Clock) {
     for partition in replicas.online() {
         let name = partition.topic_partition();
-        match partition.apply_retention(controller.retention_time()).await {
+        // While the time is unknown nothing is old, but the limits of size hold.
+        match partition.apply_retention(clock.expiry_time().unwrap_or_default()).await {
             Ok(0) => {}
             Ok(removed) => tracing::info!(log = %name, removed, "old segments removed"),
             Err(error) => tracing::warn!(log = %name, %error, "old segments could not be removed"),
