@@ -55,7 +55,7 @@ pub(super) struct RedriveArgs {
     /// Skip a record that was sent back so often and has died again
     #[arg(long, value_name = "COUNT", default_value_t = DEFAULT_MAX_REDRIVES)]
     max_redrives: NonZeroU32,
-    /// Say that no source topic was deleted and created again since its letters were written. Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source
+    /// Say that no source topic was deleted and created again since its letters were written. Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source, if an earlier topic had its name, or without Describe on the cluster
     #[arg(long)]
     trust_source: bool,
     /// Do it

@@ -141,7 +141,7 @@ impl Run<'_> {
         if content.is_ok()
             && !letter.is_copy
             && !edit.replaces_all()
-            && let Some(doubt) = self.scan.sources.doubt(origin)
+            && let Some(doubt) = self.scan.sources.doubt(origin).await?
         {
             return Ok(Err(doubt));
         }

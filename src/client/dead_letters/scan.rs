@@ -161,8 +161,8 @@ impl Scan {
         })
     }
 
-    /// Takes the user's word that no source of unknown age was deleted and created again since its
-    /// letters were written. Otherwise a redrive skips those of them that have only headers.
+    /// Takes the user's word that no source was deleted and created again since its
+    /// letters were written. Otherwise a redrive skips those with only headers where it is in doubt.
     pub fn trust_sources(&mut self) {
         self.sources.are_trusted = true;
     }

@@ -13,6 +13,7 @@ use crate::dead_letters::letter::{Content, LEDGER_SUFFIX, Letter, Obstacle, Orig
 use crate::error::ClientFailure;
 use crate::log_offsets::LogPoint;
 use crate::options::ConsumerOptions;
+use crate::timeline::TimelinePart;
 use ottla_protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
 };
@@ -31,6 +32,9 @@ const AHEAD_BYTES: usize = 1 << 20;
 const MAX_AHEAD_MS: i64 = 3_600_000;
 /// The most by which a producer's clock is taken to be ahead, where timestamps are the only evidence.
 const CLOCK_SKEW_MS: i64 = 1_000;
+/// The kind of the timeline's event for a deleted topic.
+const TOPIC_DELETED: i8 = 10;
+const EVENTS_PER_PAGE: i32 = 1_000;
 
 /// Tells whether the user may read or write a topic. It is for a client that has more rights than its
 /// user; otherwise the brokers refuse.
@@ -48,6 +52,8 @@ pub(super) struct Sources {
     pub are_trusted: bool,
     /// For each source that can be used, an offset before which everything is deleted.
     known: BTreeMap<TopicPartition, Result<Offset, Obstacle>>,
+    /// For each source that was asked about, why it may be another than that of its letters.
+    doubts: BTreeMap<TopicId, Option<&'static str>>,
     ahead: BTreeMap<(TopicPartition, Offset), (TimestampMs, Content)>,
     ahead_bytes: usize,
 }
@@ -68,6 +74,7 @@ impl Sources {
             permit,
             are_trusted: false,
             known,
+            doubts: BTreeMap::new(),
             ahead,
             ahead_bytes: 0,
         }
@@ -97,6 +104,7 @@ impl Sources {
         }
         if self.known.len() >= MAX_SOURCES {
             self.known.clear();
+            self.doubts.clear();
         }
         let found = found.map(|()| Offset::ZERO);
         self.known.insert(source.clone(), found.clone());
@@ -144,14 +152,28 @@ impl Sources {
 
     /// Says why the original that was just read must not be sent back unasked. Timestamps can show that a
     /// record is another, but never that it is the same: a new topic may be filled with old records.
-    pub fn doubt(&self, Origin { source, offset, .. }: &Origin) -> Option<Obstacle> {
-        (!self.are_trusted && self.topic_id(source).creation_time().is_none()).then(|| {
+    pub async fn doubt(&mut self, origin: &Origin) -> Result<Option<Obstacle>, ClientFailure> {
+        let Origin { source, offset, .. } = origin;
+        let id = self.topic_id(source);
+        let doubt = match self.doubts.get(&id).copied() {
+            _ if self.are_trusted => None,
+            _ if id.creation_time().is_none() => {
+                Some("its source does not tell when it was created")
+            }
+            Some(known) => known,
+            None => {
+                let found = doubt_from_timeline(&self.cluster, &source.topic).await?;
+                self.doubts.insert(id, found);
+                found
+            }
+        };
+        Ok(doubt.map(|why| {
             Obstacle::Refused(format!(
-                "it has only headers, and its source does not tell when it was created, so the record at \
-                 offset {offset} of {source} may be another; if that topic was not created again since, say \
-                 so with --trust-source (over HTTP: trust_source)"
+                "it has only headers, and {why}, so the record at offset {offset} of {source} may be \
+                 another; if that topic was not created again since the letter was written, say so with \
+                 --trust-source (over HTTP: trust_source)"
             ))
-        })
+        }))
     }
 
     /// Reads an original, and those of the next letters that lie near it: records often die in runs.
@@ -196,6 +218,30 @@ fn is_replaced(written_at: TimestampMs, (topic_id, timestamp): (TopicId, Timesta
     match topic_id.creation_time() {
         Some(created_at) => created_at > written_at || ahead_ms > MAX_AHEAD_MS,
         None => ahead_ms > CLOCK_SKEW_MS,
+    }
+}
+
+/// Says why a topic may not be the first of its name. A letter that seems newer than its source proves
+/// nothing then: a broker's clock dates the one, and a controller's the other.
+async fn doubt_from_timeline(
+    cluster: &Cluster,
+    topic: &TopicName,
+) -> Result<Option<&'static str>, ClientFailure> {
+    let mut part = TimelinePart::Newest;
+    loop {
+        let page = match cluster.timeline(part, EVENTS_PER_PAGE, Some(topic.as_str())).await {
+            Err(failure) if failure.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+                return Ok(Some("the history of its source takes Describe on the cluster"));
+            }
+            page => page?,
+        };
+        if page.events.iter().any(|event| event.facts.kind == TOPIC_DELETED) {
+            return Ok(Some("an earlier topic had the name of its source"));
+        }
+        match page.events.last() {
+            Some(oldest) if page.has_more => part = TimelinePart::Before(oldest.facts.id),
+            _ => return Ok(None),
+        }
     }
 }
 

@@ -16,7 +16,7 @@ const COUNT_HEADER = 'ottla.redrive.count';
 const path = (queue) => ['queues', queue, 'redrive'];
 const number = (value, more) => h('input', { type: 'number', min: 1, max: 1e9, required: true, value, ...more });
 const limitField = (input) => field('Skip a record after this many redrives', input, 'So that one that always fails does not go round for ever');
-const trustField = (input) => h('label.check', null, input, 'The source was not deleted and created again since (asked for topics of unknown age)');
+const trustField = (input) => h('label.check', null, input, 'The source was not deleted and created again since (asked where that is in doubt)');
 
 function everybody(topics) {
   return h('div.notice.warn', null, h('span', null, `Every group that reads ${topics.join(' or ')} gets what is sent back, not only this queue. `

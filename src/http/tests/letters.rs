@@ -1,5 +1,6 @@
 //! Tests that a dead letter gives nobody more than their rights, whatever source it names.
 
+use super::revoking::{post_as_root, with_root};
 use super::users::{RESTRICTED, signed_in};
 use super::*;
 use ottla_protocol::messages::incremental_alter_configs::{
@@ -86,6 +87,23 @@ async fn letters_are_read_and_sent_back_with_the_users_rights() {
             found == status && response.contains(says),
             "{user}: {request}: {found} {response}"
         );
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn letter_that_seems_newer_than_a_source_with_a_predecessor_needs_the_users_word() {
+    let served = with_root().await;
+    let cluster = (Operation::All, ResourceType::Cluster, Acl::CLUSTER);
+    served.with_user("admin", &[cluster, (Operation::All, ResourceType::Topic, Acl::ANY)]).await;
+    post_as_root(&served, "topics", &json!({"name": "t"})).await;
+    assert_eq!(served.send_as("root", "DELETE /api/v1/topics/t", &Value::Null).await.0, 204);
+    // A broker whose clock is ahead would have dated a letter of the first topic so.
+    served.with_letters(&["t"]).await;
+    for (is_trusted, says) in [(false, "an earlier topic"), (true, r#""sent":1"#)] {
+        let all = json!({"all": true, "trust_source": is_trusted});
+        let (_, response) = served.send_as("root", REDRIVE, &all).await;
+        assert!(response.contains(says), "{response}");
     }
     served.stop().await;
 }

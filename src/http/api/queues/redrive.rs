@@ -56,7 +56,8 @@ pub(in crate::api) struct NewRedrive {
     #[schema(minimum = 1)]
     max_redrives: Option<u32>,
     /// True to say that no source topic was deleted and created again since its letters were written.
-    /// Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source.
+    /// Letters with only headers need this if Kafka, a mirror or Ottla 0.3.0 created their source,
+    /// or if an earlier topic had its name.
     #[serde(default)]
     trust_source: bool,
     /// True to do it. Otherwise this is a dry run.
