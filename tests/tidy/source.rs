@@ -73,7 +73,8 @@ fn blank_test_modules(code: &str) -> String {
         let body = from["#[cfg(test)]".len()..].trim_start();
         let opens = from.find('{').unwrap_or(from.len());
         let ends = from.find(';').unwrap_or(from.len());
-        let is_module = body.starts_with("mod ") || body.starts_with("pub mod ");
+        let is_module =
+            ["mod ", "pub mod ", "pub(super) mod "].iter().any(|it| body.starts_with(*it));
         let length = if !is_module || ends < opens {
             "#[cfg(test)]".len()
         } else {

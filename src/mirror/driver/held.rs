@@ -138,31 +138,18 @@ fn lack(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::driver::readiness::tests::compared_up_to;
     use ottla_client::mirrors::TopicStatus;
-    use ottla_types::{LeaderEpoch, NodeId, PartitionId};
+    use ottla_types::PartitionId;
 
     /// The second, the source's end, and the last stable offset and high watermark here.
     type Look = (u64, Option<i64>, i64, i64);
 
     fn status(last_stable: i64, high_watermark: i64) -> MirrorStatus {
         let here = PartitionStatus {
-            leader: NodeId(1),
-            leader_epoch: LeaderEpoch(5),
-            log_start: Offset::ZERO,
             last_stable: Offset(last_stable),
-            high_watermark: Offset(high_watermark),
             log_end: Offset(99),
-            source_start: None,
-            source_stable: None,
-            source_end: None,
-            source_age: None,
-            behind: None,
-            problem: None,
-            is_halted: false,
-            is_compared: true,
-            seal: None,
-            mirrored_end: None,
-            is_writable: false,
+            ..compared_up_to(Offset(high_watermark))
         };
         let topic = TopicStatus {
             source_cluster_id: "old".to_owned(),

@@ -204,7 +204,7 @@ impl Lacks {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use crate::driver::source_view::SourceTopic;
     use ottla_client::mirrors::{Phase, TopicStatus};
@@ -214,16 +214,15 @@ mod tests {
 
     type Change = fn(&mut PartitionStatus, &mut SourceTopic, &mut Ends);
 
-    /// Judges a topic of one partition that has all its 10 offsets, after a change.
-    fn lacks(change: Change) -> Lacks {
-        let ten = Offset(10);
-        let mut here = PartitionStatus {
+    /// A partition that is committed and decided up to `end`.
+    pub(in crate::driver) fn compared_up_to(end: Offset) -> PartitionStatus {
+        PartitionStatus {
             leader: NodeId(1),
             leader_epoch: LeaderEpoch(5),
             log_start: Offset::ZERO,
-            last_stable: ten,
-            high_watermark: ten,
-            log_end: ten,
+            last_stable: end,
+            high_watermark: end,
+            log_end: end,
             source_start: None,
             source_stable: None,
             source_end: None,
@@ -235,7 +234,13 @@ mod tests {
             seal: None,
             mirrored_end: None,
             is_writable: false,
-        };
+        }
+    }
+
+    /// Judges a topic of one partition that has all its 10 offsets, after a change.
+    fn lacks(change: Change) -> Lacks {
+        let ten = Offset(10);
+        let mut here = compared_up_to(ten);
         let mut original =
             SourceTopic { id: Some(topic_id(7)), partitions: 1, ..SourceTopic::default() };
         let mut ends = Ends { last_stable: ten, end: ten };
