@@ -163,12 +163,12 @@ impl MirrorDriver {
         slot.take_if(|held| held.is_outdated(&image));
         let held = slot.get_or_insert_with(|| {
             let topics = mirrored.values().map(|(topic_id, _)| *topic_id).collect();
-            Held::new(latest.clone(), topics, &coming, now)
+            Held::new(latest.clone(), topics, &coming)
         });
         let ends = source.ends(&held.awaited(&coming)).await?;
         let status =
             if coming.is_empty() { MirrorStatus::default() } else { self.status().await? };
-        let wait = held.waits_for((id, &ends, now), &status);
+        let wait = held.waits_for(id, &ends, &status);
         let pass = Pass {
             cluster_id: id,
             status: &status,

@@ -4,7 +4,6 @@
 //! here and the results not, it would skip their inputs after a forced promotion.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use crate::driver::source_view::{Ends, Listing, topics_from};
 use crate::driver::topics::Matching;
@@ -12,11 +11,8 @@ use ottla_client::groups::positions::Positions;
 use ottla_client::mirrors::{MirrorStatus, PartitionStatus, Phase};
 use ottla_metadata::{Image, Mirror};
 use ottla_types::text::first_of;
-use ottla_types::{Monotonic, Offset, TopicId, TopicPartition};
+use ottla_types::{Offset, TopicId, TopicPartition};
 
-/// The time that a source gets to write all markers of a transaction whose offsets it already shows. It covers
-/// the failover of a coordinator.
-const MARKERS_WAIT: Duration = Duration::from_secs(30);
 /// The most partitions that are named. Each group's status repeats them.
 const MOST_NAMED: usize = 3;
 
@@ -28,7 +24,6 @@ pub(super) type Offsets = BTreeMap<String, Positions>;
 #[derive(Debug)]
 pub(super) struct Held {
     pub offsets: Offsets,
-    read_by: Monotonic,
     /// The topics here that the offsets are about.
     topics: BTreeSet<TopicId>,
     /// Where each partition that is not here yet ended after the reading. None until the source has told.
@@ -66,10 +61,9 @@ impl Held {
         offsets: Offsets,
         topics: BTreeSet<TopicId>,
         coming: &BTreeSet<TopicPartition>,
-        now: Monotonic,
     ) -> Held {
         let awaited = coming.iter().map(|name| (name.clone(), None)).collect();
-        Held { offsets, read_by: now, topics, awaited }
+        Held { offsets, topics, awaited }
     }
 
     /// True if a topic was deleted here. If it is mirrored anew, its offsets may mean other records.
@@ -83,14 +77,14 @@ impl Held {
         self.awaited.keys().cloned().collect()
     }
 
-    /// Takes the ends that the source has told after `requested_at`, and the status here. Says what the offsets
+    /// Takes the ends that the source has told since the reading, and the status here. Says what the offsets
     /// still wait for, if for anything.
     pub fn waits_for(
         &mut self,
-        (source, ends, requested_at): (&str, &BTreeMap<TopicPartition, Ends>, Monotonic),
+        source: &str,
+        ends: &BTreeMap<TopicPartition, Ends>,
         status: &MirrorStatus,
     ) -> Option<String> {
-        let has_all_markers = requested_at.since(self.read_by) >= MARKERS_WAIT;
         let mut reasons = Vec::new();
         self.awaited.retain(|name, goal| {
             let end = ends.get(name).map(|it| it.end);
@@ -102,7 +96,7 @@ impl Held {
                     && matches!(it.phase, Phase::Mirroring | Phase::Sealing)
             });
             let here = topic.and_then(|it| it.partitions.get(&name.partition));
-            let lack = lack(*goal, here, end.filter(|_| has_all_markers));
+            let lack = lack(*goal, here);
             reasons.extend(lack.map(|lack| format!("{name} ({lack})")));
             lack.is_some()
         });
@@ -111,13 +105,12 @@ impl Held {
     }
 }
 
-/// Says why a partition has not reached `goal`. A transaction that is open at `marked_end` was not committed
-/// when the offsets were read.
-fn lack(
-    goal: Option<Offset>,
-    here: Option<&PartitionStatus>,
-    marked_end: Option<Offset>,
-) -> Option<&'static str> {
+/// Says why a partition has not reached `goal`.
+///
+/// A source shows a transaction's offsets once their own marker is written. Its other markers may take any time,
+/// and a forced promotion would abort it here. So only a marker shows that an open transaction is not theirs.
+/// Transactions that begin from `goal` on are newer than the offsets, and hold nothing back.
+fn lack(goal: Option<Offset>, here: Option<&PartitionStatus>) -> Option<&'static str> {
     let Some(goal) = goal else { return Some("no leader at the source") };
     if goal == Offset::ZERO {
         return None;
@@ -127,10 +120,7 @@ fn lack(
         None if here.is_halted => Some("halted"),
         None => Some("not compared with the source yet"),
         Some(limit) if limit < goal => Some("behind"),
-        // A transaction's offsets can show before its other markers, and a forced promotion would abort it.
-        Some(limit) if here.last_stable < goal && marked_end.is_none_or(|end| limit < end) => {
-            Some("a transaction is open")
-        }
+        Some(_) if here.last_stable < goal => Some("a transaction is open"),
         Some(_) => None,
     }
 }
@@ -142,8 +132,8 @@ mod tests {
     use ottla_client::mirrors::TopicStatus;
     use ottla_types::PartitionId;
 
-    /// The second, the source's end, and the last stable offset and high watermark here.
-    type Look = (u64, Option<i64>, i64, i64);
+    /// The source's end, and the last stable offset and high watermark here.
+    type Look = (Option<i64>, i64, i64);
 
     fn status(last_stable: i64, high_watermark: i64) -> MirrorStatus {
         let here = PartitionStatus {
@@ -160,16 +150,16 @@ mod tests {
         MirrorStatus { topics: [("out".into(), topic)].into(), ..Default::default() }
     }
 
-    /// What offsets that were read at second 0 wait for after each look.
+    /// What one reading of offsets waits for after each look.
     fn waits(looks: &[Look], change: fn(&mut TopicStatus)) -> Vec<String> {
-        let (name, at) = (TopicPartition::new("out", 0), |s| Monotonic(Duration::from_secs(s)));
-        let mut held = Held::new(Offsets::new(), BTreeSet::new(), &[name.clone()].into(), at(0));
-        let reasons = looks.iter().map(|&(second, end, last_stable, high_watermark)| {
+        let name = TopicPartition::new("out", 0);
+        let mut held = Held::new(Offsets::new(), BTreeSet::new(), &[name.clone()].into());
+        let reasons = looks.iter().map(|&(end, last_stable, high_watermark)| {
             let ends = end.map(|end| Ends { last_stable: Offset::ZERO, end: Offset(end) });
             let ends = ends.map(|ends| (name.clone(), ends)).into_iter().collect();
             let mut status = status(last_stable, high_watermark);
             status.topics.values_mut().for_each(change);
-            let reason = held.waits_for(("old", &ends, at(second)), &status).unwrap_or_default();
+            let reason = held.waits_for("old", &ends, &status).unwrap_or_default();
             reason.split(['(', ')']).nth(1).unwrap_or_default().to_owned()
         });
         reasons.collect()
@@ -178,17 +168,23 @@ mod tests {
     #[test]
     fn offsets_wait_until_all_that_the_source_had_is_here_and_decided() {
         let (open, unled) = ("a transaction is open", "no leader at the source");
-        let table: [(&str, &[Look], &[&str]); 6] = [
-            ("always behind", &[(0, Some(10), 9, 9), (1, Some(20), 10, 10)], &["behind", ""]),
-            ("late marker", &[(0, Some(10), 4, 10), (1, Some(11), 11, 11)], &[open, ""]),
-            ("left open", &[(29, Some(10), 4, 10), (30, Some(10), 4, 10)], &[open, ""]),
-            ("marker not here", &[(0, Some(10), 4, 10), (99, Some(11), 4, 10)], &[open, open]),
-            ("election", &[(0, None, 9, 9), (1, Some(10), 9, 9)], &[unled, "behind"]),
-            ("truncated", &[(0, Some(10), 5, 5), (1, Some(7), 7, 7)], &["behind", ""]),
+        let table: [(&str, &[Look], &[&str]); 5] = [
+            ("always behind", &[(Some(10), 9, 9), (Some(20), 10, 10)], &["behind", ""]),
+            ("always one open", &[(Some(10), 4, 10), (Some(20), 10, 20)], &[open, ""]),
+            ("marker not here", &[(Some(10), 4, 10), (Some(11), 4, 10)], &[open, open]),
+            ("election", &[(None, 9, 9), (Some(10), 9, 9)], &[unled, "behind"]),
+            ("truncated", &[(Some(10), 5, 5), (Some(7), 7, 7)], &["behind", ""]),
         ];
         for (case, looks, expected) in table {
             assert_eq!(waits(looks, |_| {}), expected, "{case}");
         }
+    }
+
+    #[test]
+    fn offsets_wait_for_a_marker_however_long_the_source_stands_still() {
+        let mut looks: Vec<Look> = vec![(Some(10), 4, 10); 1000];
+        looks.push((Some(11), 11, 11));
+        assert_eq!(waits(&looks, |_| {}).iter().position(String::is_empty), Some(1000));
     }
 
     #[test]
@@ -201,7 +197,7 @@ mod tests {
             |topic| topic.source_cluster_id = "other".to_owned(),
         ];
         for (index, change) in changes.into_iter().enumerate() {
-            assert_ne!(waits(&[(99, Some(10), 10, 10)], change), [""], "change {index}");
+            assert_ne!(waits(&[(Some(10), 10, 10)], change), [""], "change {index}");
         }
     }
 }
