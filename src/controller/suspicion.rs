@@ -101,6 +101,8 @@ impl Controller {
     /// Looks for nodes that have fallen silent.
     pub(super) fn look_for_the_silent(self: &Arc<Self>) {
         let now = self.clock.monotonic();
+        let membership = self.raft.metrics().borrow().membership_config.log_id().map(|id| id.index);
+        self.vouching.lock().note_membership(now, membership);
         let silence = SILENCE + self.peers.round_trips.longest();
         // The leader is dialled before its lease is over, which the others count from its last
         // heartbeat.
@@ -112,10 +114,9 @@ impl Controller {
         if self.is_active() {
             let image = self.metadata.image();
             for broker in image.brokers.values().filter(|broker| !broker.fenced) {
-                let known = self.vouching.lock().known(broker.node_id).cloned();
+                let known = self.vouching.lock().dependent(now, broker.node_id).cloned();
                 let silent = known.filter(|known| {
-                    known.depends_on_witnesses()
-                        && known.last_request.process == broker.incarnation
+                    known.last_request.process == broker.incarnation
                         && now.since(known.heard) > silence
                 });
                 if let Some(known) = silent

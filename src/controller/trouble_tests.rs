@@ -116,6 +116,14 @@ async fn partitioned_broker_is_fenced_once_no_witness_vouches_for_it() {
         let lost = cluster.controller(victim);
         eventually("witnesses", || lost.pulse.depends_on_witnesses()).await;
         let others: Vec<i32> = (1..=3).filter(|id| *id != victim).collect();
+        for other in &others {
+            let witness = cluster.controller(*other);
+            eventually("its witnesses to know that", || {
+                let now = witness.clock.monotonic();
+                witness.vouching.lock().dependent(now, NodeId(victim)).is_some()
+            })
+            .await;
+        }
         let cut = Instant::now();
         for other in &others {
             cluster.switch.cut(victim, *other);

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::peer::message::{Disown, Vouch};
+use crate::witnesses::SETTLED;
 use ottla_types::{IncarnationId, Monotonic, NodeId};
 
 /// The promises that this node has made as a witness.
@@ -14,6 +15,9 @@ use ottla_types::{IncarnationId, Monotonic, NodeId};
 pub struct Vouching {
     nodes: BTreeMap<NodeId, Known>,
     since: Monotonic,
+    /// The log index of the quorum's membership, and the time at which it replaced another.
+    membership: Option<u64>,
+    membership_changed: Monotonic,
 }
 
 /// A node that asks to be vouched for.
@@ -37,7 +41,16 @@ const FORGETFUL: Duration = Duration::from_secs(1);
 impl Vouching {
     /// Creates the state of a process that starts now.
     pub fn begin(now: Monotonic) -> Vouching {
-        Vouching { nodes: BTreeMap::new(), since: now }
+        Vouching { since: now, ..Vouching::default() }
+    }
+
+    /// Takes in the log index of the quorum's membership. The voters would not do: they are the same
+    /// again after one has lost its vote and got it back.
+    pub fn note_membership(&mut self, now: Monotonic, index: Option<u64>) {
+        let before = std::mem::replace(&mut self.membership, index);
+        if before.is_some() && before != index {
+            self.membership_changed = now;
+        }
     }
 
     /// Takes in a node's request. Returns true if this witness vouches for it.
@@ -57,8 +70,8 @@ impl Vouching {
     }
 
     /// Stops vouching for a broker that the active controller no longer hears. Returns the time for
-    /// which the broker may still rely on this witness; none if it was heard here more recently, or
-    /// this witness cannot promise anything.
+    /// which the broker may still rely on this witness; none if it was heard here more recently, has
+    /// said here that it does not depend on witnesses, or this witness cannot promise anything.
     pub fn disown(&mut self, now: Monotonic, request: &Disown) -> Option<Duration> {
         let vouch = Vouch { process: request.process, ..Vouch::default() };
         let known = self.nodes.entry(request.node_id).or_insert_with(|| Known::new(vouch));
@@ -74,8 +87,11 @@ impl Vouching {
             return None;
         }
         let silence = Duration::from_millis(request.silent_ms.into());
-        let is_heard = known.heard != Monotonic::default() && now.since(known.heard) < silence;
-        if is_heard || known.last_request.process != request.process {
+        let has_asked = known.heard != Monotonic::default();
+        let is_heard = has_asked && now.since(known.heard) < silence;
+        // The controller may have missed that, as only the voters of the time are told.
+        let is_free = has_asked && !known.depends_on_witnesses();
+        if is_heard || is_free || known.last_request.process != request.process {
             return None;
         }
         known.disowned_until = now.plus(Duration::from_millis(request.for_ms.into()));
@@ -96,6 +112,16 @@ impl Vouching {
     /// Returns the state of that node, if it has asked.
     pub fn known(&self, node: NodeId) -> Option<&Known> {
         self.nodes.get(&node).filter(|known| known.heard != Monotonic::default())
+    }
+
+    /// The same, if the node depends on no other witnesses than it has named here. An old request does
+    /// not show that: the node may have others by now, or none, and tells no node that has lost its vote.
+    pub fn dependent(&self, now: Monotonic, node: NodeId) -> Option<&Known> {
+        self.known(node).filter(|known| {
+            known.depends_on_witnesses()
+                && known.heard > self.membership_changed
+                && now.since(known.heard) < SETTLED
+        })
     }
 }
 
@@ -165,6 +191,29 @@ mod tests {
         assert_eq!(book.disown(at(10), &lost(0, 0)), None);
         assert!(!book.vouch(at(20), BROKER, request(1)), "the later one has given its place away");
         assert_eq!(book.disown(at(500), &lost(200, 2_000)), None);
+    }
+
+    #[test]
+    fn broker_that_no_longer_depends_on_witnesses_is_not_disowned() {
+        let mut book = Vouching::default();
+        assert!(book.vouch(at(0), BROKER, Vouch { witnesses: Vec::new(), ..request(1) }));
+        assert_eq!(book.disown(at(500), &lost(200, 2_000)), None, "it would answer on");
+        assert!(book.vouch(at(600), BROKER, request(1)));
+        assert_eq!(book.disown(at(1_000), &lost(200, 2_000)), Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn named_witnesses_count_only_for_a_while_and_in_one_membership() {
+        let mut book = Vouching::default();
+        assert!(book.vouch(at(0), BROKER, request(1)));
+        book.note_membership(at(10), Some(0));
+        book.note_membership(at(20), Some(0));
+        assert!(book.dependent(at(300), BROKER).is_some());
+        book.note_membership(at(400), Some(7));
+        assert!(book.dependent(at(400), BROKER).is_none(), "this node may have been no voter");
+        assert!(book.vouch(at(500), BROKER, request(1)));
+        assert!(book.dependent(at(800), BROKER).is_some());
+        assert!(book.dependent(at(500).plus(SETTLED), BROKER).is_none(), "it may ask others");
     }
 
     #[test]
