@@ -41,7 +41,8 @@ pub fn contents(log: &Log, start: Offset, read_committed: bool) -> Result<Conten
     Ok(contents)
 }
 
-/// Reads a record's delay, without the product's help. The leader may have set its timestamp.
+/// Reads a record's delay, without the product's help. The leader may have set its timestamp. A negative
+/// delay is none, whatever the leader's clock says.
 fn due(record: &Record) -> Option<TimestampMs> {
     let number = |name: &str| -> Option<i64> {
         match &Header::last_value(&record.headers, name)?[..] {
@@ -49,7 +50,8 @@ fn due(record: &Record) -> Option<TimestampMs> {
             text => std::str::from_utf8(text).ok()?.parse().ok(),
         }
     };
-    number(DELIVER_AT).or_else(|| Some(record.timestamp.0 + number(DELAY_MS)?)).map(TimestampMs)
+    let delay_ms = number(DELAY_MS).filter(|ms| *ms >= 0);
+    number(DELIVER_AT).or(delay_ms.map(|ms| record.timestamp.0 + ms)).map(TimestampMs)
 }
 
 pub fn dead_letters(machines: &[Arc<Machine>]) -> Result<Vec<DeadLetter>, String> {
