@@ -17,6 +17,10 @@ use ottla_types::{Clock, LeaderEpoch, Monotonic, PartitionId, watch};
 /// The longest wait for a takeover.
 pub const TAKEOVER_WAIT: Duration = Duration::from_secs(1);
 
+/// The interval at which a request looks again. The suspicion that a leader is dead ends without
+/// notice.
+const LOOK_AGAIN: Duration = Duration::from_millis(20);
+
 /// One shard: a partition in one leader epoch.
 type ShardId = (PartitionId, LeaderEpoch);
 
@@ -100,9 +104,10 @@ impl Takeovers {
             progress.borrow_and_update();
             let Some(since) = since() else { return };
             let left = since.plus(TAKEOVER_WAIT).since(self.clock.monotonic());
-            if left.is_zero() || timeout(left, progress.changed()).await.is_err() {
+            if left.is_zero() {
                 return;
             }
+            let _ = timeout(left.min(LOOK_AGAIN), progress.changed()).await;
         }
     }
 }

@@ -1,13 +1,15 @@
 //! Requests that wait while the broker takes a shard over.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use tokio::time::Instant;
 
 use super::world::{Command, TOPIC, World};
-use crate::takeovers::TAKEOVER_WAIT;
-use ottla_types::ErrorCode;
+use crate::takeovers::{TAKEOVER_WAIT, Takeovers};
+use ottla_types::clock::SystemClock;
+use ottla_types::{Clock, ErrorCode};
 
 /// Returns the time for which a request waits, and its response.
 async fn ask(world: &World) -> (Duration, Result<i64, ErrorCode>) {
@@ -90,6 +92,15 @@ async fn follower_of_a_dead_leader_holds_requests_until_it_is_elected() {
     };
     assert_eq!(tokio::join!(ask(&world), electing).0, (after, Ok(0)));
     world.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_ends_with_a_suspicion_although_no_shard_changes() {
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+    let (since, began) = (clock.monotonic(), Instant::now());
+    let suspected_for = Duration::from_millis(30);
+    Takeovers::new(clock).wait(|| (began.elapsed() < suspected_for).then_some(since)).await;
+    assert!((suspected_for..suspected_for * 2).contains(&began.elapsed()));
 }
 
 #[tokio::test(start_paused = true)]
