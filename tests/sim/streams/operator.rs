@@ -67,6 +67,7 @@ pub async fn run(around: &Surroundings, scene: &Mutex<Scene>, partition: i32) ->
     operator.order(0..FIRST, Order::Run);
     operator.order(FIRST..INSTANCES, Order::Close);
     operator.allow_compaction().await;
+    operator.await_thaw().await;
     operator.settle("after the faults").await;
     for number in (FIRST..INSTANCES).rev() {
         operator.add_instance(number).await?;
@@ -92,6 +93,19 @@ impl Operator<'_> {
     async fn stop(&self, number: usize, order: Order) {
         self.order([number], order);
         scene::until(self.scene, |scene| !scene.instances[number].is_running).await;
+    }
+
+    /// Waits until every thread has had an answer since its last freeze. Until then its session may
+    /// still end, although the group looks settled.
+    async fn await_thaw(&mut self) {
+        let have_thawed = async |it: &mut Self| {
+            let scene = it.scene.lock();
+            let frozen = scene.threads.iter().find(|(id, thread)| {
+                scene.heard_at[*id] < scene.instances[thread.instance].frozen_until
+            });
+            frozen.map_or(Ok(()), |(id, _)| Err(format!("{id} has had no answer since it froze")))
+        };
+        self.insist("the threads thaw", have_thawed).await;
     }
 
     /// Does something to one instance.
