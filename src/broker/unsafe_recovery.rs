@@ -15,11 +15,6 @@ use ottla_takeover::own_root;
 /// The reason why a node cannot be recovered.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The node is no controller.
-    #[error(
-        "process.roles has no controller: only a voter of the metadata quorum can be recovered"
-    )]
-    NoController,
     /// The metadata directory cannot be opened; a running node holds it locked.
     #[error(transparent)]
     Directory(#[from] StartError),
@@ -42,16 +37,18 @@ impl StoppedNode {
     /// Opens the metadata directory as the node itself would, but does not create one.
     ///
     /// # Errors
-    /// The node runs, is no controller, or has no metadata.
+    /// The node runs, or has no metadata.
     pub async fn open(config: &BrokerConfig, seams: &Seams) -> Result<StoppedNode, Error> {
-        let Some(address) = &config.controller_address else { return Err(Error::NoController) };
         let path = &own_root(&*seams.disk, &config.metadata_log_dir).map_err(StartError::from)?;
         if !seams.disk.exists(&path.join(format!("{METADATA_TOPIC}-0"))) {
             return Err(RecoveryError::NoLog.into());
         }
         let directory = open_one(config, path, seams).await?;
-        let itself =
-            MemberNode { node_id: config.node_id, host: address.host.clone(), port: address.port };
+        let node_id = config.node_id;
+        let itself = match &config.controller_address {
+            Some(address) => MemberNode { node_id, host: address.host.clone(), port: address.port },
+            None => MemberNode::given_up(node_id),
+        };
         Ok(StoppedNode { directory, itself, environment: seams.quorum_environment() })
     }
 

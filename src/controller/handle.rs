@@ -22,6 +22,7 @@ use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::pulse::Pulse;
 use crate::quorum_info::{self, QuorumInfo};
 use crate::raft::contacts::Contacts;
+use crate::raft::history::History;
 use crate::raft::lease::Lease;
 use crate::raft::network::PeerNetwork;
 use crate::raft::types::{MemberNode, Metrics, Raft, address};
@@ -91,6 +92,7 @@ pub struct Controller {
     /// Carries raft's own messages.
     pub(super) raft_network: PeerNetwork,
     pub(super) lease: Arc<Lease>,
+    pub(super) history: Arc<History>,
     /// This node's requests to its witnesses (`pulse`), and its answers as a witness (`vouching`).
     pub(super) pulse: Pulse,
     pub(super) vouching: Mutex<Vouching>,
@@ -302,6 +304,15 @@ impl Controller {
         }
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;
+    }
+
+    /// Has the process exit for that reason, unless it is stopping anyway.
+    pub(super) fn fail(&self, reason: String) {
+        if *self.stopping.borrow() {
+            return;
+        }
+        tracing::error!("{reason}");
+        self.failed.send_replace(Some(reason));
     }
 
     /// Binds this node to a cluster, durably and once.

@@ -23,6 +23,7 @@
 //! - [`peer`]: the RPC between nodes; `service`: this node's answers
 //! - [`quorum_info`]: the quorum as DescribeQuorum shows it
 //! - [`tally`]: the counts of leader and ISR changes, by cause
+//! - `restored`: the refusal of a leader that lacks committed entries
 //! - [`unsafe_recovery`]: the recovery from a lost majority, which may lose data
 //! - [`stopped`]: the metadata on the disk of a stopped node
 //! - [`raft`]: all code that uses openraft: store, state machine, network
@@ -51,6 +52,7 @@ pub mod quorum_info;
 pub mod raft;
 mod reach;
 mod resigning;
+mod restored;
 mod seeds;
 mod service;
 mod start;

@@ -168,14 +168,24 @@ impl Controller {
         let raft = &self.raft;
         if matches!(
             request,
-            PeerRequest::AppendEntries(_) | PeerRequest::Vote(_) | PeerRequest::InstallSnapshot(_)
+            PeerRequest::AppendEntries(_)
+                | PeerRequest::Vote(_)
+                | PeerRequest::InstallSnapshot(_)
+                | PeerRequest::DescribeLog
         ) {
             let mut place_is_ours = self.place_is_ours.subscribe();
             // The sender is dropped only with the controller itself.
             let _ = place_is_ours.wait_for(|is_ours| *is_ours).await;
         }
+        if let Some(refusal) = self.refuse_leader(&request) {
+            return refusal;
+        }
         match request {
             PeerRequest::Ping => PeerResponse::Pong,
+            PeerRequest::DescribeLog => {
+                let applied = raft.metrics().borrow().last_applied;
+                PeerResponse::Log(self.history.marks(applied))
+            }
             PeerRequest::AppendEntries(rpc) => {
                 let _led = self.contacts.led();
                 PeerResponse::AppendEntries(append_entries(raft, rpc).await)
@@ -190,9 +200,10 @@ impl Controller {
                 let bound = self.bind(&cluster_id).await;
                 PeerResponse::Bind(bound.map_err(|error| error.to_string()))
             }
-            PeerRequest::Join(request) => {
-                PeerResponse::Join(self.membership.join(raft, &request).await)
-            }
+            PeerRequest::Join(request) => match self.refuse_member(request.directory_id) {
+                Some(refusal) => PeerResponse::Join(refusal),
+                None => PeerResponse::Join(self.membership.join(raft, &request).await),
+            },
             PeerRequest::Submit(submission) => self.carry_out(None, submission).await,
             PeerRequest::SubmitOnce(id, submission) => self.carry_out(Some(id), submission).await,
             // No node vouches for itself.

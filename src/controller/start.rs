@@ -28,6 +28,7 @@ use crate::peer::{Build, Builds, PeerClientOptions, Presence, RoundTrips};
 use crate::pulse::{self, Pulse};
 use crate::quorum_info;
 use crate::raft::contacts::Contacts;
+use crate::raft::history::History;
 use crate::raft::lease::Lease;
 use crate::raft::log_store::{LogStore, LogStoreError};
 use crate::raft::network::PeerNetwork;
@@ -221,13 +222,16 @@ impl Controller {
         options.bootstrap.joins_voters |=
             kafka.iter().flat_map(|kafka| &kafka.voters).any(|voter| voter.directory_id == own);
         let log = metadata_log(&directory, &*environment.offload).await?;
-        let (store, state_machine) = open_store(log, &environment).await?;
+        let (mut store, mut state_machine) = open_store(log, &environment).await?;
+        let history = History::open(directory.directory_id(), &mut store, &mut state_machine).await;
+        let history = Arc::new(history.map_err(|error| StartError::Raft(error.to_string()))?);
         let published = state_machine.published();
         let metadata: Arc<dyn MetadataSource> = published;
 
         let clock = Arc::clone(&environment.clock);
         let links = Links::new(&options, seeds.voters(), &environment, &metadata);
         let Links { peers, contacts, pace, lease, network } = links;
+        let network = network.comparing(&history);
         let config = Arc::new(raft_config(&options.raft)?);
         let raft = within(
             RaftSeams { random: Arc::clone(&environment.random), pace },
@@ -270,6 +274,7 @@ impl Controller {
             random: Arc::clone(&environment.random),
             raft_network: network,
             lease,
+            history,
             own_address: address(&itself),
             itself,
             seeds: Arc::new(seeds),
@@ -497,6 +502,7 @@ impl Controller {
             let Some(controller) = this.upgrade() else { return };
             controller.leadership.tick();
             controller.watch_contact(&mut lost);
+            controller.fail_if_restored();
             let levels = controller.metadata.image().record_levels();
             let before = std::mem::replace(&mut known_levels, levels);
             if levels.iter().zip(&before).any(|(level, before)| level < before) {
@@ -609,14 +615,6 @@ impl Controller {
                 let _ = member.append_entries(sign, RPCOption::new(pulse::BEAT)).await;
             });
         }
-    }
-
-    fn fail(&self, reason: String) {
-        if *self.stopping.borrow() {
-            return;
-        }
-        tracing::error!("{reason}");
-        self.failed.send_replace(Some(reason));
     }
 }
 

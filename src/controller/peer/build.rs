@@ -48,7 +48,7 @@ pub const VERSIONS: &[Version] = &[
     Version {
         number: AGREED_TIME,
         release: None,
-        brought: "nodes agree on the time for retention",
+        brought: "nodes agree on the time for retention; an only voter compares its log with the members'",
     },
 ];
 
@@ -63,6 +63,9 @@ pub const MIRRORS: u16 = 7;
 
 /// The first version in which nodes tell the active controller their time.
 pub const AGREED_TIME: u16 = 8;
+
+/// The first version in which members tell an only voter where their logs end.
+pub const COMPARED_LOGS: u16 = 8;
 
 /// A node's description of its build, sent to every node that it meets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

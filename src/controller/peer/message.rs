@@ -18,7 +18,7 @@ use uuid::Uuid;
 use crate::kafka_metadata::{KafkaPosition, KafkaVoter};
 use crate::machine::{Command, ControllerRefusal, Reply};
 use crate::quorum_info::QuorumInfo;
-use crate::raft::types::{MemberNode, TypeConfig};
+use crate::raft::types::{LogMarks, MemberNode, TypeConfig};
 use ottla_types::text::client_name;
 use ottla_types::{
     BrokerEpoch, DirectoryId, ErrorCode, IncarnationId, NodeId, Offset, TimestampMs,
@@ -72,8 +72,11 @@ pub enum PeerRequest {
         /// The number of bytes that it has.
         from: u64,
     },
-    /// A node tells the active controller its time, and asks for the cluster's. Since version 8.
+    /// A node tells the active controller its time, and asks for the cluster's. Since version 8,
+    /// like the next.
     AgreeOnTime { node_id: NodeId, wall: TimestampMs },
+    /// An only voter asks where a member's log ends, before it sends it anything.
+    DescribeLog,
 }
 
 /// The answer to the [`PeerRequest`] of the same name.
@@ -107,6 +110,7 @@ pub enum PeerResponse {
     KafkaMetadata(Result<KafkaPiece, String>),
     /// The time that most clocks have reached; none while the controller knows only its own.
     AgreedTime(Result<Option<TimestampMs>, ErrorCode>),
+    Log(LogMarks),
 }
 
 /// What a node has of Kafka's metadata.

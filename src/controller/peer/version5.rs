@@ -70,7 +70,8 @@ impl From<PeerResponse> for Response {
             | PeerResponse::Leader(_)
             | PeerResponse::Takeover(_)
             | PeerResponse::KafkaMetadata(_)
-            | PeerResponse::AgreedTime(_) => Response::Pong,
+            | PeerResponse::AgreedTime(_)
+            | PeerResponse::Log(_) => Response::Pong,
         }
     }
 }

@@ -174,6 +174,16 @@ impl LogStore {
         self.quorum_state.lock().state().committed
     }
 
+    /// Returns the id of the last entry, which may be purged.
+    pub fn last(&self) -> Option<LogId> {
+        *self.last.lock()
+    }
+
+    /// Returns the entry with that index, if the log has it.
+    pub fn entry(&self, index: u64) -> Result<Option<Entry>, LogStoreError> {
+        Ok(self.read(index, index.saturating_add(1), 1)?.pop())
+    }
+
     async fn forget_below(&self, end: u64) -> Result<(), LogStoreError> {
         let end = offset(end);
         if self.log.log_end_offset() < end {

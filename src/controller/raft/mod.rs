@@ -10,6 +10,7 @@
 //! - [`stored`]: the on-disk data, as versioned messages
 //! - [`network`]: requests to the other members; [`contacts`]: when they last answered
 //! - `appending`: checks a leader's entries before openraft gets them
+//! - [`history`]: compares the log of an only voter with those of the other members
 //! - [`lease`]: tells when a leader is cut off
 //! - [`founding`]: a group that begins with a snapshot
 //! - [`unsafe_recovery`]: makes a survivor of a lost majority the only voter
@@ -18,6 +19,7 @@ pub(crate) mod appending;
 pub mod contacts;
 pub mod entry;
 pub mod founding;
+pub mod history;
 pub mod instant;
 pub mod lease;
 pub mod log_store;

@@ -23,8 +23,9 @@ use parking_lot::Mutex;
 use crate::peer::message::{PeerRequest, PeerResponse};
 use crate::peer::{Kind, PeerClient, PeerClientOptions, PeerError};
 use crate::raft::contacts::Contacts;
+use crate::raft::history::History;
 use crate::raft::lease::Lease;
-use crate::raft::types::{MemberNode, TypeConfig, address};
+use crate::raft::types::{LogMarks, MemberNode, TypeConfig, address};
 use ottla_net::transport::HostPort;
 use ottla_types::{Clock, DirectoryId, Monotonic};
 
@@ -90,6 +91,7 @@ pub struct PeerNetwork {
     clock: Arc<dyn Clock>,
     voters: Vec<MemberNode>,
     connections: Arc<Connections>,
+    history: Option<Arc<History>>,
 }
 
 impl PeerNetwork {
@@ -101,7 +103,13 @@ impl PeerNetwork {
         clock: Arc<dyn Clock>,
         voters: Vec<MemberNode>,
     ) -> PeerNetwork {
-        PeerNetwork { options, contacts, lease, clock, voters, connections: Arc::default() }
+        let connections = Arc::default();
+        PeerNetwork { options, contacts, lease, clock, voters, connections, history: None }
+    }
+
+    /// Returns a network that sends a member nothing before `history` allows it.
+    pub fn comparing(self, history: &Arc<History>) -> PeerNetwork {
+        PeerNetwork { history: Some(Arc::clone(history)), ..self }
     }
 
     /// Returns the client for one member.
@@ -190,7 +198,13 @@ impl MemberNetwork {
         };
         let patience = network.patience(bytes) + WORK * (2_u32.pow(lateness) - 1);
         let sent = network.clock.monotonic();
-        let result = client.call(request, patience).await;
+        let result = match client.call(request, patience).await {
+            // Members up to release 0.3.0 cannot tell, and follow as they always have.
+            Err(PeerError::TooOld { .. }) if matches!(request, PeerRequest::DescribeLog) => {
+                Ok(PeerResponse::Log(LogMarks::default()))
+            }
+            result => result,
+        };
         if purpose != Purpose::Signs {
             let took = network.clock.monotonic().since(sent);
             let is_late = matches!(result, Err(PeerError::TimedOut { .. }));
@@ -252,6 +266,25 @@ impl MemberNetwork {
         self.call(Purpose::Signs, &PeerRequest::Ping, 0).await.map(|_| ())
     }
 
+    /// Fails if this leader of `term` has started as the only voter, and lacks entries of the member.
+    async fn compare_logs<E: std::error::Error>(&self, term: u64) -> RpcResult<(), E> {
+        let history = self.network.history.as_deref();
+        let Some(history) = history.filter(|it| it.must_compare(self.target)) else {
+            return Ok(());
+        };
+        let response = self.call::<E>(Purpose::Signs, &PeerRequest::DescribeLog, 0).await;
+        let PeerResponse::Log(theirs) = response.inspect_err(|_| history.forget(self.target))?
+        else {
+            return Err(self.out_of_turn());
+        };
+        let error = match history.compare(self.target, theirs, term) {
+            Ok(true) => return Ok(()),
+            Ok(false) => std::io::Error::other("it has entries that this node lacks"),
+            Err(error) => std::io::Error::other(error.to_string()),
+        };
+        Err(RPCError::Unreachable(Unreachable::new(&error)))
+    }
+
     fn out_of_turn<E: std::error::Error>(&self) -> RPCError<DirectoryId, MemberNode, E> {
         rpc_error(PeerError::Unexpected {
             target: self.address_now().to_string(),
@@ -291,6 +324,7 @@ impl RaftNetwork<TypeConfig> for MemberNetwork {
         _: RPCOption,
     ) -> RpcResult<AppendEntriesResponse<DirectoryId>> {
         self.probe_if_cut_off().await?;
+        self.compare_logs(rpc.vote.leader_id.term).await?;
         let purpose = if rpc.entries.is_empty() { Purpose::Signs } else { Purpose::Entries };
         let (bytes, sent) = (size(&rpc), self.network.clock.monotonic());
         match self.call(purpose, &PeerRequest::AppendEntries(rpc), bytes).await? {
@@ -311,6 +345,7 @@ impl RaftNetwork<TypeConfig> for MemberNetwork {
     ) -> RpcResult<InstallSnapshotResponse<DirectoryId>, RaftError<DirectoryId, InstallSnapshotError>>
     {
         self.probe_if_cut_off().await?;
+        self.compare_logs(rpc.vote.leader_id.term).await?;
         // After the last chunk the member writes and syncs the whole snapshot.
         let bytes = rpc.data.len() as u64 + SNAPSHOT_WORK_BYTES;
         match self.call(Purpose::Snapshot, &PeerRequest::InstallSnapshot(rpc), bytes).await? {

@@ -80,6 +80,22 @@ pub enum EntryOutcome {
     },
 }
 
+/// The ends of a member's log, for its leader to compare.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogMarks {
+    /// The last entry that the member has acted on.
+    pub applied: Option<EntryMark>,
+    pub last: Option<EntryMark>,
+}
+
+/// Identifies an entry, also among those of a term that was used twice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EntryMark {
+    pub log_id: LogId,
+    /// The checksum of its content; none if the entry is purged.
+    pub checksum: Option<u32>,
+}
+
 pub type Raft = openraft::Raft<TypeConfig>;
 pub type Entry = openraft::Entry<TypeConfig>;
 /// A term and an index.

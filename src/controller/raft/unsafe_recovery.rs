@@ -103,7 +103,10 @@ pub fn plan(known: &Known, itself: DirectoryId, node: &MemberNode) -> Result<Pla
             }
         }
     }
-    if !newest.voter_ids().any(|directory_id| directory_id == itself) {
+    // An only voter leaves no other voter to recover on, but every member has a copy of its log.
+    let is_member = newest.membership().get_node(&itself).is_some_and(|it| !it.is_given_up());
+    let succeeds_only_voter = is_member && newest.voter_ids().count() == 1;
+    if !succeeds_only_voter && !newest.voter_ids().any(|directory_id| directory_id == itself) {
         let names: Vec<String> = voters.values().map(ToString::to_string).collect();
         return Err(PlanError::NoVoter { voters: names.join(", ") });
     }
@@ -215,6 +218,15 @@ mod tests {
         let vote = Some(Vote::new(GREATEST_TERM - 5, DirectoryId::from(2)));
         let late = Known { vote, ..known(three()) };
         assert!(matches!(decide(&late, 1), Err(PlanError::NoTerm { .. })));
+    }
+
+    #[test]
+    fn unsafe_recovery_lets_a_member_succeed_the_only_voter() {
+        let known = known(vec![membership(0, &[&[1]], &[1, 4, 5])]);
+        let plan = decide(&known, 4).unwrap();
+        assert_eq!(lost(&plan), [1]);
+        assert_eq!(planned(&plan).voter_ids().collect::<Vec<_>>(), [DirectoryId::from(4)]);
+        assert!(matches!(decide(&known, 6), Err(PlanError::NoVoter { .. })), "it is no member");
     }
 
     #[test]

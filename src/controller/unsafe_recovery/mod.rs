@@ -18,6 +18,11 @@ use ottla_types::{Offset, TopicPartition};
 pub enum RecoveryError {
     #[error("there is no metadata log: this node has never been a member of a quorum")]
     NoLog,
+    #[error(
+        "nothing was changed: process.roles has no controller. To make this broker the only voter, \
+         give it that role and a CONTROLLER listener, and list it in controller.quorum.voters"
+    )]
+    NoController,
     /// The node could not start on this store either.
     #[error(transparent)]
     Store(#[from] StartError),
@@ -34,6 +39,7 @@ pub struct Survivor {
     store: LogStore,
     last: LogId,
     plan: Plan,
+    is_controller: bool,
 }
 
 impl fmt::Debug for Survivor {
@@ -48,7 +54,8 @@ impl fmt::Debug for Survivor {
 
 impl Survivor {
     /// Opens the store of the node whose metadata is in `directory` and whose address is in
-    /// `itself`. Does not recover anything yet.
+    /// `itself`. Does not recover anything yet. A broker has no such address
+    /// ([`MemberNode::given_up`]): its store can only be read.
     ///
     /// # Errors
     /// The store is damaged, or there is nothing to recover.
@@ -72,7 +79,7 @@ impl Survivor {
         let known = Known { vote, last, memberships };
         let plan = plan(&known, directory.directory_id(), itself)?;
         let last = last.ok_or(PlanError::NoMember)?;
-        Ok(Survivor { store, last, plan })
+        Ok(Survivor { store, last, plan, is_controller: !itself.is_given_up() })
     }
 
     /// Returns the index of this node's last entry.
@@ -98,8 +105,12 @@ impl Survivor {
     /// Makes the node the only voter, durably.
     ///
     /// # Errors
-    /// Writing failed. The node is then either recovered, or as before except for its term.
+    /// The node is no controller. Or writing failed: the node is then either recovered, or as before
+    /// except for its term.
     pub async fn recover(self) -> Result<(), RecoveryError> {
+        if !self.is_controller {
+            return Err(RecoveryError::NoController);
+        }
         Ok(self.store.force(self.plan.vote, self.plan.entry).await?)
     }
 }

@@ -8,7 +8,7 @@ use openraft::entry::RaftEntry;
 use openraft::storage::RaftLogStorageExt;
 
 use super::*;
-use crate::machine::Reply;
+use crate::machine::{Command, Reply};
 use crate::peer::frame::{Hello, Introduction};
 use crate::peer::{Build, Kind, PeerService, Welcome};
 use crate::raft::quorum_state;
@@ -125,6 +125,83 @@ async fn unsafe_recovery_refuses_a_missing_or_damaged_store() {
     file.set_len(file.size_bytes().unwrap() - 3).unwrap();
     let error = survivor(&node.killed()).await.unwrap_err().to_string();
     assert!(error.contains("had been synced up to 5"), "{error}");
+}
+
+/// Returns a stopped cluster of the only voter 1 and the learner 2. The voter's disk is a snapshot from
+/// before the topic `later`, taken while it ran or between two of its runs.
+async fn with_restored_voter(was_running: bool) -> Cluster {
+    let mut cluster = Cluster::new(1);
+    cluster.nodes.insert(2, Node::fresh());
+    cluster.start_all().await;
+    eventually("the learner", || cluster.controller(1).quorum().observers.len() == 1).await;
+    cluster.all_images("the cluster id", |image| image.cluster_id.is_some()).await;
+    if !was_running {
+        cluster.kill(1).await;
+    }
+    let snapshot = cluster.nodes[&1].copied();
+    if !was_running {
+        cluster.start(1).await;
+    }
+    cluster.bring_up(1).await;
+    cluster.submit(1, create_topic("later")).await;
+    cluster.all_images("the topic", |image| image.topic("later").is_some()).await;
+    cluster.kill(2).await;
+    cluster.kill(1).await;
+    cluster.nodes.insert(1, snapshot);
+    cluster
+}
+
+async fn failure(cluster: &Cluster, id: i32) -> String {
+    let failure = cluster.controller(id).failure();
+    eventually("the node to fail", || failure.borrow().is_some()).await;
+    let reason = failure.borrow().clone();
+    reason.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_quorum_only_voter_with_a_restored_disk_stops_and_a_learner_succeeds_it() {
+    // The length of the voter's log when the learner returns must not matter.
+    for (was_running, new_entries) in [(true, 0), (true, 30), (false, 0), (false, 30)] {
+        let mut cluster = with_restored_voter(was_running).await;
+        cluster.start(1).await;
+        let broker_epoch = cluster.register(1).await;
+        for _ in 0..new_entries {
+            let command = Command::AllocateProducerIds { node_id: NodeId(1), broker_epoch };
+            cluster.submit(1, command).await;
+        }
+        cluster.start(2).await;
+        let reason = failure(&cluster, 1).await;
+        assert!(reason.contains("is older than the cluster's: node 2 has entry"), "{reason}");
+        assert!(cluster.controller(2).failure().borrow().is_none());
+        cluster.kill(1).await;
+        cluster.kill(2).await;
+
+        let node = &cluster.nodes[&2];
+        let (as_broker, environment) = (MemberNode::given_up(NodeId(2)), environment(node));
+        let found = Survivor::open(&node.directory, &as_broker, &environment).await.unwrap();
+        assert!(matches!(found.recover().await, Err(RecoveryError::NoController)));
+        let found = Survivor::open(&node.directory, &member(2), &environment).await.unwrap();
+        found.recover().await.unwrap();
+        let recovered = node.killed();
+        cluster.nodes.insert(2, recovered);
+        cluster.voters = vec![member(1), member(2)];
+        cluster.start(2).await;
+        cluster.start_twin(1, 1).await;
+        eventually("both to vote", || voters(&cluster, 2) == [NodeId(1), NodeId(2)]).await;
+        cluster.all_images("the topic", |image| image.topic("later").is_some()).await;
+        cluster.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_quorum_learner_stops_if_a_restored_voter_does_not_compare_their_logs() {
+    let mut cluster = with_restored_voter(true).await;
+    cluster.builds.insert(1, Build { newest: 7, ..Build::this() });
+    cluster.start_all().await;
+    let reason = failure(&cluster, 2).await;
+    assert!(reason.contains("the active controller lacks entry"), "{reason}");
+    assert!(cluster.controller(2).metadata().image().topic("later").is_some());
+    cluster.stop().await;
 }
 
 /// Returns node `id`'s answer to a hello of node `peer` from `directory_id`.
