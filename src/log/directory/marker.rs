@@ -1,17 +1,23 @@
 //! Tells how the previous run of a directory ended (rule `unclean`), by two files: the running
 //! marker, which exists from opening to closing, and Kafka's clean-shutdown marker.
+//!
+//! A directory that is rolled back in place gets an earlier running marker of the same run, on the same
+//! mount. So the marker has a stamp that keeps rising, and a file in the machine's memory has the same.
 
+use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
 use crate::error::StorageError;
 use crate::stored::format::{RunningMarker, from_bytes, to_bytes};
-use ottla_storage::{Disk, Origin};
+use ottla_storage::{Disk, OpenMode, Origin};
 use ottla_types::{BrokerEpoch, DirectoryId};
 
 const RUNNING: &str = ".ottla_running";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+/// A directory in memory. It outlives the process, and no snapshot of a disk has it.
+const SHARED_MEMORY: &str = "/dev/shm";
 
 /// The end of the previous run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,16 +86,26 @@ impl Markers {
 
     /// Reads both markers. Must be called before any log is loaded.
     pub(crate) fn previous_run(&self, is_new: bool) -> PreviousRun {
-        if let Some(broker_epoch) = self.read_clean() {
+        let running = self.read_running();
+        // Files that are copied back over a directory leave a later clean-shutdown marker in place.
+        let is_rolled_back = running.as_ref().is_some_and(|marker| self.is_outdated(marker));
+        if is_rolled_back {
+            tracing::warn!(
+                path = %self.directory.display(),
+                "the directory is older than its last run left it, as after a restore from a snapshot: \
+                 its replicas leave the ISRs and catch up"
+            );
+        } else if let Some(broker_epoch) = self.read_clean() {
             return PreviousRun::Clean { broker_epoch };
         }
-        match self.read_running() {
+        match running {
             Some(marker) => {
                 let broker_epoch = BrokerEpoch(marker.broker_epoch);
                 let known = broker_epoch != BrokerEpoch::NONE;
                 let same_boot = !self.boot_id.is_empty() && *marker.boot_id == *self.boot_id;
                 let same_directory = marker.directory_id == self.directory_id.0;
-                if known && same_boot && same_directory && self.is_where_it_was(&marker) {
+                let same_files = !is_rolled_back && self.is_where_it_was(&marker);
+                if known && same_boot && same_directory && same_files {
                     PreviousRun::ProcessDied { broker_epoch }
                 } else {
                     PreviousRun::Unclean { broker_epoch: known.then_some(broker_epoch) }
@@ -114,6 +130,47 @@ impl Markers {
         now.is_ok_and(|now| now.can_be(&before))
     }
 
+    /// True if the run has gone on after it wrote this marker. A process that dies in
+    /// [`Self::stamp`] leaves the marker one ahead. Releases up to 0.3.0 write no stamp.
+    fn is_outdated(&self, marker: &RunningMarker) -> bool {
+        let is_other = |last: i64| marker.stamp != last && marker.stamp != last.wrapping_add(1);
+        marker.stamp != 0 && self.last_stamp().is_some_and(is_other)
+    }
+
+    /// True if the machine has a place for stamps.
+    pub(crate) fn can_stamp(&self) -> bool {
+        self.disk.exists(Path::new(SHARED_MEMORY))
+    }
+
+    /// Outdates all copies of the running marker. Nothing is synced: the stamp matters only while
+    /// the page cache survives. Must not run at the same time as [`Self::write_running`].
+    pub(crate) fn stamp(&self) -> io::Result<()> {
+        let file = self.disk.open(&self.directory.join(RUNNING), OpenMode::Write)?;
+        let size_bytes = usize::try_from(file.size_bytes()?).map_err(io::Error::other)?;
+        let marker = decode(&file.read_vec_at(size_bytes, 0)?).ok_or(io::ErrorKind::InvalidData)?;
+        let stamp = self.last_stamp().unwrap_or(0).wrapping_add(1);
+        // In place, so that the file keeps its origin. It never gets shorter.
+        file.write_at(&[IoSlice::new(&encode(&RunningMarker { stamp, ..marker }))], 0)?;
+        self.keep_stamp(stamp)
+    }
+
+    fn last_stamp(&self) -> Option<i64> {
+        let path = Some(self.stamp_path()).filter(|path| self.disk.exists(path))?;
+        let content = self.disk.read(&path).ok()?;
+        Some(i64::from_be_bytes(*content.first_chunk::<8>()?))
+    }
+
+    fn keep_stamp(&self, stamp: i64) -> io::Result<()> {
+        let file = self.disk.open(&self.stamp_path(), OpenMode::Create)?;
+        file.write_at(&[IoSlice::new(&stamp.to_be_bytes())], 0)
+    }
+
+    /// A copy of the directory on the same machine has the same id, and another path.
+    fn stamp_path(&self) -> PathBuf {
+        let place = crc32c::crc32c(self.directory.as_os_str().as_encoded_bytes());
+        Path::new(SHARED_MEMORY).join(format!("ottla-{}-{place:08x}", self.directory_id))
+    }
+
     /// True if the page cache may hold what an earlier process could not sync: no run has closed
     /// the directory since, and the machine is not known to have stopped.
     pub(crate) fn cache_survived(&self) -> bool {
@@ -134,6 +191,7 @@ impl Markers {
     /// Notes the running broker's epoch.
     pub(crate) fn write_running(&self, broker_epoch: BrokerEpoch) -> Result<(), StorageError> {
         let number = |known: Option<u64>| known.unwrap_or(0).cast_signed();
+        let stamp = self.last_stamp().unwrap_or(0);
         let content = |written: &Path| {
             let origin = self.disk.origin(written)?;
             let marker = RunningMarker {
@@ -142,10 +200,9 @@ impl Markers {
                 boot_id: self.boot_id.as_str().into(),
                 mounting: number(origin.mounting),
                 born: number(origin.born),
+                stamp,
             };
-            let mut content = to_bytes(&marker);
-            content.extend_from_slice(&crc32c::crc32c(&content).to_be_bytes());
-            Ok(content)
+            Ok(encode(&marker))
         };
         let path = self.directory.join(RUNNING);
         let written = self.disk.write_atomic_with(&path, &content);
@@ -157,16 +214,21 @@ impl Markers {
         let path = self.directory.join(CLEAN_SHUTDOWN);
         let written = self.disk.write_atomic(&path, clean_marker(broker_epoch).as_bytes());
         written.map_err(StorageError::io("write", &path))?;
-        self.remove(RUNNING)
+        self.remove(RUNNING)?;
+        // Outdates the run's last marker too, even if that is one ahead.
+        if let Some(last) = self.last_stamp()
+            && let Err(error) = self.keep_stamp(last.wrapping_add(2))
+        {
+            tracing::warn!("{}: {error}", self.stamp_path().display());
+        }
+        Ok(())
     }
 
     fn read_running(&self) -> Option<RunningMarker> {
         let content = self.disk.read(&self.directory.join(RUNNING)).ok()?;
-        let (message, crc) = content.split_last_chunk::<4>()?;
-        let whole = crc32c::crc32c(message) == u32::from_be_bytes(*crc);
         // An unreadable marker proves nothing, and no clean shutdown either.
         let damaged = RunningMarker { broker_epoch: -1, ..RunningMarker::default() };
-        Some(if whole { from_bytes(message).unwrap_or(damaged) } else { damaged })
+        (content.len() >= size_of::<u32>()).then(|| decode(&content).unwrap_or(damaged))
     }
 
     fn read_clean(&self) -> Option<BrokerEpoch> {
@@ -184,6 +246,18 @@ impl Markers {
         }
         self.disk.sync_dir(&self.directory).map_err(StorageError::io("sync", &self.directory))
     }
+}
+
+fn encode(marker: &RunningMarker) -> Vec<u8> {
+    let mut content = to_bytes(marker);
+    content.extend_from_slice(&crc32c::crc32c(&content).to_be_bytes());
+    content
+}
+
+fn decode(content: &[u8]) -> Option<RunningMarker> {
+    let (message, crc) = content.split_last_chunk::<4>()?;
+    let is_whole = crc32c::crc32c(message) == u32::from_be_bytes(*crc);
+    is_whole.then(|| from_bytes(message).ok()).flatten()
 }
 
 /// Kafka's clean-shutdown marker, byte for byte.

@@ -31,6 +31,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tokio::task::JoinHandle;
@@ -52,6 +53,9 @@ use ottla_storage::{Catalog, CatalogError, DirLock, Disk, Offload, offload};
 use ottla_types::{
     BrokerEpoch, Clock, DirectoryId, NodeId, Random, TopicIdPartition, TopicPartition, watch,
 };
+
+/// Interval between two stamps of the running marker. A rollback by less may go unnoticed.
+const STAMP_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Opens the catalog that lies at a path.
 pub type CatalogOpener = Arc<dyn Fn(&Path) -> Result<Arc<dyn Catalog>, CatalogError> + Send + Sync>;
@@ -178,6 +182,12 @@ impl LogDirectory {
         let mut current = self.broker_epoch.lock();
         *current = BrokerEpoch::NONE;
         self.markers().write_running(BrokerEpoch::NONE)
+    }
+
+    /// Makes the next run take every snapshot from before now for an unclean one (rule `unclean`).
+    pub(crate) fn stamp_blocking(&self) -> std::io::Result<()> {
+        let _marker_stays = self.broker_epoch.lock();
+        self.markers().stamp()
     }
 
     pub(crate) fn markers(&self) -> Markers {
@@ -372,9 +382,10 @@ impl LogDirectory {
         if running.is_none() {
             let (stop, stopped) = watch::channel(false);
             let checkpoints = checkpoint_regularly(Arc::downgrade(self), stopped.clone());
+            let stamps = stamp_regularly(Arc::downgrade(self), stopped.clone());
             let flushes = timed::run(Arc::clone(&self.shared), stopped);
             let task = tokio::spawn(async move {
-                tokio::join!(checkpoints, flushes);
+                tokio::join!(checkpoints, flushes, stamps);
             });
             *running = Some((stop, task));
         }
@@ -408,6 +419,29 @@ impl LogDirectory {
             log.close();
         }
         self.markers().end(*self.broker_epoch.lock())
+    }
+}
+
+async fn stamp_regularly(directory: Weak<LogDirectory>, mut stopped: watch::Receiver<bool>) {
+    let mut has_warned = false;
+    loop {
+        let is_due = |it: &Arc<LogDirectory>| !it.is_offline() && it.markers().can_stamp();
+        let Some(open) = directory.upgrade().filter(is_due) else { return };
+        let (shared, job) = (Arc::clone(&open.shared), move || open.stamp_blocking());
+        if let Ok(Err(error)) = offload(&*shared.offload, job).await
+            && !std::mem::replace(&mut has_warned, true)
+        {
+            tracing::warn!(
+                path = %shared.path.display(), %error,
+                "no stamp can be written, here or in /dev/shm: a rollback of the directory may go unnoticed"
+            );
+        }
+        drop(shared);
+        tokio::select! {
+            biased;
+            _ = stopped.changed() => return,
+            () = tokio::time::sleep(STAMP_INTERVAL) => {}
+        }
     }
 }
 

@@ -269,6 +269,8 @@ ottla_protocol::message! {
         /// each is 0 if unknown ([`ottla_storage::Origin`]).
         mounting: i64 [0.., tag 0];
         born: i64 [0.., tag 1];
+        /// Rises while the directory is open, so that an older marker is recognised; 0 if there is none.
+        stamp: i64 [0.., tag 2];
     }
 }
 

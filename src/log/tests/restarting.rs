@@ -116,6 +116,40 @@ fn rule_unclean_a_volume_that_was_detached_is_not_as_the_process_left_it() {
     assert_eq!(copied.open().previous_run(), unclean, "a copy of a backup");
 }
 
+/// The boot, the mount, the marker's file and the broker epoch all stay the same.
+#[test]
+fn rule_unclean_a_directory_that_is_rolled_back_in_place_is_not_as_the_process_left_it() {
+    let epoch = BrokerEpoch(8);
+    let died = PreviousRun::ProcessDied { broker_epoch: epoch };
+    let unclean = PreviousRun::Unclean { broker_epoch: Some(epoch) };
+    for (stamps_later, closes, is_rolled_back, expected) in [
+        (1, false, false, died),
+        (1, true, false, PreviousRun::Clean { broker_epoch: epoch }),
+        (1, false, true, unclean),
+        (0, true, true, unclean),
+    ] {
+        let world = World::new();
+        world.disk.create_dir_all(Path::new("/dev/shm")).unwrap();
+        let directory = world.open();
+        directory.stamp_blocking().unwrap();
+        directory.set_broker_epoch(epoch).unwrap();
+        let marker = Path::new("/data/.ottla_running");
+        let snapshot = world.disk.read(marker).unwrap();
+        for _ in 0..stamps_later {
+            directory.stamp_blocking().unwrap();
+        }
+        if closes {
+            directory.close_blocking().unwrap();
+        }
+        let after = world.kill();
+        if is_rolled_back {
+            let file = after.disk.open(marker, ottla_storage::OpenMode::Create).unwrap();
+            file.write_at(&[std::io::IoSlice::new(&snapshot)], 0).unwrap();
+        }
+        assert_eq!(after.open().previous_run(), expected, "{stamps_later} later, closes: {closes}");
+    }
+}
+
 #[test]
 fn rule_unclean_damage_is_noted_before_it_is_mended() {
     let world = World::new();
