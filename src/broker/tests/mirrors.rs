@@ -265,24 +265,30 @@ async fn promotion_waits_for_a_source_that_is_gone_unless_it_is_forced() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forced_promotion_of_an_output_ends_the_copying_of_offsets_until_it_is_started_again() {
-    let (here, source) = pair().await;
-    for name in ["in", "out"] {
-        source.create(name).await;
-        source.produce(name).await.unwrap();
-    }
-    source.commit("job", "in", 0).await;
-    here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
-    until("the group", async || here.committed("job").await).await;
-    let topics = vec!["out".to_owned()];
-    here.promote(&Promotion { topics, is_forced: true, ..Default::default() }).await;
-    source.commit("job", "in", 1).await;
-    // A plain promotion copies all offsets that are due.
-    here.promote(&Promotion::default()).await;
-    assert_eq!(here.committed("job").await, Some((0, -1)));
+    for is_gone_at_source in [false, true] {
+        let (here, source) = pair().await;
+        for name in ["in", "out"] {
+            source.create(name).await;
+            source.produce(name).await.unwrap();
+        }
+        source.commit("job", "in", 0).await;
+        here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
+        until("the group", async || here.committed("job").await).await;
+        let topics = vec!["out".to_owned()];
+        if is_gone_at_source {
+            source.client.delete_topics(&topics).await.unwrap();
+        }
+        here.promote(&Promotion { topics, is_forced: true, ..Default::default() }).await;
+        source.commit("job", "in", 1).await;
+        // A plain promotion copies all offsets that are due.
+        here.promote(&Promotion::default()).await;
+        assert_eq!(here.committed("job").await, Some((0, -1)));
 
-    here.client.start_mirror(&mirror("2:9092", &[])).await.unwrap();
-    until("the group to follow", async || here.committed("job").await.filter(|it| it.0 == 1)).await;
-    tokio::join!(biased; here.node.stop(), source.node.stop());
+        here.client.start_mirror(&mirror("2:9092", &[])).await.unwrap();
+        until("the group to follow", async || here.committed("job").await.filter(|it| it.0 == 1))
+            .await;
+        tokio::join!(biased; here.node.stop(), source.node.stop());
+    }
 }
 
 /// Mirrors a job that stood at offset 1 of `in`, and has since written a result to `out`, which cannot come.

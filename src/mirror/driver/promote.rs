@@ -7,7 +7,6 @@ use std::time::Duration;
 use crate::driver::groups::Groups;
 use crate::driver::parts::{DECISION_WAIT, MirrorDriver, invalid};
 use crate::driver::readiness::{Lacks, SourceState};
-use crate::driver::sealing::FORCED_PATIENCE;
 use crate::driver::source_view::{SourceView, topics_from};
 use crate::driver::topics::Matching;
 use crate::driver::words::{list, sentence};
@@ -23,6 +22,8 @@ use ottla_types::TopicId;
 
 /// The time for which the source's partitions must not grow.
 const STILL: Duration = Duration::from_secs(1);
+/// The time that a forced promotion gives the source, which may be gone.
+const FORCED_PATIENCE: Duration = Duration::from_secs(5);
 
 /// The topics of one source that a request would seal.
 struct Candidates<'a> {
@@ -353,11 +354,7 @@ fn judge_groups(source: &SourceStatus, is_forced: bool, verdict: &mut Verdict) {
             "; 'ottla mirror start --group' includes them again",
         ));
     } else if is_forced {
-        verdict.warnings.push(
-            "--now ends the copying of all groups' offsets, unless it promotes only topics that are \
-             halted or gone at the source"
-                .to_owned(),
-        );
+        verdict.warnings.push("--now ends the copying of all groups' offsets".to_owned());
     }
     let given_up = source
         .last_resumption

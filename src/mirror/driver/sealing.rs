@@ -20,8 +20,6 @@ use ottla_metadata::{Image, Mirror, MirrorPhase, MirroredTopic, NamePatterns, To
 
 /// The longest that topics stay sealed, unless they are forced.
 const SEALED_AT_MOST: Duration = Duration::from_secs(30);
-/// The time that a forced promotion gives the source, which may be gone.
-pub(super) const FORCED_PATIENCE: Duration = Duration::from_secs(5);
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -128,9 +126,7 @@ impl MirrorDriver {
         }
         let ends = sealed_ends(&topics, &status, seal)?;
         if seal.is_forced {
-            if !are_cut_off(source, &topics, &status).await {
-                self.exclude_groups(&source.cluster_id, seal).await?;
-            }
+            self.exclude_groups(&source.cluster_id, seal).await?;
         } else {
             let names = topics.iter().map(|(topic, _)| topic.name.clone()).collect();
             let last = LastOffsets { topics: names, status: &status, held };
@@ -194,25 +190,6 @@ impl MirrorDriver {
             tokio::time::sleep(PAUSE).await;
         }
     }
-}
-
-/// True if each of `topics` is halted, or gone at the source. Force is the only way to keep such a topic, and
-/// the move of the others goes on.
-async fn are_cut_off(
-    source: &Followed,
-    topics: &[(&Topic, &MirroredTopic)],
-    status: &MirrorStatus,
-) -> bool {
-    let listing = match &source.view {
-        Ok(view) => tokio::time::timeout(FORCED_PATIENCE, view.list(&source.cluster_id)).await.ok(),
-        Err(_) => None,
-    };
-    let listing = listing.and_then(Result::ok);
-    topics.iter().all(|(topic, mirrored)| {
-        let led = status.topics.get(&topic.name);
-        led.is_some_and(|it| it.partitions.values().any(|partition| partition.is_halted))
-            || listing.as_ref().is_some_and(|it| it.original_of(mirrored).is_none())
-    })
 }
 
 /// The ends that the present leaders report for this seal.
