@@ -284,7 +284,8 @@ async fn forced_promotion_of_an_output_ends_the_copying_of_offsets_until_it_is_s
         here.promote(&Promotion::default()).await;
         assert_eq!(here.committed("job").await, Some((0, -1)));
 
-        here.client.start_mirror(&mirror("2:9092", &[])).await.unwrap();
+        let started = here.client.start_mirror(&mirror("2:9092", &[])).await.unwrap();
+        assert!(started.warnings.iter().any(|it| it.contains("skips their inputs")), "{started:?}");
         until("the group to follow", async || here.committed("job").await.filter(|it| it.0 == 1))
             .await;
         tokio::join!(biased; here.node.stop(), source.node.stop());

@@ -10,7 +10,7 @@ use crate::driver::words::{list, sentence};
 use crate::driver::{left_behind, rights};
 use ottla_controller::machine::{AlterMirrors, ControllerRefusal, NewMirroredTopic};
 use ottla_metadata::features::MIRROR_VERSION;
-use ottla_metadata::{Image, Mirror, NamePatterns, SourceConnection, topic_name};
+use ottla_metadata::{Image, Mirror, MirrorPhase, NamePatterns, SourceConnection, topic_name};
 use ottla_net::server::RequestContext;
 use ottla_protocol::Str;
 use ottla_protocol::own::alter_mirrors::{
@@ -51,8 +51,9 @@ impl MirrorDriver {
         // What matched at an earlier start need not any more.
         let mut added = given.topics.included.clone();
         added.retain(|pattern| stored.is_none_or(|it| !it.topics.included.contains(pattern)));
-        let survey =
+        let mut survey =
             self.survey((&source, &mirror, &listing), &matching, &added).await.map_err(invalid)?;
+        survey.warnings.extend(groups_after_force(&image, &given));
         let response = response(&mirror.cluster_id, &listing, &matching, &survey);
         let (connection, last) =
             (given.connection.clone(), survey.new.last().map(|it| it.name.clone()));
@@ -257,6 +258,21 @@ async fn survey_groups(
         return Ok(None);
     }
     rights::on_groups(source, &survey.groups).await
+}
+
+/// Warns if `given` has offsets copied again after a forced promotion. The metadata does not say that one was
+/// forced. Its trace is a pattern of groups that is both included and excluded.
+fn groups_after_force(image: &Image, given: &Mirror) -> Option<String> {
+    let groups = &image.mirrors.sources.get(&given.cluster_id)?.groups;
+    let mut topics = image.mirrors.topics_of(&given.cluster_id);
+    let is_after_force = !groups.included.is_disjoint(&groups.excluded)
+        && topics.any(|(_, it)| it.phase != MirrorPhase::Mirroring);
+    sentence(
+        "this resumes the copying of offsets, which 'promote --now' ends, for these groups",
+        given.groups.included.difference(&given.groups.excluded).filter(|_| is_after_force),
+        "; a job whose results were aborted or left behind then skips their inputs here. Leave such jobs \
+         out with --exclude-group, and set their offsets yourself",
+    )
 }
 
 fn fewer_replicas(listing: &Listing, topics: &[TopicName], factor: usize) -> Option<String> {
