@@ -57,6 +57,13 @@ impl Cluster {
         Self { options, network, clock, state: Mutex::default() }
     }
 
+    /// Makes a client with connections of its own, on which a request may take at least `patience`.
+    pub(super) fn with_patience(&self, patience: Duration) -> Self {
+        let mut options = self.options.clone();
+        options.request_timeout = options.request_timeout.max(patience);
+        Self::new(options, Arc::clone(&self.network), Arc::clone(&self.clock))
+    }
+
     pub fn options(&self) -> &ClusterOptions {
         &self.options
     }

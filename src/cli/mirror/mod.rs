@@ -13,7 +13,6 @@ mod verify;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -23,9 +22,6 @@ use crate::findings;
 use ottla_client::properties::Properties;
 use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_types::text::printable;
-
-/// A leader reads from the source before it answers a request of `verify`, perhaps over a slow link.
-const VERIFY_PATIENCE: Duration = Duration::from_secs(240);
 
 /// Move in from a running Kafka cluster: mirror its topics and groups with the same offsets, then make them writable here
 #[derive(Debug, Clone, Args)]
@@ -79,10 +75,8 @@ async fn act(args: &MirrorArgs) -> anyhow::Result<ExitCode> {
             start::run(&*args.connect().await?, request).await
         }
         Action::Status(wanted) => status::run(&*args.connect().await?, wanted).await,
-        Action::Promote(wanted) => {
-            promote::run(&*args.connect().await?, &*args.connect_patiently().await?, wanted).await
-        }
-        Action::Verify(wanted) => verify::run(&*args.connect_patiently().await?, wanted).await,
+        Action::Promote(wanted) => promote::run(&*args.connect().await?, wanted).await,
+        Action::Verify(wanted) => verify::run(&*args.connect().await?, wanted).await,
         Action::Stop { source } => {
             let id = args.connect().await?.stop_mirror(source.as_deref()).await?;
             findings::print(&format!(
@@ -95,22 +89,13 @@ async fn act(args: &MirrorArgs) -> anyhow::Result<ExitCode> {
 }
 
 impl MirrorArgs {
-    async fn connect(&self) -> anyhow::Result<Arc<Cluster>> {
-        self.connect_with(Duration::ZERO).await
-    }
-
-    async fn connect_patiently(&self) -> anyhow::Result<Arc<Cluster>> {
-        self.connect_with(VERIFY_PATIENCE).await
-    }
-
     /// Connects to this cluster. It never gets the source's file: that would show it the source's password.
-    async fn connect_with(&self, patience: Duration) -> anyhow::Result<Arc<Cluster>> {
+    async fn connect(&self) -> anyhow::Result<Arc<Cluster>> {
         let is_start = matches!(self.action, Action::Start(_));
         let own = self.command_config.as_deref().filter(|_| !is_start);
         let properties = read(self.target_config.as_deref().or(own))?;
         let servers = self.connection.servers(&properties)?;
-        let mut options = ClusterOptions::from_properties(&servers, "ottla-mirror", &properties)?;
-        options.request_timeout = options.request_timeout.max(patience);
+        let options = ClusterOptions::from_properties(&servers, "ottla-mirror", &properties)?;
         let connected = connection::connect(options).await;
         if is_start && self.target_config.is_none() {
             return connected.context(

@@ -1,20 +1,17 @@
 //! `promote`: waits until nothing is missing, has the brokers make the topics writable, and returns once
 //! every leader takes producers.
-//!
-//! Equal ends do not show that the source has compacted tombstones before they were mirrored. So compacted
-//! topics are first compared as `verify` does it, once nothing else is missing.
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use futures::StreamExt;
 
 use crate::findings::{NOT_READY, Progress, list, print};
-use crate::mirror::{patterns, verify};
-use ottla_client::configs::{Resource, ResourceType};
-use ottla_client::mirrors::{Phase, Promotion, PromotionProgress, PromotionReport};
+use crate::mirror::patterns;
+use ottla_client::mirrors::{
+    CompactedEnds, Missing, Promotion, PromotionProgress, PromotionReport,
+};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_types::TopicName;
 use ottla_types::text::count;
@@ -25,8 +22,6 @@ use ottla_types::text::some_of;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The wait, beyond `--timeout`, for a promotion that has begun; and that for leaders afterwards.
 const COMPLETION: Duration = Duration::from_secs(60);
-/// The number of topics whose settings are asked for at a time.
-const AT_A_TIME: usize = 32;
 
 /// Make mirrored topics writable here, once the producers at the source have stopped and everything has arrived
 #[derive(Debug, Clone, Args)]
@@ -53,13 +48,8 @@ pub(super) struct PromoteArgs {
     timeout: u32,
 }
 
-/// `patient` is a client of the same cluster that waits long enough for comparisons.
-pub(super) async fn run(
-    cluster: &Cluster,
-    patient: &Cluster,
-    args: &PromoteArgs,
-) -> anyhow::Result<ExitCode> {
-    let report = request_until_settled(cluster, patient, args).await?;
+pub(super) async fn run(cluster: &Cluster, args: &PromoteArgs) -> anyhow::Result<ExitCode> {
+    let report = request_until_settled(cluster, args).await?;
     if report.progress == PromotionProgress::Promoted && !args.dry_run {
         let unready = await_leaders(cluster, &report.topics).await;
         if !unready.is_empty() {
@@ -82,11 +72,9 @@ pub(super) async fn run(
 /// Repeats the request until it is done, in vain, or out of time. Returns the last report.
 async fn request_until_settled(
     cluster: &Cluster,
-    patient: &Cluster,
     args: &PromoteArgs,
 ) -> anyhow::Result<PromotionReport> {
-    let compacted = if args.now { Vec::new() } else { compacted_topics(cluster, args).await? };
-    let mut promotion = Promotion {
+    let promotion = Promotion {
         source: args.source.clone(),
         topics: args.topic.clone(),
         is_forced: args.now,
@@ -94,13 +82,13 @@ async fn request_until_settled(
     };
     let (began, progress) = (cluster.clock().monotonic(), Progress::new(cluster.clock()));
     let mut warned = BTreeSet::new();
-    let (mut is_compared, mut comparison_time) = (false, Duration::ZERO);
+    let mut comparison_time = Duration::ZERO;
     loop {
-        let is_to_compare = !compacted.is_empty() && !is_compared;
-        promotion.is_dry_run = args.dry_run || is_to_compare;
-        let report = cluster.retry("the promotion", || cluster.promote_mirrored(&promotion)).await;
-        let mut report =
-            report.inspect_err(|failure| progress.around(|| say_if_unknown(failure)))?;
+        let time = &mut comparison_time;
+        let report = cluster
+            .promote_compared(&promotion, |ends| compare(cluster, ends, &progress, time))
+            .await;
+        let report = report.inspect_err(|failure| progress.around(|| say_if_unknown(failure)))?;
         for warning in report.warnings.iter().filter(|it| warned.insert((*it).clone())) {
             progress.around(|| eprintln!("WARN {}", printable(warning)));
         }
@@ -108,21 +96,6 @@ async fn request_until_settled(
             // Only the response that begins it has this list, so it must not wait for the end.
             progress.around(|| print(&missing("Left behind or aborted", &report)))?;
         }
-        if is_to_compare && report.progress == PromotionProgress::Ready {
-            let since = cluster.clock().monotonic();
-            let mut topics = compacted.clone();
-            topics.retain(|name| report.topics.contains(name));
-            report.missing = verify::differences(patient, &topics).await?;
-            comparison_time = cluster.clock().monotonic().since(since);
-            if !report.missing.is_empty() {
-                report.progress = PromotionProgress::Waiting;
-            } else if !args.dry_run {
-                is_compared = true;
-                continue;
-            }
-        }
-        // The mirror has fallen behind again.
-        is_compared &= report.progress != PromotionProgress::Waiting;
         let waited = cluster.clock().monotonic().since(began).saturating_sub(comparison_time);
         if is_settled(&report, args, waited) {
             return Ok(report);
@@ -138,20 +111,18 @@ async fn request_until_settled(
     }
 }
 
-/// The topics to promote that are compacted. One whose settings this user may not see counts as such.
-async fn compacted_topics(cluster: &Cluster, args: &PromoteArgs) -> anyhow::Result<Vec<TopicName>> {
-    let mut status = cluster.retry("the mirrors", || cluster.mirror_status()).await?;
-    // The brokers refuse a pattern that matches nothing, in their own words.
-    let _ = patterns::select(&mut status, &args.topic);
-    let mirrored = status.topics.into_iter().filter(|(_, topic)| topic.phase != Phase::Promoted);
-    let looks = mirrored.map(|(name, _)| async move {
-        let resource = Resource { resource_type: ResourceType::Topic, name: name.to_string() };
-        let configs = cluster.describe_config(&resource).await.unwrap_or_default();
-        let policy = configs.into_iter().find(|it| it.name == "cleanup.policy");
-        policy.and_then(|it| it.value).is_none_or(|it| it.contains("compact")).then_some(name)
-    });
-    let found: Vec<_> = futures::stream::iter(looks).buffered(AT_A_TIME).collect().await;
-    Ok(found.into_iter().flatten().collect())
+/// Compares compacted topics, and adds the time that this takes to `time`.
+async fn compare(
+    cluster: &Cluster,
+    ends: CompactedEnds,
+    progress: &Progress,
+    time: &mut Duration,
+) -> Vec<Missing> {
+    let began = cluster.clock().monotonic();
+    let missing =
+        cluster.compare_compacted(&ends, usize::MAX, &|text: &str| progress.show(text)).await;
+    *time += cluster.clock().monotonic().since(began);
+    missing
 }
 
 /// Without a response nobody knows whether the request was carried out.
@@ -229,7 +200,6 @@ fn text(report: &PromotionReport, args: &PromoteArgs) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_client::mirrors::Missing;
 
     #[test]
     fn promotion_that_has_begun_is_awaited_beyond_the_timeout_and_a_lasting_fault_is_not() {

@@ -1,15 +1,20 @@
 //! Mirrors of other clusters. The requests are Ottla's own.
 //!
 //! - `changes`: starts a mirror, promotes its topics, stops it
+//! - `comparison`: compares partitions with the source's; `compacted`: does so before a promotion
 //! - `status`: how far the mirrors are, merged from all brokers
 
 mod changes;
+mod compacted;
+mod comparison;
 mod status;
 
 pub use changes::{
     MirrorStart, Missing, Promotion, PromotionProgress, PromotionReport, StartedMirror,
     StartedTopic,
 };
+pub use compacted::CompactedEnds;
+pub use comparison::{Outcome, Tally};
 pub use status::{
     GroupState, GroupStatus, MirrorStatus, PartitionStatus, Phase, SourceStatus, TopicStatus,
 };
