@@ -7,6 +7,7 @@ use tokio::sync::{Mutex, Semaphore};
 
 use crate::api::consoles::Consoles;
 use crate::api::copy_list::Copies;
+use crate::api::mirrors::comparisons::Comparisons;
 use crate::api::pace::Pace;
 use crate::api::queues::jobs::Redrives;
 use crate::api::vitals::Vitals;
@@ -58,6 +59,7 @@ pub struct Node {
     pub(super) vitals: Vitals,
     pub(super) copies: Copies,
     pub(super) redrives: Redrives,
+    pub(super) comparisons: Comparisons,
     pub(super) pace: Pace,
     /// Held by whoever changes replicas, until this node's metadata shows the change.
     pub(super) moving: Mutex<()>,
@@ -108,6 +110,7 @@ impl Node {
             vitals: Vitals::default(),
             copies: Copies::default(),
             redrives: Redrives::default(),
+            comparisons: Comparisons::default(),
             pace: Pace::default(),
             moving: Mutex::default(),
             schemas: Arc::clone(server.schemas()),

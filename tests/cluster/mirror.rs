@@ -2,7 +2,8 @@
 //! `tests/mirror` has real Kafka.
 
 use std::fs;
-use std::io::Write;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
@@ -41,6 +42,20 @@ fn await_status(cluster: &Cluster, code: i32, parts: &[&str]) {
         let (ended, printed) = run(cluster, "mirror status");
         (ended == code && says(&printed, parts)).then_some(())
     });
+}
+
+/// Asks the console at `port` for a promotion. Returns the whole response.
+fn promote_over_http(port: u16, body: &str) -> std::io::Result<String> {
+    let mut stream = TcpStream::connect(("127.0.0.1", port))?;
+    let request = format!(
+        "POST /api/v1/mirrors/promotion HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
+         X-Ottla-Console: 1\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes())?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    Ok(response)
 }
 
 /// Produces lines with a new idempotent producer. Returns its complaint, if it has one.
@@ -190,7 +205,9 @@ fn forced_promotion_aborts_an_open_transaction_while_the_source_is_gone() {
 #[test]
 fn promotion_is_refused_if_the_source_has_compacted_a_tombstone_that_never_came() {
     let old = Cluster::start(1, &format!("{SMALL}\nlog.cleaner.backoff.ms=100"));
-    let mut new = Cluster::start(1, SMALL);
+    let port = free_port();
+    let mut new =
+        Cluster::start(1, &format!("{SMALL}\nottla.http.listeners=http://127.0.0.1:{port}"));
     let eager = [
         ("cleanup.policy", "compact"),
         ("segment.ms", "100"),
@@ -217,10 +234,17 @@ fn promotion_is_refused_if_the_source_has_compacted_a_tombstone_that_never_came(
     new.await_brokers(1);
     expect(&new, "mirror promote", 3, &["users-0", "1 key", "Nothing was promoted"]);
     expect(&new, "mirror promote --dry-run", 3, &["users-0", "1 key"]);
+    let await_response = |parts: &[&str]| {
+        eventually(&format!("a response with {parts:?}"), || {
+            promote_over_http(port, r#"{"topics":null}"#).ok().filter(|it| says(it, parts))
+        })
+    };
+    await_response(&[r#""state":"waiting""#, "users-0", "1 key", r#""lasting":true"#]);
 
     expect(&new, "topics --delete --topic users", 0, &[]);
     await_status(&new, 0, &["users mirroring 1 0"]);
-    expect(&new, "mirror promote", 0, &["Promoted 1 topic: users"]);
+    expect(&new, "mirror promote --dry-run", 0, &["Ready to promote 1 topic: users"]);
+    await_response(&[r#""state":"promoted""#]);
 }
 
 /// Gives a cluster of one a listener with TLS and SCRAM, and access rules. Returns that listener's address.

@@ -58,14 +58,15 @@ export async function promote(topics, done) {
 
 /** Repeats the request until the topics are promoted. Once it has begun, it goes on without this page. */
 async function complete(request, state) {
-  const end = Date.now() + PATIENCE_MS;
+  let end = Date.now() + PATIENCE_MS;
   for (;;) {
     const report = await request();
     if (report.state === 'promoted') return;
     draw(state, described(report, false), h('p.hint', null, 'The promotion goes ahead as soon as nothing is missing.'));
+    if (report.comparing) end = Date.now() + PATIENCE_MS;
     const isWaiting = report.state === 'waiting';
     if (isWaiting && (Date.now() > end || report.missing.some((one) => one.lasting))) {
-      throw new ApiError('Not ready', 'Nothing was promoted: something is still missing.');
+      throw new ApiError('Not ready', `Nothing was promoted: ${(report.missing.find((one) => one.lasting) ?? report.missing[0])?.sentence}`);
     }
     await pause(500);
   }

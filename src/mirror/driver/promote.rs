@@ -149,7 +149,7 @@ impl MirrorDriver {
             topic.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
         });
         verdict.warnings.extend(sentence(
-            "only 'ottla mirror verify', and 'ottla mirror promote' without --now, look for missed tombstones in these compacted topics",
+            "compacted topics, which are compared with the source for missed tombstones before the promotion, but not with --now or by a command of 0.3.0",
             compacted.map(|topic| &topic.name),
             "",
         ));

@@ -9,12 +9,14 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::api::mirrors::comparisons::UNDER_WAY;
 use crate::api::mirrors::view::MirrorsView;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named, Params};
 use crate::node::Node;
 use crate::visible::Visible;
-use ottla_client::mirrors::{Promotion, PromotionProgress};
+use ottla_client::mirrors::{CompactedEnds, Promotion, PromotionProgress};
+use ottla_types::TopicId;
 
 /// How much to show.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -75,7 +77,7 @@ pub(in crate::api) struct PromotionBody {
     /// True to go ahead without what is missing.
     #[serde(default)]
     now: bool,
-    /// True to change nothing.
+    /// True to change nothing, and to compare no compacted topics.
     #[serde(default)]
     dry_run: bool,
 }
@@ -88,6 +90,8 @@ pub(in crate::api) struct PromotionView {
     /// What it waits for. With `now`: what it leaves behind or aborts.
     missing: Vec<MissingView>,
     warnings: Vec<String>,
+    /// True while it waits for the comparison of compacted topics, which reads them on both sides.
+    comparing: bool,
 }
 
 /// The step that a promotion has reached.
@@ -133,7 +137,16 @@ pub(in crate::api) async fn promote(
         is_forced: body.now,
         is_dry_run: body.dry_run,
     };
-    let report = node.cluster()?.promote_mirrored(&promotion).await?;
+    let cluster = node.cluster()?;
+    let report = if promotion.is_dry_run {
+        cluster.promote_mirrored(&promotion).await?
+    } else {
+        let ids: Vec<TopicId> = node.image().mirrors.topics.keys().copied().collect();
+        let (comparisons, client) = (&node.comparisons, Arc::clone(&cluster));
+        let compare = move |ends: CompactedEnds| comparisons.missing(client, (ids, ends));
+        cluster.promote_compared(&promotion, compare).await?
+    };
+    let comparing = report.missing.iter().any(|it| it.sentence == UNDER_WAY);
     let missing = report.missing.into_iter();
     let missing = missing.map(|it| MissingView { sentence: it.sentence, lasting: it.is_lasting });
     Ok(Json(PromotionView {
@@ -146,6 +159,7 @@ pub(in crate::api) async fn promote(
         topics: report.topics.iter().map(|name| name.as_str().to_owned()).collect(),
         missing: missing.collect(),
         warnings: report.warnings,
+        comparing,
     }))
 }
 
