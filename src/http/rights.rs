@@ -68,13 +68,18 @@ impl UserRights {
     }
 
     fn checked(self) -> Result<UserRights, ApiError> {
-        self.needs.iter().try_for_each(|need| match need {
+        self.check(&self.needs)?;
+        Ok(self)
+    }
+
+    /// Fails unless `needs` hold by now, whatever became of the request's other needs.
+    pub fn check(&self, needs: &[Need]) -> Result<(), ApiError> {
+        needs.iter().try_for_each(|need| match need {
             Need::Allowed((operation, kind, name)) => self.require(*operation, *kind, name),
             Need::NotDenied((operation, kind, name)) => {
                 self.require_not_denied(*operation, *kind, name)
             }
-        })?;
-        Ok(self)
+        })
     }
 
     /// Fails unless the ACLs allow it by now.

@@ -19,13 +19,14 @@ use futures::future::FusedFuture;
 use crate::api::copy_list::{CopyStatus, OneCopy};
 use crate::error::ApiError;
 use crate::node::Node;
-use crate::rights::UserRights;
+use crate::rights::{Need, UserRights};
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::copying::Copying;
 use ottla_client::groups::offsets::{Committed, Offsets};
 use ottla_client::options::{ConsumerOptions, ProducerOptions};
 use ottla_client::{ClientFailure, Cluster};
 use ottla_record::Compression;
+use ottla_security::acl::{self, Operation};
 use ottla_types::{LeaderEpoch, NodeId, TopicId, TopicPartition, watch};
 
 /// The interval at which progress is committed.
@@ -65,6 +66,15 @@ fn once_filled(own: &BTreeMap<String, String>) -> (BTreeMap<String, String>, Vec
 /// The consumer group that records the progress of `node` with its copy to the topic `to`.
 pub(super) fn trace(node: NodeId, to: &str) -> String {
     format!("ottla-copy-by-{node}-to-{to}")
+}
+
+/// What it takes to give the topic `to` its own settings, and to delete the copy's group. Create covers only
+/// the settings that a topic begins with.
+pub(super) fn needs_to_end(to: &str, group: &str) -> [Need; 2] {
+    [
+        Need::NotDenied((Operation::AlterConfigs, acl::ResourceType::Topic, to.to_owned())),
+        Need::NotDenied((Operation::Delete, acl::ResourceType::Group, group.to_owned())),
+    ]
 }
 
 impl OneCopy {
@@ -138,11 +148,16 @@ impl OneCopy {
         if !traces.is_terminated() {
             traces.await;
         }
+        let to = self.copying.copied().to.as_str();
+        let group = trace(node.id(), to);
+        if let Err(error) = rights.check(&needs_to_end(to, &group)) {
+            // The group stays, so that another user can end the copy like one that was cut off.
+            return Some(CopyStatus::Failed(error.message));
+        }
         let settled = match node.image().topic_by_id(self.target) {
             Some(topic) => settle(&cluster, topic.name.as_str(), &self.own_configs).await,
             None => Ok(()),
         };
-        let group = trace(node.id(), self.copying.copied().to.as_str());
         if let Err(failure) = cluster.delete_groups(std::slice::from_ref(&group)).await {
             tracing::warn!(group, "the trace of a copy stays: {failure}");
         }

@@ -11,7 +11,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::api::copier::{settle, trace, while_filled};
+use crate::api::copier::{needs_to_end, settle, trace, while_filled};
 use crate::api::copy_list::{CopyStatus, OneCopy};
 use crate::api::topic::topic_partitions;
 use crate::error::{ApiError, Refused};
@@ -115,10 +115,13 @@ pub(super) async fn create(
     rights.require_not_denied(Operation::Describe, ResourceType::Topic, &wanted.from)?;
     rights.require_create_not_denied(&wanted.to)?;
     let source = node.known_topic(&wanted.from)?;
+    let group = trace(node.id(), &wanted.to);
     let of_records = [
         Need::Allowed((Operation::Read, ResourceType::Topic, wanted.from.clone())),
         Need::NotDenied((Operation::Write, ResourceType::Topic, wanted.to.clone())),
+        Need::NotDenied((Operation::Read, ResourceType::Group, group.clone())),
     ];
+    let of_records = of_records.into_iter().chain(needs_to_end(&wanted.to, &group));
     let rights = if wanted.records { rights.with(of_records)? } else { rights };
     let spans = match wanted.records {
         true => {
@@ -211,6 +214,7 @@ fn view(node: &Node, copy: &OneCopy) -> CopyView {
 )]
 pub(super) async fn show(
     State(node): State<Arc<Node>>,
+    rights: UserRights,
     visible: Visible,
     Named(to): Named<String>,
 ) -> Result<Json<CopyOfTopic>, ApiError> {
@@ -219,6 +223,10 @@ pub(super) async fn show(
         Some(copy) => Some(view(&node, &copy)),
         None => traced(&node, &to).await?,
     };
+    if let Some(copy) = &copy {
+        let group = trace(NodeId(copy.node_id), &to);
+        rights.require_not_denied(Operation::Describe, ResourceType::Group, &group)?;
+    }
     Ok(Json(CopyOfTopic { copy: copy.filter(|copy| visible.topic(&copy.from)) }))
 }
 
@@ -287,8 +295,7 @@ pub(super) async fn stop(
     match traced(&node, &to).await? {
         Some(copy) if copy.state == CopyState::CutOff => {
             let group = trace(NodeId(copy.node_id), &to);
-            rights.require_not_denied(Operation::AlterConfigs, ResourceType::Topic, &to)?;
-            rights.require_not_denied(Operation::Delete, ResourceType::Group, &group)?;
+            rights.check(&needs_to_end(&to, &group))?;
             let cluster = node.cluster()?;
             if let Some(source) = node.image().topic(&copy.from) {
                 settle(&cluster, &to, &source.configs).await?;

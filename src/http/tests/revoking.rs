@@ -172,12 +172,27 @@ async fn copy_fails_when_its_user_loses_a_right() {
     };
     let response = served.broker.connect().await.call(&request).await.unwrap();
     assert_eq!(response.entries[0].error_code, 0, "{response:?}");
-    let user = new_user(&served, 0).await;
-    let copy = json!({"from": "t", "to": "copy", "records": true});
-    assert_eq!(served.send_as(&user, "POST /api/v1/copies", &copy).await.0, 201);
-    let says = READ.befall(&served, &user).await;
-    let job = ended(&served, "/api/v1/copies/copy").await;
-    assert!(job.contains(r#""state":"failed""#) && job.contains(&says), "{job}");
+    // The last column tells whether the new topic still gets its own settings.
+    let cases = [
+        ("a", READ, true),
+        ("b", Loss::Denied(Operation::Read, ResourceType::Group, Acl::ANY), true),
+        ("c", Loss::Denied(Operation::Delete, ResourceType::Group, Acl::ANY), false),
+        ("d", Loss::Denied(Operation::AlterConfigs, ResourceType::Topic, "d"), false),
+    ];
+    for (index, (to, loss, is_settled)) in cases.into_iter().enumerate() {
+        let user = new_user(&served, index).await;
+        let copy = json!({"from": "t", "to": to, "records": true});
+        assert_eq!(served.send_as(&user, "POST /api/v1/copies", &copy).await.0, 201);
+        let says = loss.befall(&served, &user).await;
+        let job = ended(&served, &format!("/api/v1/copies/{to}")).await;
+        let says = says.trim_end_matches(Acl::ANY);
+        assert!(job.contains(r#""state":"failed""#) && job.contains(says), "{job}");
+        assert_eq!(served.send_as(&user, "POST /api/v1/copies", &copy).await.0, 403, "{loss:?}");
+        if !is_settled {
+            let image = served.broker.server().controller().metadata().image();
+            assert!(image.topic(to).unwrap().configs.contains_key("retention.ms"), "{loss:?}");
+        }
+    }
     served.stop().await;
 }
 
