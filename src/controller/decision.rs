@@ -23,7 +23,7 @@ use ottla_metadata::features::ACCESS_IS_STORED;
 use ottla_metadata::timeline::{LastSign, Occasion};
 use ottla_metadata::{AccessRecord, Image, MetadataRecord, MetadataSource};
 use ottla_types::machine::Now;
-use ottla_types::{Clock, ErrorCode, Random};
+use ottla_types::{Clock, ErrorCode, Random, TimestampMs};
 
 /// Number of commands that may wait before callers have to wait too.
 pub const QUEUE_COMMANDS: usize = 1024;
@@ -224,7 +224,10 @@ impl DecisionLoop {
     }
 
     fn decide(&self, image: &Image, id: Option<Uuid>, command: Command) -> Decision {
-        let now = Now { monotonic: self.clock.monotonic(), wall: self.clock.wall() };
+        // A topic's id holds its time, which is compared with brokers' stamps. Tokens go by this clock.
+        let is_stamped = matches!(command, Command::CreateTopics { .. });
+        let wall = if is_stamped { self.stamp_time() } else { self.clock.wall() };
+        let now = Now { monotonic: self.clock.monotonic(), wall };
         let seed = (u128::from(self.random.bits()) << 64) | u128::from(self.random.bits());
         let (liveness, options) = (&self.liveness, &self.options);
         let situation = Situation { image, liveness, options, now, seed };
@@ -232,6 +235,13 @@ impl DecisionLoop {
             Some(id) => decide_once(&situation, id, command),
             None => decide(&situation, command),
         }
+    }
+
+    /// The cluster's time. Until that is known, brokers stamp nothing earlier than the newest event, so this
+    /// clock must not set the timeline back.
+    fn stamp_time(&self) -> TimestampMs {
+        let (is_compared, own) = (self.clock.expiry_time().is_some(), self.clock.stamp_time());
+        if is_compared { own } else { self.metadata.image().timeline.newest_time().max(own) }
     }
 
     /// Commits the drafts one after another, and sends the answers that each makes due. Returns the
@@ -253,14 +263,19 @@ impl DecisionLoop {
                 let _ = done.pending.reply_to.send(Ok(done.reply));
             }
             let Some(draft) = drafts.next() else { return (Vec::new(), Ok(())) };
+            let (wall, at) = (self.clock.wall(), self.stamp_time());
+            let restamped = |sign: LastSign| {
+                let ago_ms = wall.0.saturating_sub(sign.at.0);
+                LastSign { at: TimestampMs(at.0.saturating_sub(ago_ms)), ..sign }
+            };
             let data = EntryData {
                 records: draft.records,
                 decided_in_term: term,
                 decided_on_version: base + committed as u64,
                 occasion: Some(Occasion {
-                    at: self.clock.wall(),
+                    at,
                     controller: self.options.node_id,
-                    last_signs: draft.last_signs,
+                    last_signs: draft.last_signs.into_iter().map(restamped).collect(),
                     asked_by: match draft.requester {
                         Requester::One(client) => Some(client),
                         Requester::None | Requester::Several => None,

@@ -54,7 +54,6 @@ impl Clock for ClusterClock {
             return controller.stamp_time();
         }
         // A broker serves before its first comparison, but not before it has seen its registration.
-        let (image, own) = (controller.metadata().image(), controller.stamp_time());
-        image.timeline.newest_first().next().map_or(own, |event| event.at.max(own))
+        controller.metadata().image().timeline.newest_time().max(controller.stamp_time())
     }
 }

@@ -202,7 +202,7 @@ impl TopicId {
         TopicId(Uuid::from_bytes(bytes))
     }
 
-    /// When the topic was created, by the controller's clock. None if Kafka, a mirror or 0.3.0 created it.
+    /// When the topic was created, by the cluster's time. None if Kafka, a mirror or 0.3.0 created it.
     pub fn creation_time(self) -> Option<TimestampMs> {
         let mut time = [0_u8; 8];
         time[2..].copy_from_slice(&self.0.as_bytes()[..6]);

@@ -56,9 +56,21 @@ impl Clock for SkewedClock {
     }
 }
 
+async fn start_controllers(seams: &[Seams; 2]) -> [Server; 2] {
+    let controller = async |node: usize, seams: Seams| {
+        let own = format!(
+            "process.roles=controller\nnode.id={node}\nlisteners=CONTROLLER://{node}:9093\n"
+        );
+        let config = BrokerConfig::load(&format!("{QUORUM}{own}"), &[], |_| None).unwrap();
+        Server::start(config, seams).await.unwrap()
+    };
+    tokio::join!(controller(1, seams[0].clone()), controller(3, seams[1].clone())).into()
+}
+
 /// Two controllers with one clock, and a broker.
 struct World {
     controllers: [Server; 2],
+    controller_seams: [Seams; 2],
     broker: Node,
     clocks: [Arc<SkewedClock>; 2],
     client: Connection,
@@ -76,14 +88,8 @@ impl World {
             clock: Arc::clone(&clocks[(node - 1) % 2]) as _,
             ..seams()
         };
-        let controller = async |node| {
-            let own = format!(
-                "process.roles=controller\nnode.id={node}\nlisteners=CONTROLLER://{node}:9093\n"
-            );
-            let config = BrokerConfig::load(&format!("{QUORUM}{own}"), &[], |_| None).unwrap();
-            Server::start(config, seams_of(node)).await.unwrap()
-        };
-        let controllers = tokio::join!(controller(1), controller(3)).into();
+        let controller_seams = [seams_of(1), seams_of(3)];
+        let controllers = start_controllers(&controller_seams).await;
         let broker = Node::start_from(seams_of(2), &format!("{QUORUM}{BROKER}")).await;
         let address = HostPort::new("2", 9092);
         let client =
@@ -93,7 +99,7 @@ impl World {
         set(&client, 2, NAME, "max.compaction.lag.ms", "1").await;
         coordinates_group(&client, NAME).await;
         coordinates_transactions(&client, NAME).await;
-        World { controllers, broker, clocks, client }
+        World { controllers, controller_seams, broker, clocks, client }
     }
 
     /// Sets the controllers' clock and the broker's. Then lets them be compared, and the coordinators look for what
@@ -204,4 +210,26 @@ async fn append_time_is_the_clusters_from_the_start_of_a_broker_whose_clock_is_b
         world.set_clocks([0, -MONTH_MS]).await;
     }
     world.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn controller_that_starts_with_its_clock_behind_does_not_set_the_timeline_back() {
+    let World { controllers, broker, clocks, controller_seams, .. } = World::start(0).await;
+    let before = controllers[0].controller().metadata().image().timeline.newest_time();
+    broker.stop().await;
+    for controller in controllers {
+        controller.stop().await;
+    }
+    clocks[0].ahead_ms.store(-MONTH_MS, Ordering::SeqCst);
+    // The controller dates its own election before it can compare clocks.
+    let controllers = start_controllers(&controller_seams).await;
+    let term = || controllers.iter().find_map(|it| it.controller().active_term());
+    let term = until("an election", async || term()).await;
+    let metadata = controllers[0].controller().metadata();
+    let is_announced = || metadata.image().timeline.controller().is_some_and(|it| it.1 >= term);
+    until("its event", async || is_announced().then_some(())).await;
+    assert!(metadata.image().timeline.newest_time() >= before);
+    for controller in controllers {
+        controller.stop().await;
+    }
 }

@@ -101,6 +101,11 @@ impl Timeline {
         self.events.values().rev()
     }
 
+    /// The time of the newest event; 0 if there is none.
+    pub fn newest_time(&self) -> TimestampMs {
+        self.newest_first().next().map_or(TimestampMs(0), |event| event.at)
+    }
+
     /// The deleted topics, with the ids of the events, the newest first.
     pub fn deletions(&self) -> impl Iterator<Item = (i64, &TopicName)> {
         self.newest_first().filter_map(|event| match &event.fact {
