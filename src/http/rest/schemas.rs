@@ -93,6 +93,8 @@ impl Finder {
         part: &str,
         selector: &SchemaSelector,
     ) -> Result<SchemaVersion, RestError> {
+        // The body may name any subject or id, and the answer tells of it.
+        self.rights.require_not_denied(Operation::Read, ResourceType::Topic, SCHEMAS)?;
         self.schemas.loaded().await?;
         if let Some(id) = selector.id {
             return Ok(self.read(|registry| registry.schema_by_id(id, None)).await?);

@@ -323,3 +323,18 @@ async fn change_is_refused_if_its_user_loses_the_right_before_the_body_arrives()
     assert!(response.contains(&says), "{response}");
     served.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn producer_that_is_denied_the_registry_names_no_schema() {
+    let served = with_root().await;
+    post_as_root(&served, "topics", &json!({"name": "t"})).await;
+    let user = new_user(&served, 0).await;
+    let says = Loss::Denied(Operation::Read, ResourceType::Topic, "_schemas");
+    let says = says.befall(&served, &user).await;
+    let avro = "Content-Type: application/vnd.kafka.avro.v2+json\r\n";
+    let headers = format!("{}{avro}", signed_in(&user, "secret"));
+    let body = json!({"value_schema_id": 1, "records": [{"value": "x"}]}).to_string();
+    let (_, response) = served.send("POST /topics/t", &headers, &body).await;
+    assert!(response.contains(&says), "{response}");
+    served.stop().await;
+}
