@@ -223,11 +223,12 @@ pub(super) async fn show(
         Some(copy) => Some(view(&node, &copy)),
         None => traced(&node, &to).await?,
     };
+    let copy = copy.filter(|copy| visible.topic(&copy.from));
     if let Some(copy) = &copy {
         let group = trace(NodeId(copy.node_id), &to);
         rights.require_not_denied(Operation::Describe, ResourceType::Group, &group)?;
     }
-    Ok(Json(CopyOfTopic { copy: copy.filter(|copy| visible.topic(&copy.from)) }))
+    Ok(Json(CopyOfTopic { copy }))
 }
 
 /// Finds a copy that another node is making, or that was cut off, by the consumer group that
