@@ -87,10 +87,10 @@ impl Vouching {
             return None;
         }
         let silence = Duration::from_millis(request.silent_ms.into());
-        let has_asked = known.heard != Monotonic::default();
-        let is_heard = has_asked && now.since(known.heard) < silence;
+        let has_requested = known.heard != Monotonic::default();
+        let is_heard = has_requested && now.since(known.heard) < silence;
         // The controller may have missed that, as only the voters of the time are told.
-        let is_free = has_asked && !known.depends_on_witnesses();
+        let is_free = has_requested && !known.depends_on_witnesses();
         if is_heard || is_free || known.last_request.process != request.process {
             return None;
         }

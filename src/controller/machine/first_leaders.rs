@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::machine::recovery::{self, Candidate};
+use crate::machine::candidates::{Candidate, away};
 use crate::machine::settings::Settings;
 use crate::machine::situation::Situation;
 use ottla_metadata::{Cause, Image, LeaderRecoveryState, Partition, Topic, election};
@@ -21,7 +21,7 @@ pub(super) fn elect(
     candidates: &[Candidate],
 ) -> Option<(Partition, Cause)> {
     let mut is_any_away = false;
-    for node in recovery::away(situation.image, partition, candidates) {
+    for node in away(situation.image, partition, candidates) {
         let broker = situation.image.broker(node)?;
         // Before Kafka 3.7 replicas had no directories. Their brokers are about to name them.
         let is_unplaced = broker.is_active() && !broker.has_offline_directories;

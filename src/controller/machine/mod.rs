@@ -17,7 +17,7 @@
 //! - `features`: the feature levels of the cluster; `tiering`: which topics may be tiered
 //! - `once`: clients' commands are carried out once, however often they are sent
 //! - `elect_leaders`: elections on request, and the return of preferred leaders
-//! - `tick`: work that is due as time passes; `recovery`: leaders for lost partitions
+//! - `tick`: work that is due as time passes; `recovery`: leaders for lost partitions, from their `candidates`
 //! - `first_leaders`: the first leaders of partitions that were taken over from Kafka
 //! - `decision`: the consequences of a command; `draft`: a decision under construction; `settings`: the settings that elections depend on
 
@@ -26,6 +26,7 @@ mod alter_configs;
 mod alter_partition;
 pub mod balancing;
 mod brokers;
+mod candidates;
 mod command;
 mod create_topics;
 mod decision;

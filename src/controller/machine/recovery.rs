@@ -1,8 +1,7 @@
 //! Leaders for lost partitions: no replica is known to have all committed records, so the logs are compared
 //! (rule `eligible`).
 
-use std::cmp::Reverse;
-
+use crate::machine::candidates::{away, candidates, longest};
 use crate::machine::directories::{DirectoryLoads, lacks_directory, usable};
 use crate::machine::draft::Draft;
 use crate::machine::fencing::current;
@@ -11,17 +10,7 @@ use crate::machine::{
     Decision, LogEnd, LogEnds, Note, Reply, ReportedLogEnd, Situation, first_leaders, replicas,
 };
 use ottla_metadata::{Cause, Image, Partition, Topic, election};
-use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionId};
-
-/// The log of a replica whose broker is in service.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Candidate {
-    pub(super) node: NodeId,
-    /// The last epoch and the log end. Greater is better.
-    pub(super) end: (LeaderEpoch, Offset),
-    /// True if this is the log that was last in the ISR or ELR, or what is left of it.
-    pub(super) was_in_sync: bool,
-}
+use ottla_types::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionId};
 
 /// Takes in reports about lost partitions. The last one that a partition waits for brings its
 /// recovery.
@@ -79,48 +68,6 @@ pub(super) fn settle_reported(situation: &Situation<'_>, draft: &mut Draft) {
             }
         }
     }
-}
-
-/// Returns the logs of the replicas in service, in the order of replicas. None until all have reported: one that
-/// had just left the ISR may have what all others have lost.
-pub(super) fn candidates(
-    image: &Image,
-    partition: &Partition,
-    ends: &LogEnds,
-) -> Option<Vec<Candidate>> {
-    let mut candidates = Vec::new();
-    for &node in &partition.replicas {
-        let is_in_place = election::is_active_replica(image, partition, node);
-        if !is_in_place && !lacks_directory(image, partition, node) {
-            continue;
-        }
-        let broker_epoch = image.broker(node)?.broker_epoch;
-        let end = ends.get(&node).filter(|end| end.broker_epoch == broker_epoch)?;
-        // A log in another directory was moved there by hand, or is a new or an old one: the broker runs on the
-        // wrong disk. The epoch rose by one when the last leader went.
-        let is_recent =
-            end.last_epoch != LeaderEpoch::NONE && end.last_epoch.next() >= partition.leader_epoch;
-        let was_in_sync = partition.last_known_elr.contains(&node) && (is_in_place || is_recent);
-        candidates.push(Candidate { node, end: (end.last_epoch, end.log_end), was_in_sync });
-    }
-    Some(candidates)
-}
-
-/// Returns the registered replicas that are not among `candidates`. They may come back with their logs.
-pub(super) fn away<'a>(
-    image: &'a Image,
-    partition: &'a Partition,
-    candidates: &'a [Candidate],
-) -> impl Iterator<Item = NodeId> + 'a {
-    let replicas = partition.replicas.iter().copied();
-    replicas.filter(|node| {
-        image.broker(*node).is_some() && !candidates.iter().any(|it| it.node == *node)
-    })
-}
-
-/// Among equals the first in the order of replicas.
-fn longest(candidates: &[Candidate]) -> Option<NodeId> {
-    candidates.iter().min_by_key(|it| Reverse(it.end)).map(|it| it.node)
 }
 
 /// Elects the longest log, once every member of the last ISR and ELR is back. An unregistered member was given up

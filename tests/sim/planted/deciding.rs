@@ -36,9 +36,9 @@ pub const BUGS: &[Bug] = &[
         breaks: "a partition that lost everybody is recovered from whoever is back, without the rest \
                  of its last members (rule `unclean`)",
         edits: &[(
-            "src/controller/machine/tick.rs",
-            "was_in_sync && is_away",
-            "was_in_sync && !PLANTED && is_away",
+            "src/controller/machine/recovery.rs",
+            "|| partition.last_known_elr.contains(&node)",
+            "|| (!PLANTED && partition.last_known_elr.contains(&node))",
         )],
     },
     Bug {

@@ -1,0 +1,60 @@
+//! The logs among which a lost partition's leader is chosen.
+
+use std::cmp::Reverse;
+
+use crate::machine::directories::lacks_directory;
+use crate::machine::situation::LogEnds;
+use ottla_metadata::{Image, Partition, election};
+use ottla_types::{LeaderEpoch, NodeId, Offset};
+
+/// The log of a replica whose broker is in service.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Candidate {
+    pub(super) node: NodeId,
+    /// The last epoch and the log end. Greater is better.
+    pub(super) end: (LeaderEpoch, Offset),
+    /// True if this is the log that was last in the ISR or ELR, or what is left of it.
+    pub(super) was_in_sync: bool,
+}
+
+/// Returns the logs of the replicas in service, in the order of replicas. None until all have reported: one that
+/// had just left the ISR may have what all others have lost.
+pub(super) fn candidates(
+    image: &Image,
+    partition: &Partition,
+    ends: &LogEnds,
+) -> Option<Vec<Candidate>> {
+    let mut candidates = Vec::new();
+    for &node in &partition.replicas {
+        let is_in_place = election::is_active_replica(image, partition, node);
+        if !is_in_place && !lacks_directory(image, partition, node) {
+            continue;
+        }
+        let broker_epoch = image.broker(node)?.broker_epoch;
+        let end = ends.get(&node).filter(|end| end.broker_epoch == broker_epoch)?;
+        // A log in another directory was moved there by hand, or is a new or an old one: the broker runs on the
+        // wrong disk. The epoch rose by one when the last leader went.
+        let is_recent =
+            end.last_epoch != LeaderEpoch::NONE && end.last_epoch.next() >= partition.leader_epoch;
+        let was_in_sync = partition.last_known_elr.contains(&node) && (is_in_place || is_recent);
+        candidates.push(Candidate { node, end: (end.last_epoch, end.log_end), was_in_sync });
+    }
+    Some(candidates)
+}
+
+/// Returns the registered replicas that are not among `candidates`. They may come back with their logs.
+pub(super) fn away<'a>(
+    image: &'a Image,
+    partition: &'a Partition,
+    candidates: &'a [Candidate],
+) -> impl Iterator<Item = NodeId> + 'a {
+    let replicas = partition.replicas.iter().copied();
+    replicas.filter(|node| {
+        image.broker(*node).is_some() && !candidates.iter().any(|it| it.node == *node)
+    })
+}
+
+/// Among equals the first in the order of replicas.
+pub(super) fn longest(candidates: &[Candidate]) -> Option<NodeId> {
+    candidates.iter().min_by_key(|it| Reverse(it.end)).map(|it| it.node)
+}
