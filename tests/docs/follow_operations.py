@@ -99,6 +99,20 @@ def disks(here: Machines) -> None:
     here.run(PAGE.line("ottla log-dirs --verify"))
 
 
+def missing_disk(here: Machines) -> None:
+    here.run("ottla topics --create --topic lone --replica-assignment 3,3")
+    here.run_until("ottla topics --describe --topic lone", "Partition: 1\tLeader: 3")
+    until("a replica on disk 2", lambda: list(here.folder(3).glob("disks/2/lone-*")))
+    here.stop(3)
+    here.configure(3, "log.dirs=/disks/1")
+    here.start(3)
+    here.await_health(3)
+    offline = "ottla topics --describe --unavailable-partitions"
+    here.run(offline, "Topic: lone")
+    here.run_until(PAGE.line("ottla leader-election --election-type unclean --all"), "lone-")
+    here.run_until(offline, without="Topic: lone")
+
+
 def retention_waits_for_the_next_check(here: Machines) -> None:
     start = "ottla get-offsets --topic short --time earliest"
     here.run("ottla topics --create --topic short --replica-assignment 2")
@@ -259,7 +273,7 @@ def adding_and_removing_controllers(here: Machines) -> None:
 
 
 follow(
-    [trio_with_orders, health, upgrading, transactions, disks, retention_waits_for_the_next_check],
+    [trio_with_orders, health, upgrading, transactions, disks, missing_disk, retention_waits_for_the_next_check],
     [trio_with_orders, moving_partitions, replacing_a_broker],
     [trio_with_orders, backup_and_restoring, copy_without_a_pause],
     [trio_with_orders, majority_down_and_lost, adding_and_removing_controllers],
