@@ -240,6 +240,12 @@ fn promotion_is_refused_if_the_source_has_compacted_a_tombstone_that_never_came(
         })
     };
     await_response(&[r#""state":"waiting""#, "users-0", "1 key", r#""lasting":true"#]);
+    expect(&old, "configs --alter --topic users --add-config cleanup.policy=delete", 0, &[]);
+    eventually("the new policy", || {
+        let configs = new.ottla(&["configs", "--describe", "--topic", "users"]);
+        (!configs.contains("cleanup.policy=compact")).then_some(())
+    });
+    expect(&new, "mirror promote", 3, &["users-0", "1 key"]);
 
     expect(&new, "topics --delete --topic users", 0, &[]);
     await_status(&new, 0, &["users mirroring 1 0"]);

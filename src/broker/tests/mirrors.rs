@@ -284,8 +284,14 @@ async fn forced_promotion_of_an_output_ends_the_copying_of_offsets_until_it_is_s
         here.promote(&Promotion::default()).await;
         assert_eq!(here.committed("job").await, Some((0, -1)));
 
-        let started = here.client.start_mirror(&mirror("2:9092", &[])).await.unwrap();
-        assert!(started.warnings.iter().any(|it| it.contains("skips their inputs")), "{started:?}");
+        let job = || vec!["job".to_owned()];
+        for start in [
+            MirrorStart { excluded_groups: job(), ..mirror("2:9092", &[]) },
+            MirrorStart { groups: job(), ..mirror("2:9092", &[]) },
+        ] {
+            let warnings = here.client.start_mirror(&start).await.unwrap().warnings;
+            assert!(warnings.iter().any(|it| it.contains("skips their inputs")), "{warnings:?}");
+        }
         until("the group to follow", async || here.committed("job").await.filter(|it| it.0 == 1))
             .await;
         tokio::join!(biased; here.node.stop(), source.node.stop());

@@ -204,6 +204,11 @@ impl Letter {
         })
     }
 
+    /// True if the record to send back has something that was read from the source topic.
+    pub(super) fn takes_from_source(&self, edit: &Edit) -> bool {
+        !self.is_copy && self.content.is_ok() && !edit.replaces_all()
+    }
+
     /// Returns the record to send back, which counts one redrive more. No edit can lower that count.
     /// The record has had its delay, so it gets only one that the edit gives it.
     pub(super) fn outgoing(&self, edit: &Edit, max_redrives: u32) -> Result<Content, Obstacle> {
@@ -306,6 +311,15 @@ mod tests {
 
     fn gone() -> Obstacle {
         Obstacle::Gone(TopicPartition::new("orders", 2), Offset(7))
+    }
+
+    #[test]
+    fn given_value_takes_nothing_from_a_source_whose_original_is_gone() {
+        let edit = Edit { value: Some(Some("mine".into())), ..Edit::default() };
+        let mut letter = letter(None, OWN);
+        assert!(!letter.takes_from_source(&edit));
+        letter.content = Ok(content(Some("read"), ""));
+        assert!(letter.takes_from_source(&edit), "the key and the headers");
     }
 
     #[test]

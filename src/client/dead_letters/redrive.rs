@@ -139,8 +139,7 @@ impl Run<'_> {
         let Redrive { edit, max_redrives, .. } = self.redrive;
         let content = checked.and_then(|_| letter.outgoing(edit, max_redrives.get()));
         if content.is_ok()
-            && !letter.is_copy
-            && !edit.replaces_all()
+            && letter.takes_from_source(edit)
             && let Some(doubt) = self.scan.sources.doubt(origin).await?
         {
             return Ok(Err(doubt));

@@ -10,10 +10,14 @@ use crate::configs::{Resource, ResourceType};
 use crate::error::ClientFailure;
 use crate::mirrors::changes::{Missing, Promotion, PromotionProgress, PromotionReport};
 use crate::mirrors::status::Phase;
+use crate::timeline::TimelinePart;
 use ottla_types::{Offset, TopicName, TopicPartition};
 
 /// The number of topics whose settings are asked for at a time.
 const AT_A_TIME: usize = 32;
+/// The most events of a topic that are read. One with more is compared.
+const EVENTS: i32 = 1_000;
+const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// The partitions to compare, with their high watermarks here if their leaders tell them. No tombstone is
 /// missed while these stay the same.
@@ -117,11 +121,18 @@ impl Cluster {
         Ok((report, ends))
     }
 
-    /// True also if this user may not see the topic's settings.
+    /// True if the topic is compacted or may have been, and if this user may not see that.
     async fn may_be_compacted(&self, topic: &TopicName) -> bool {
         let resource = Resource { resource_type: ResourceType::Topic, name: topic.to_string() };
         let configs = self.describe_config(&resource).await.unwrap_or_default();
-        let policy = configs.into_iter().find(|it| it.name == "cleanup.policy");
-        policy.and_then(|it| it.value).is_none_or(|it| it.contains("compact"))
+        let policy = configs.into_iter().find(|it| it.name == CLEANUP_POLICY);
+        if policy.and_then(|it| it.value).is_none_or(|it| it.contains("compact")) {
+            return true;
+        }
+        let history = self.timeline(TimelinePart::Newest, EVENTS, Some(topic.as_str())).await;
+        history.ok().is_none_or(|page| {
+            let mut keys = page.events.iter().map(|event| event.facts.key.as_deref());
+            page.has_more || keys.any(|key| key == Some(CLEANUP_POLICY))
+        })
     }
 }

@@ -53,7 +53,7 @@ impl MirrorDriver {
         added.retain(|pattern| stored.is_none_or(|it| !it.topics.included.contains(pattern)));
         let mut survey =
             self.survey((&source, &mirror, &listing), &matching, &added).await.map_err(invalid)?;
-        survey.warnings.extend(groups_after_force(&image, &given));
+        survey.warnings.extend(groups_after_promotion(&image, &given));
         let response = response(&mirror.cluster_id, &listing, &matching, &survey);
         let (connection, last) =
             (given.connection.clone(), survey.new.last().map(|it| it.name.clone()));
@@ -245,9 +245,10 @@ async fn survey_groups(
                     none, and reports no error";
         survey.warnings.push(hint.to_owned());
     } else if survey.groups.is_empty() {
-        survey
-            .warnings
-            .push(format!("no group of the source matches {}", list(&mirror.groups.included)));
+        let patterns = list(&mirror.groups.included);
+        let hint =
+            format!("no group of the source matches {patterns}, or all that do are excluded");
+        survey.warnings.push(hint);
     }
     survey.warnings.extend(sentence(
         "groups that the source does not list",
@@ -260,18 +261,18 @@ async fn survey_groups(
     rights::on_groups(source, &survey.groups).await
 }
 
-/// Warns if `given` has offsets copied again after a forced promotion. The metadata does not say that one was
-/// forced. Its trace is a pattern of groups that is both included and excluded.
-fn groups_after_force(image: &Image, given: &Mirror) -> Option<String> {
-    let groups = &image.mirrors.sources.get(&given.cluster_id)?.groups;
+/// Warns if `given` adds groups after a promotion. The metadata does not say whether that was forced.
+fn groups_after_promotion(image: &Image, given: &Mirror) -> Option<String> {
+    let stored = &image.mirrors.sources.get(&given.cluster_id)?.groups;
     let mut topics = image.mirrors.topics_of(&given.cluster_id);
-    let is_after_force = !groups.included.is_disjoint(&groups.excluded)
-        && topics.any(|(_, it)| it.phase != MirrorPhase::Mirroring);
+    let is_promoted = topics.any(|(_, it)| it.phase != MirrorPhase::Mirroring);
+    let is_new = |it: &&String| !stored.included.contains(*it) || stored.excluded.contains(*it);
+    let added = given.groups.included.difference(&given.groups.excluded).filter(is_new);
     sentence(
-        "this resumes the copying of offsets, which 'promote --now' ends, for these groups",
-        given.groups.included.difference(&given.groups.excluded).filter(|_| is_after_force),
-        "; a job whose results were aborted or left behind then skips their inputs here. Leave such jobs \
-         out with --exclude-group, and set their offsets yourself",
+        "topics are promoted, and this copies the offsets of more groups",
+        added.filter(|_| is_promoted),
+        "; a job whose results 'promote --now' has aborted or left behind then skips their inputs here. \
+         Leave such jobs out with --exclude-group, and set their offsets yourself",
     )
 }
 

@@ -14,7 +14,7 @@ use crate::api::mirrors::view::MirrorsView;
 use crate::error::{ApiError, Refused};
 use crate::extract::{Body, Named, Params};
 use crate::node::Node;
-use crate::visible::Visible;
+use crate::visible::{HIDDEN, Visible};
 use ottla_client::mirrors::{CompactedEnds, Promotion, PromotionProgress};
 use ottla_types::TopicId;
 
@@ -126,6 +126,7 @@ struct MissingView {
 )]
 pub(in crate::api) async fn promote(
     State(node): State<Arc<Node>>,
+    visible: Visible,
     Body(body): Body<PromotionBody>,
 ) -> Result<Json<PromotionView>, ApiError> {
     if body.topics.as_ref().is_some_and(Vec::is_empty) {
@@ -139,16 +140,20 @@ pub(in crate::api) async fn promote(
     };
     let cluster = node.cluster()?;
     let report = if promotion.is_dry_run {
-        cluster.promote_mirrored(&promotion).await?
+        cluster.promote_mirrored(&promotion).await
     } else {
         let ids: Vec<TopicId> = node.image().mirrors.topics.keys().copied().collect();
         let (comparisons, client) = (&node.comparisons, Arc::clone(&cluster));
         let compare = move |ends: CompactedEnds| comparisons.missing(client, (ids, ends));
-        cluster.promote_compared(&promotion, compare).await?
+        cluster.promote_compared(&promotion, compare).await
     };
+    let report = report.map_err(|failure| visible.error(failure.into()))?;
     let comparing = report.missing.iter().any(|it| it.sentence == UNDER_WAY);
     let missing = report.missing.into_iter();
-    let missing = missing.map(|it| MissingView { sentence: it.sentence, lasting: it.is_lasting });
+    let shown = |text: String| if visible.text(&text) { text } else { HIDDEN.to_owned() };
+    let missing =
+        missing.map(|it| MissingView { sentence: shown(it.sentence), lasting: it.is_lasting });
+    let topics = report.topics.iter().map(|name| name.as_str().to_owned());
     Ok(Json(PromotionView {
         state: match report.progress {
             PromotionProgress::Waiting => PromotionState::Waiting,
@@ -156,9 +161,9 @@ pub(in crate::api) async fn promote(
             PromotionProgress::Sealing => PromotionState::Promoting,
             PromotionProgress::Promoted => PromotionState::Promoted,
         },
-        topics: report.topics.iter().map(|name| name.as_str().to_owned()).collect(),
+        topics: topics.filter(|name| visible.topic(name)).collect(),
         missing: missing.collect(),
-        warnings: report.warnings,
+        warnings: report.warnings.into_iter().map(shown).collect(),
         comparing,
     }))
 }
