@@ -26,6 +26,8 @@ const PRODUCERS: [i64; 10] = [0, 1, 1_000, 1_001, 2_000, 2_001, 3_000, 3_001, 4_
 /// The longest pause between two actions, in milliseconds.
 const PAUSE_MS: u64 = 20;
 
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The number of actions in each partition before the mirror starts.
 const PAST: u32 = 40;
 
@@ -39,6 +41,12 @@ pub async fn run(source: Arc<Mutex<Source>>, partitions: i32) {
     while !source.lock().is_abandoned() {
         source.lock().act(&mut paused_until);
         tokio::time::sleep(Duration::from_millis(1 + random.below(PAUSE_MS))).await;
+    }
+    // Kafka ends the transactions that its producers have left open.
+    tokio::time::sleep(TRANSACTION_TIMEOUT).await;
+    let mut source = source.lock();
+    for name in source.names() {
+        source.end_transactions(name);
     }
 }
 
