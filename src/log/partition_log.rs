@@ -35,7 +35,7 @@ use ottla_storage::{Disk, Offload};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{
     Clock, DirectoryId, LeaderEpoch, Monotonic, Offset, ProducerEpoch, ProducerId, TimestampMs,
-    TopicId, TopicPartition, watch,
+    TopicId, TopicIdPartition, TopicPartition, watch,
 };
 
 /// The state behind the writer's lock, which appending and truncating take.
@@ -93,6 +93,8 @@ pub struct DirectoryShared {
     pub(crate) flush_timers: FlushTimers<Log>,
     /// The logs at which the next checkpoint has to look, each once.
     pub(crate) changed: Mutex<Vec<Weak<Log>>>,
+    /// The logs that the catalog had at the start, and whose folders were missing.
+    pub(crate) gone: Mutex<BTreeSet<TopicIdPartition>>,
     /// The turns to read a piece of a response on an async worker.
     pub(crate) streaming: Semaphore,
     /// The size of all such pieces so far.

@@ -54,6 +54,7 @@ impl DirectoryShared {
             gate: CatalogGate::new(catalog),
             flush_timers: FlushTimers::default(),
             changed: Mutex::default(),
+            gone: Mutex::default(),
             streaming: Semaphore::new(cores().div_ceil(2)),
             streamed_bytes: AtomicU64::new(0),
             leases: Leases::default(),

@@ -181,7 +181,9 @@ impl Replicas {
         if wanted.is_some_and(|wanted| self.is_offline_here(wanted)) {
             return Err(HostError::Offline);
         }
-        let is_wanted = |(directory, _): &LogInDirectory| Some(directory.directory_id()) == wanted;
+        let is_wanted = |(directory, log): &LogInDirectory| {
+            Some(directory.directory_id()) == wanted && !log.is_stand_in()
+        };
         let has_most =
             |(_, (_, log)): &(usize, &LogInDirectory)| (log.latest_epoch(), log.log_end_offset());
         let chosen = found
@@ -238,6 +240,7 @@ impl Replicas {
         let (topic_id, owner) = (replica.topic_id, owner(image));
         let new = NewLog { topic_partition, topic_id, config, older_producers, owner };
         let log = directory.create_together(new).await?;
+        self.online_directories().for_each(|any| any.mark_if_gone(&log));
         self.chosen.forget(&replica.topic_partition);
         Ok((directory, log))
     }

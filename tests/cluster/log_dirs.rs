@@ -79,9 +79,10 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
     let history = load.finish();
     let second = cluster.node(1).directories[1].clone();
     let (disk, lost) = (second.with_extension("disk"), in_second(&cluster));
+    let warnings = |cluster: &Cluster| cluster.node(1).log_output().matches(WAITS).count();
     let start_without_the_disk = |cluster: &mut Cluster| {
-        let warnings = |cluster: &Cluster| cluster.node(1).log_output().matches(WAITS).count();
         cluster.terminate(1);
+        let lost = in_second(cluster);
         let before = warnings(cluster);
         fs::rename(&second, &disk).unwrap();
         fs::create_dir(&second).unwrap();
@@ -95,6 +96,18 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
     cluster.terminate(1);
     fs::remove_dir_all(&second).unwrap();
     fs::rename(&disk, &second).unwrap();
+    cluster.spawn(1);
+    cluster.await_in_sync(TOPIC, 1);
+    history.check(&cluster, TOPIC, PARTITIONS);
+
+    // One folder is moved away by hand, and later into the other directory.
+    cluster.terminate(1);
+    let (name, before) = (format!("{TOPIC}-{}", lost[0]), warnings(&cluster));
+    fs::rename(second.join(&name), &disk).unwrap();
+    cluster.spawn(1);
+    eventually("the broker's warning", || (warnings(&cluster) > before).then_some(()));
+    cluster.terminate(1);
+    fs::rename(&disk, cluster.node(1).directories[0].join(&name)).unwrap();
     cluster.spawn(1);
     cluster.await_in_sync(TOPIC, 1);
     history.check(&cluster, TOPIC, PARTITIONS);

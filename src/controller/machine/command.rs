@@ -440,6 +440,6 @@ pub struct LogEnd {
     pub directory: DirectoryId,
     /// The epoch of the last batch; [`LeaderEpoch::NONE`] if the log is empty.
     pub last_epoch: LeaderEpoch,
-    /// One past the last record.
+    /// One past the last record; [`Offset::UNKNOWN`] if the log's folder is gone.
     pub log_end: Offset,
 }

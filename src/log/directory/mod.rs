@@ -5,7 +5,7 @@
 //!   reserve
 //! - `kafkas`: recognises what Kafka wrote
 //! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is mended
-//! - `salvage`: keeps the rest of a log whose first segments are gone
+//! - `salvage`: keeps the rest of a log whose first segments are gone; `gone`: remembers a missing folder
 //! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own
@@ -13,6 +13,7 @@
 pub(crate) mod create;
 pub(crate) mod damage;
 pub(crate) mod free_space;
+mod gone;
 pub(crate) mod kafkas;
 pub(crate) mod marker;
 pub(crate) mod meta_properties;

@@ -390,6 +390,7 @@ fn forget_lost(
         }
         tracing::error!(topic_id = %id.topic_id, name, "the directory of a log is gone");
         damage.lost()?;
+        shared.gone.lock().insert(*id);
         let catalog = shared.gate.catalog();
         let deleted = shared.gate.durably(|batch| stored::delete_log(catalog, batch, *id));
         deleted.and_then(|deleted| deleted).map_err(StorageError::from)?;

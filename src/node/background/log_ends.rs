@@ -12,6 +12,7 @@ use ottla_controller::machine::{Command, LogEnd, Reply, awaited_brokers, awaits_
 use ottla_controller::{Controller, Submitter};
 use ottla_log::LogDirectory;
 use ottla_metadata::{Image, MetadataSource};
+use ottla_types::text::first_of;
 use ottla_types::{BrokerEpoch, Clock, LeaderEpoch, NodeId, Offset, TopicPartition};
 
 /// The controller's time to answer, and the pause before the next try.
@@ -23,6 +24,9 @@ const LOGS_IN_REPORT: usize = 10_000;
 /// How long lost partitions wait before a broker says what for, and the interval at which it repeats that.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(3);
 const EXPLAIN_EVERY: Duration = Duration::from_secs(15);
+
+/// The most partitions that a warning names.
+const MOST_NAMED: usize = 10;
 
 /// Reports the log ends of lost partitions.
 pub struct LogEndReports {
@@ -68,21 +72,22 @@ impl LogEndReports {
 
     fn explain(&self, logs: &[LogEnd]) {
         let image = self.metadata.image();
-        let lacks_its_log = |log: &&LogEnd| {
-            let partition =
-                image.topic_by_id(log.topic_id).and_then(|it| it.partition(log.partition));
-            partition.filter(|it| it.last_known_elr.contains(&self.node_id)).is_some_and(|it| {
-                log.last_epoch == LeaderEpoch::NONE
-                    || it.directory_of(self.node_id) != Some(log.directory)
-            })
-        };
-        let lacking = logs.iter().filter(lacks_its_log).count();
-        if lacking > 0 {
+        let lacking = logs.iter().filter_map(|log| {
+            let topic = image.topic_by_id(log.topic_id)?;
+            let partition = topic.partition(log.partition)?;
+            let is_missing = log.last_epoch == LeaderEpoch::NONE
+                || partition.directory_of(self.node_id) != Some(log.directory);
+            (is_missing && partition.last_known_elr.contains(&self.node_id))
+                .then(|| format!("{}-{}", topic.name, log.partition))
+        });
+        let lacking: Vec<String> = lacking.collect();
+        if !lacking.is_empty() {
             tracing::warn!(
-                "this broker was last in sync for {lacking} partitions, and lacks their logs, so they have no \
-                 leader: is log.dirs right, and the disk mounted? If the disk is lost, start the other \
-                 replicas. `ottla leader-election --election-type unclean --all-topic-partitions` then goes on \
-                 with the longest logs, without the records that only this broker had"
+                "this broker was last in sync for {}, and the logs are not where they were, so there is no \
+                 leader: is log.dirs right, and the disk mounted? Otherwise start the other replicas. \
+                 `ottla leader-election --election-type unclean --all-topic-partitions` then goes on with the \
+                 longest logs that are there, and gives up what these lack",
+                first_of(&lacking, MOST_NAMED)
             );
         }
         let awaited = awaited_brokers(&image);
@@ -106,6 +111,7 @@ impl LogEndReports {
                 Some((directory.directory_id(), log))
             });
             let (directory, last_epoch, log_end) = match hosting {
+                Some((directory, log)) if log.is_stand_in() => (directory, None, Offset::UNKNOWN),
                 Some((directory, log)) => match log.salvageable_end() {
                     // Without an epoch it loses to every whole log, whose older records it would delete.
                     Some(end) => (directory, None, end),

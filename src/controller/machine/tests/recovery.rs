@@ -235,18 +235,25 @@ fn a_disk_is_given_up_by_an_unclean_election_and_the_longest_log_leads() {
 }
 
 #[test]
-fn a_log_that_was_moved_by_hand_leads_and_an_old_copy_does_not() {
-    for (epochs_behind, leader) in [(0, 1), (1, -1)] {
-        let mut world = World::of(1);
-        world.create(&[1], &[]);
-        world.fence(1);
-        world.start(1, world.died(1));
-        let led_in = world.partition().leader_epoch.0;
-        world.fence(1);
-        start_on_another_disk(&mut world, 1);
-        report(&mut world, 1, led_in - epochs_behind, 500);
+fn a_log_in_another_directory_may_be_an_old_one_and_leads_only_as_a_lone_replica() {
+    for (replicas, leader) in [(&[1][..], 1), (&[1, 2, 3], -1)] {
+        let mut world = last_leader_on_another_disk(replicas);
+        report(&mut world, 1, 0, 500);
         assert_eq!(world.state().0, leader);
     }
+}
+
+#[test]
+fn rule_eligible_last_members_whose_folders_are_gone_elect_nobody() {
+    let mut world = all_lost();
+    world.start(3, PreviousRun::Unclean);
+    for (node, last_epoch, end) in [(1, -1, -1), (2, -1, -1), (3, 0, 10)] {
+        report(&mut world, node, last_epoch, end);
+    }
+    world.pass(Duration::from_secs(60));
+    assert_eq!(world.state(), (-1, vec![], vec![], vec![1, 2]));
+    report(&mut world, 2, 0, 20);
+    assert_eq!(world.state().0, 2);
 }
 
 #[test]
