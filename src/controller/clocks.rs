@@ -95,8 +95,14 @@ impl Controller {
     /// never earlier than this node's own clock.
     pub fn stamp_time(&self) -> TimestampMs {
         let wall = self.clock.wall();
-        let agreed = self.agreed_time.lock().map(|it| carried_on(it, self.clock.monotonic()));
-        agreed.filter(|it| it.0 >= wall.0.saturating_add_unsigned(WRONG_MS)).unwrap_or(wall)
+        let learned = *self.agreed_time.lock();
+        match learned.map(|it| carried_on(it, self.clock.monotonic())) {
+            Some(agreed) if agreed.0 >= wall.0.saturating_add_unsigned(WRONG_MS) => agreed,
+            Some(_) => wall,
+            None if self.is_only_member() => wall,
+            // A broker serves before its first comparison, but not before it has seen its registration.
+            None => self.metadata().image().timeline.newest_time().max(wall),
+        }
     }
 
     fn is_only_member(&self) -> bool {

@@ -1,6 +1,5 @@
 //! The node's clock, checked against the other nodes' wherever time gives up data.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use ottla_controller::Controller;
@@ -12,13 +11,11 @@ pub struct ClusterClock {
     own: Arc<dyn Clock>,
     /// The data directories are opened first, and the controller has this clock too.
     controller: OnceLock<Weak<Controller>>,
-    /// True once the cluster's time was known. It spares each append the question.
-    has_compared: AtomicBool,
 }
 
 impl ClusterClock {
     pub fn new(own: Arc<dyn Clock>) -> Arc<Self> {
-        Arc::new(Self { own, controller: OnceLock::new(), has_compared: AtomicBool::new(false) })
+        Arc::new(Self { own, controller: OnceLock::new() })
     }
 
     /// Until this is called nothing expires.
@@ -45,15 +42,6 @@ impl Clock for ClusterClock {
     }
 
     fn stamp_time(&self) -> TimestampMs {
-        let Some(controller) = self.controller() else { return self.own.wall() };
-        if self.has_compared.load(Ordering::Relaxed) {
-            return controller.stamp_time();
-        }
-        if self.expiry_time().is_some() {
-            self.has_compared.store(true, Ordering::Relaxed);
-            return controller.stamp_time();
-        }
-        // A broker serves before its first comparison, but not before it has seen its registration.
-        controller.metadata().image().timeline.newest_time().max(controller.stamp_time())
+        self.controller().map_or_else(|| self.own.wall(), |controller| controller.stamp_time())
     }
 }
