@@ -213,9 +213,15 @@ impl Operator<'_> {
             return Ok(());
         };
         let (began, owners) = (self.begin(), self.owners());
+        let coordinator = self.scene.lock().cluster.coordinator;
         self.stop(number, Order::Close).await;
         self.order([number], Order::Run);
         self.settle("after the restart of a static instance").await;
+        // A client sends its leave once. If that met a coordinator that was moving, the member's session has to end.
+        let has_moved = self.scene.lock().cluster.coordinator != coordinator;
+        if has_moved && self.scene.lock().left_unheard_at >= began {
+            return Ok(());
+        }
         let needless = self.moves(began).into_iter().find(|it| it.to != owners[&it.task]);
         needless
             .map_or(Ok(()), |it| Err(format!("a static instance restarts, and that costs {it:?}")))

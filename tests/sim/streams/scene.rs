@@ -35,6 +35,8 @@ pub struct Scene {
     pub old_processes: BTreeSet<String>,
     /// The tasks that have got another destination since the operator last cleared this.
     pub moves: Vec<Move>,
+    /// The last time when a thread left, and its coordinator did not confirm that.
+    pub left_unheard_at: Duration,
     /// True once the faults are over.
     pub is_ending: bool,
     pub cluster: Cluster,
@@ -121,6 +123,7 @@ impl Scene {
             heard_at: BTreeMap::new(),
             old_processes: BTreeSet::new(),
             moves: Vec::new(),
+            left_unheard_at: Duration::ZERO,
             is_ending: false,
             cluster: Cluster::default(),
             awaited: None,

@@ -257,7 +257,9 @@ impl<'a> Member<'a> {
         self.commit().await;
         self.lose_all(if self.plan.is_static { AWAY } else { LEAVES });
         // If this fails, the group finds out by itself.
-        self.send().await;
+        if self.send().await.is_none_or(|response| response.error_code != 0) {
+            self.scene.lock().left_unheard_at = self.now();
+        }
     }
 
     /// Returns false if the thread fails.
