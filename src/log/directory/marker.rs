@@ -3,10 +3,10 @@
 //!
 //! A directory that is rolled back in place gets an earlier running marker of the same run, on the same
 //! mount. So the marker has a stamp that keeps rising, and a file in the machine's memory has the same.
+//! Without that file, nothing shows that the marker is the run's last one.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 
 use crate::error::StorageError;
@@ -29,8 +29,8 @@ pub enum PreviousRun {
         /// The broker epoch of that run.
         broker_epoch: BrokerEpoch,
     },
-    /// Its process died, but since then the machine has been up and the file system mounted: the
-    /// page cache has survived, so nothing is lost.
+    /// Its process died, but since then the machine has been up, and the file system mounted and not
+    /// rolled back: the page cache has survived, so nothing is lost.
     ProcessDied {
         /// The broker epoch of that run.
         broker_epoch: BrokerEpoch,
@@ -88,15 +88,16 @@ impl Markers {
     pub(crate) fn previous_run(&self, is_new: bool) -> PreviousRun {
         let running = self.read_running();
         // Files that are copied back over a directory leave a later clean-shutdown marker in place.
-        let is_rolled_back = running.as_ref().is_some_and(|marker| self.is_outdated(marker));
-        if is_rolled_back {
+        let is_latest = running.as_ref().is_none_or(|marker| self.is_latest(marker));
+        if is_latest && let Some(broker_epoch) = self.read_clean() {
+            return PreviousRun::Clean { broker_epoch };
+        }
+        if !is_latest && self.last_stamp().is_some() {
             tracing::warn!(
                 path = %self.directory.display(),
-                "the directory is older than its last run left it, as after a restore from a snapshot: \
+                "the directory is not as its last run left it, as after a restore from a snapshot: \
                  its replicas leave the ISRs and catch up"
             );
-        } else if let Some(broker_epoch) = self.read_clean() {
-            return PreviousRun::Clean { broker_epoch };
         }
         match running {
             Some(marker) => {
@@ -104,7 +105,7 @@ impl Markers {
                 let known = broker_epoch != BrokerEpoch::NONE;
                 let same_boot = !self.boot_id.is_empty() && *marker.boot_id == *self.boot_id;
                 let same_directory = marker.directory_id == self.directory_id.0;
-                let same_files = !is_rolled_back && self.is_where_it_was(&marker);
+                let same_files = is_latest && self.is_where_it_was(&marker);
                 if known && same_boot && same_directory && same_files {
                     PreviousRun::ProcessDied { broker_epoch }
                 } else {
@@ -120,9 +121,7 @@ impl Markers {
     /// system stays mounted, and not for a copy. A volume may be detached, or rolled back to a
     /// snapshot, while the machine runs on.
     ///
-    /// If the system does not tell, the boot id must suffice. This matters most for the files in a
-    /// container's own layer: nobody detaches that, and they would count as unclean after each
-    /// `kill -9`.
+    /// If the system does not tell, the stamp must suffice.
     fn is_where_it_was(&self, marker: &RunningMarker) -> bool {
         let known = |number: i64| (number != 0).then_some(number.cast_unsigned());
         let before = Origin { mounting: known(marker.mounting), born: known(marker.born) };
@@ -130,11 +129,14 @@ impl Markers {
         now.is_ok_and(|now| now.can_be(&before))
     }
 
-    /// True if the run has gone on after it wrote this marker. A process that dies in
+    /// True if the run is known to have ended with this marker. A process that dies in
     /// [`Self::stamp`] leaves the marker one ahead. Releases up to 0.3.0 write no stamp.
-    fn is_outdated(&self, marker: &RunningMarker) -> bool {
-        let is_other = |last: i64| marker.stamp != last && marker.stamp != last.wrapping_add(1);
-        marker.stamp != 0 && self.last_stamp().is_some_and(is_other)
+    fn is_latest(&self, marker: &RunningMarker) -> bool {
+        match self.last_stamp() {
+            Some(last) => marker.stamp != 0 && [last, last.wrapping_add(1)].contains(&marker.stamp),
+            // A real machine without a place for stamps has no boot id either: see `kernel_boot_id`.
+            None => !self.can_stamp() && !self.boot_id.is_empty(),
+        }
     }
 
     /// True if the machine has a place for stamps.
@@ -144,11 +146,24 @@ impl Markers {
 
     /// Outdates all copies of the running marker. Nothing is synced: the stamp matters only while
     /// the page cache survives. Must not run at the same time as [`Self::write_running`].
+    ///
+    /// A failure removes the last stamp, which would go on vouching for all later snapshots.
     pub(crate) fn stamp(&self) -> io::Result<()> {
+        let raised = self.raise_stamp();
+        if raised.is_err() && self.disk.exists(&self.stamp_path()) {
+            self.disk.remove_file(&self.stamp_path())?;
+        }
+        raised
+    }
+
+    fn raise_stamp(&self) -> io::Result<()> {
         let file = self.disk.open(&self.directory.join(RUNNING), OpenMode::Write)?;
         let size_bytes = usize::try_from(file.size_bytes()?).map_err(io::Error::other)?;
         let marker = decode(&file.read_vec_at(size_bytes, 0)?).ok_or(io::ErrorKind::InvalidData)?;
-        let stamp = self.last_stamp().unwrap_or(0).wrapping_add(1);
+        if marker.stamp != self.last_stamp().unwrap_or(0) {
+            return Err(io::Error::other("the stamp is gone, or the directory was rolled back"));
+        }
+        let stamp = marker.stamp.wrapping_add(1);
         // In place, so that the file keeps its origin. It never gets shorter.
         file.write_at(&[IoSlice::new(&encode(&RunningMarker { stamp, ..marker }))], 0)?;
         self.keep_stamp(stamp)
@@ -265,15 +280,12 @@ pub(crate) fn clean_marker(broker_epoch: BrokerEpoch) -> String {
     format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}")
 }
 
-/// Returns the kernel's boot id, which tells a restarted machine from a restarted process; empty if
-/// there is none.
+/// Returns the kernel's boot id, which tells a restarted machine from a restarted process. It is
+/// empty if there is none, or no `/dev/shm`, as on macOS: a rollback would then pass for a restart.
 pub fn kernel_boot_id() -> String {
-    let id = if cfg!(target_os = "macos") {
-        // No file has it.
-        let sysctl = Command::new("/usr/sbin/sysctl").args(["-n", "kern.bootsessionuuid"]).output();
-        sysctl.ok().and_then(|output| String::from_utf8(output.stdout).ok())
-    } else {
-        std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
-    };
+    if !Path::new(SHARED_MEMORY).is_dir() {
+        return String::new();
+    }
+    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
     id.unwrap_or_default().trim().to_owned()
 }

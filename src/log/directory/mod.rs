@@ -424,18 +424,16 @@ impl LogDirectory {
 }
 
 async fn stamp_regularly(directory: Weak<LogDirectory>, mut stopped: watch::Receiver<bool>) {
-    let mut has_warned = false;
     loop {
         let is_due = |it: &Arc<LogDirectory>| !it.is_offline() && it.markers().can_stamp();
         let Some(open) = directory.upgrade().filter(is_due) else { return };
         let (shared, job) = (Arc::clone(&open.shared), move || open.stamp_blocking());
-        if let Ok(Err(error)) = offload(&*shared.offload, job).await
-            && !std::mem::replace(&mut has_warned, true)
-        {
+        if let Ok(Err(error)) = offload(&*shared.offload, job).await {
             tracing::warn!(
                 path = %shared.path.display(), %error,
-                "no stamp can be written, here or in /dev/shm: a rollback of the directory may go unnoticed"
+                "no stamp can be kept, here or in /dev/shm: if this process is killed, that counts as unclean"
             );
+            return;
         }
         drop(shared);
         tokio::select! {

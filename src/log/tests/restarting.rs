@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::world::*;
 use crate::{AppendOrigin, LogDirectory, LogEnvironment, MetaProperties, OpenError, PreviousRun};
-use ottla_storage::{CatalogError, Disk};
+use ottla_storage::{CatalogError, Disk, Operation};
 use ottla_types::{BrokerEpoch, LeaderEpoch, Offset};
 
 #[test]
@@ -147,6 +147,48 @@ fn rule_unclean_a_directory_that_is_rolled_back_in_place_is_not_as_the_process_l
             file.write_at(&[std::io::IoSlice::new(&snapshot)], 0).unwrap();
         }
         assert_eq!(after.open().previous_run(), expected, "{stamps_later} later, closes: {closes}");
+    }
+}
+
+/// Without a stamp in the machine's memory, nothing tells a restart from a rollback.
+#[test]
+fn rule_unclean_a_kill_counts_as_unclean_unless_a_stamp_vouches_for_the_marker() {
+    fn empty_memory(world: &World) {
+        world.disk.remove_dir_all(Path::new("/dev/shm")).unwrap();
+        world.disk.create_dir_all(Path::new("/dev/shm")).unwrap();
+    }
+    type Change = fn(&World, &LogDirectory);
+    let cases: [(&str, Change); 4] = [
+        ("a new container", |world, _| empty_memory(world)),
+        ("a new container, and files copied over those of a clean stop", |world, directory| {
+            let marker = Path::new("/data/.ottla_running");
+            let snapshot = world.disk.read(marker).unwrap();
+            directory.close_blocking().unwrap();
+            world.disk.write_atomic(marker, &snapshot).unwrap();
+            empty_memory(world);
+        }),
+        ("a stamp that has stopped rising", |world, directory| {
+            world.disk.fail(Operation::Write, 1);
+            directory.stamp_blocking().unwrap_err();
+        }),
+        ("a rollback under the running process", |world, directory| {
+            let marker = Path::new("/data/.ottla_running");
+            let snapshot = world.disk.read(marker).unwrap();
+            directory.stamp_blocking().unwrap();
+            let file = world.disk.open(marker, ottla_storage::OpenMode::Write).unwrap();
+            file.write_at(&[std::io::IoSlice::new(&snapshot)], 0).unwrap();
+            directory.stamp_blocking().unwrap_err();
+        }),
+    ];
+    for (what, change) in cases {
+        let world = World::new();
+        world.disk.create_dir_all(Path::new("/dev/shm")).unwrap();
+        let directory = world.open();
+        directory.set_broker_epoch(BrokerEpoch(8)).unwrap();
+        directory.stamp_blocking().unwrap();
+        change(&world, &directory);
+        let unclean = PreviousRun::Unclean { broker_epoch: Some(BrokerEpoch(8)) };
+        assert_eq!(world.kill().open().previous_run(), unclean, "{what}");
     }
 }
 
