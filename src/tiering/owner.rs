@@ -8,6 +8,9 @@
 //! A clone of a running broker knows that broker's latest marker, and cannot tell it from one of its own last run. So
 //! each run begins with a *watch*: it deletes nothing until a living original would have written its next marker.
 //!
+//! A stopped original writes none. So a marker also names the *place* of its writer. A broker that finds its own marker
+//! from another place was moved or copied, and cannot tell which: that marker counts as a copy's.
+//!
 //! A broker that was added to one of the two clusters has no copy. It learns of the other cluster from the *conflicts*:
 //! one object for each directory that has found a copy's marker.
 
@@ -20,7 +23,7 @@ use bytes::Bytes;
 use super::context::{TieringContext, TieringParts, Watch};
 use ottla_metadata::topic_name::REMOTE_LOG_METADATA;
 use ottla_remote_store::StoreError;
-use ottla_storage::offload;
+use ottla_storage::{Origin, offload};
 use ottla_types::Monotonic;
 use ottla_types::ids::uuid_to_base64;
 
@@ -77,6 +80,8 @@ struct Markers {
     in_store: Vec<String>,
     /// The ids that this disk has drawn, or the disk that it was copied from until then.
     own: Vec<String>,
+    /// Where the directory is now: see [`place`].
+    place: String,
 }
 
 impl Markers {
@@ -84,20 +89,23 @@ impl Markers {
         let folder = parts.bucket.marker_folder(parts.directory_id).map_err(in_store)?;
         let found = names_in(parts, &folder).await?;
         // After the listing: an id is in the file before its marker is in the store.
-        let (disk, path) = (Arc::clone(&parts.disk), parts.directory.join(FILE));
-        let read = offload(&*parts.offload, move || disk.read(&path)).await;
-        let content = match read.map_err(|error| error.to_string())? {
+        let (disk, directory) = (Arc::clone(&parts.disk), parts.directory.clone());
+        let read = move || (disk.read(&directory.join(FILE)), disk.origin(&directory));
+        let (read, origin) =
+            offload(&*parts.offload, read).await.map_err(|error| error.to_string())?;
+        let place = place(parts, origin.map_err(|error| on_disk(parts, &error))?);
+        let content = match read {
             Ok(content) => content,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(on_disk(parts, &error)),
         };
         let own = String::from_utf8_lossy(&content).lines().map(str::to_owned).collect();
-        Ok(Self { folder, in_store: found, own })
+        Ok(Self { folder, in_store: found, own, place })
     }
 
     fn check(&self) -> Result<(), String> {
         let Some(id) = self.in_store.iter().find(|id| !self.own.contains(id)) else {
-            return Ok(());
+            return self.check_place();
         };
         Err(format!(
             "a copy of this broker's disk uses the same objects, and has left the marker {}/{id} in the cluster's \
@@ -107,9 +115,27 @@ impl Markers {
         ))
     }
 
-    /// The markers in the store that this disk knows.
+    fn check_place(&self) -> Result<(), String> {
+        let elsewhere = self.in_store.iter().filter(|id| !self.is_from_here(id));
+        let keys: Vec<String> = elsewhere.map(|id| format!("{}/{id}", self.folder)).collect();
+        if keys.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "this broker's disk was moved or copied, or the broker has another address. If it was copied, the \
+             original may need the same objects: give this cluster a folder of its own, with `ottla storage \
+             new-cluster --cluster-id`. If no other cluster needs this folder, remove from it {}",
+            keys.join(" and ")
+        ))
+    }
+
+    fn is_from_here(&self, id: &str) -> bool {
+        id.split('.').nth(1) == Some(self.place.as_str())
+    }
+
+    /// The markers in the store that this disk knows, and that were written in this place.
     fn known(&self) -> impl Iterator<Item = &String> {
-        self.in_store.iter().filter(|id| self.own.contains(id))
+        self.in_store.iter().filter(|id| self.own.contains(id) && self.is_from_here(id))
     }
 
     async fn write(&mut self, parts: &TieringParts, id: &str) -> Result<(), String> {
@@ -124,6 +150,18 @@ impl Markers {
         let key = format!("{}/{id}", self.folder);
         parts.bucket.write_marker(&key, Bytes::from_static(CONTENT)).await.map_err(in_store)
     }
+}
+
+/// A checksum of what a restart keeps and a copy changes. A copy of the files gives the directory another time of
+/// creation. A clone of the device keeps that, but needs another path or address to run beside the original.
+///
+/// Mounts and device numbers change with a boot, and a pod's addresses for clients with its machine: they are left out.
+fn place(parts: &TieringParts, directory: Origin) -> String {
+    let listeners = &parts.live.started_with().listeners;
+    let listener = listeners.all.iter().find(|it| it.name == listeners.inter_broker);
+    let address = listener.map(|it| it.advertised.to_string()).unwrap_or_default();
+    let place = format!("{} {address} {}", directory.born.unwrap_or(0), parts.directory.display());
+    format!("{:08x}", crc32c::crc32c(place.as_bytes()))
 }
 
 async fn check(parts: &TieringParts) -> Result<(), String> {
@@ -253,7 +291,8 @@ impl Run {
         // It stays for one more interval: a listing may miss both a marker that comes and one that goes.
         let previous = self.latest.clone().filter(|_| is_needed);
         if is_needed {
-            let id = format!("{}.{}", uuid_to_base64(parts.random.uuid()), interval.as_millis());
+            let random = uuid_to_base64(parts.random.uuid());
+            let id = format!("{random}.{}.{}", markers.place, interval.as_millis());
             markers.write(parts, &id).await?;
             self.latest = Some(id);
         }

@@ -701,7 +701,39 @@ async fn clone_deletes_no_object_of_a_stopped_original_that_ran_on_after_the_cop
 }
 
 #[tokio::test(start_paused = true)]
-async fn clone_of_a_stopped_original_deletes_objects_only_until_that_comes_back() {
+async fn copy_of_a_stopped_original_in_another_place_deletes_no_object_until_the_markers_are_removed()
+ {
+    for (has_new_folder, address) in
+        [(true, ""), (false, "advertised.listeners=PLAINTEXT://1:9192\n")]
+    {
+        let (World { queue, store, .. }, copy) = original(&Volume::default()).await;
+        queue.node.stop().await;
+        if has_new_folder {
+            let (new, old) = (Path::new("/one"), Path::new("/old"));
+            copy.disk.rename(new, old).unwrap();
+            copy.disk.create_dir_all(new).unwrap();
+            for entry in copy.disk.list(old).unwrap() {
+                copy.disk.rename(&old.join(&entry.name), &new.join(&entry.name)).unwrap();
+            }
+        }
+        let markers: Vec<String> =
+            store.objects().into_keys().filter(|key| key.contains("/owners/")).collect();
+        let seams = copy.mounted(seams_of("1", &Arc::default(), &store));
+        let clone = Node::start_with(seams, &format!("{SETTINGS}{address}")).await;
+        delete_records(&clone, 1).await;
+        until_notice(&clone, "1", "was moved or copied").await;
+        tokio::time::sleep(MARKER_INTERVAL).await;
+        assert_eq!(count_segments(&store), 2, "{address}");
+        for key in &markers {
+            store.tamper(key, None);
+        }
+        until("the deletion", async || (count_segments(&store) == 1).then_some(())).await;
+        clone.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn clone_in_the_place_of_a_stopped_original_deletes_objects_only_until_that_comes_back() {
     let volume = Volume::default();
     let (World { queue, store, .. }, copy) = original(&volume).await;
     queue.node.stop().await;
