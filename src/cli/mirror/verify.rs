@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
@@ -11,15 +10,11 @@ use clap::Args;
 use crate::findings::{PROBLEM, Progress, list, print};
 use crate::mirror::patterns;
 use crate::table::Table;
+use ottla_client::Cluster;
 use ottla_client::mirrors::{MirrorStatus, Outcome, Phase, Tally};
-use ottla_client::{ClientFailure, Cluster};
 use ottla_types::text::count;
 use ottla_types::text::size;
 use ottla_types::{TopicName, TopicPartition};
-
-/// The pause before a look whether the mirror has got further, and the most pauses in a row.
-const PAUSE: Duration = Duration::from_millis(500);
-const MAX_WAITS: usize = 40;
 
 /// Compare the mirrored records with the source's, one by one. It reads all of them on both sides
 #[derive(Debug, Clone, Args)]
@@ -37,7 +32,7 @@ pub(super) struct VerifyArgs {
 
 pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<ExitCode> {
     // First, so that the status has the topics and partitions that were on their way.
-    let of_topics = compare_topics(cluster, args).await;
+    let of_topics = cluster.await_mirrored_topics(&args.topic).await;
     let mut status = cluster.mirror_status().await?;
     patterns::select(&mut status, &args.topic)?;
     let partitions = partitions(&status, args)?;
@@ -59,22 +54,6 @@ pub(super) async fn run(cluster: &Cluster, args: &VerifyArgs) -> anyhow::Result<
         0 if failures.is_empty() => Ok(ExitCode::SUCCESS),
         0 => bail!("the lists of topics could not be compared"),
         left => bail!("{} could not be compared", count(left, "partition")),
-    }
-}
-
-/// Says which topics and partitions only the source has. Waits a while for those that the mirror will bring.
-async fn compare_topics(
-    cluster: &Cluster,
-    args: &VerifyArgs,
-) -> Result<Vec<String>, ClientFailure> {
-    let mut waits = 0;
-    loop {
-        let missing = cluster.compare_mirrored_topics(&args.topic).await?;
-        if waits >= MAX_WAITS || missing.iter().all(|it| it.is_lasting) {
-            return Ok(missing.into_iter().map(|it| it.sentence).collect());
-        }
-        waits += 1;
-        tokio::time::sleep(PAUSE).await;
     }
 }
 

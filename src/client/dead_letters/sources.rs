@@ -17,6 +17,7 @@ use crate::timeline::TimelinePart;
 use ottla_protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
 };
+use ottla_protocol::own::describe_timeline::TOPIC_DELETED;
 use ottla_protocol::own::{GROUP_HISTORY, SCHEMAS};
 use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, Offset, TimestampMs, TopicId, TopicName, TopicPartition};
@@ -32,8 +33,6 @@ const AHEAD_BYTES: usize = 1 << 20;
 const MAX_AHEAD_MS: i64 = 3_600_000;
 /// The most by which a producer's clock is taken to be ahead, where timestamps are the only evidence.
 const CLOCK_SKEW_MS: i64 = 1_000;
-/// The kind of the timeline's event for a deleted topic.
-const TOPIC_DELETED: i8 = 10;
 const EVENTS_PER_PAGE: i32 = 1_000;
 
 /// Tells whether the user may read or write a topic. It is for a client that has more rights than its

@@ -66,14 +66,38 @@ struct Verification<'a> {
     cluster: &'a Cluster,
     max_keys: usize,
     show_progress: &'a (dyn Fn(&str) + Sync),
-    total: Mutex<Tally>,
     partitions: usize,
-    finished: Mutex<usize>,
+    so_far: Mutex<SoFar>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct SoFar {
+    total: Tally,
+    finished: usize,
     /// Once the mirror has stood still for one partition, the others do not wait as long.
-    max_waits: Mutex<usize>,
+    has_stood_still: bool,
 }
 
 impl Cluster {
+    /// Like [`Cluster::compare_mirrored_topics`], but waits a while for what the mirror will bring.
+    ///
+    /// # Errors
+    /// A source does not answer, or no broker knows the request.
+    pub async fn await_mirrored_topics(
+        &self,
+        topics: &[String],
+    ) -> Result<Vec<String>, ClientFailure> {
+        let mut waits = 0;
+        loop {
+            let missing = self.compare_mirrored_topics(topics).await?;
+            if waits >= MAX_WAITS || missing.iter().all(|it| it.is_lasting) {
+                return Ok(missing.into_iter().map(|it| it.sentence).collect());
+            }
+            waits += 1;
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
     /// Compares partitions, each with true if it is promoted. Gives one up if more than `max_keys` of its
     /// keys have to be remembered. Returns each topic's outcome, and a sentence for each partition that could
     /// not be compared.
@@ -92,10 +116,8 @@ impl Cluster {
             cluster: &patient,
             max_keys,
             show_progress,
-            total: Mutex::default(),
             partitions: partitions.len(),
-            finished: Mutex::new(0),
-            max_waits: Mutex::new(MAX_WAITS),
+            so_far: Mutex::default(),
         };
         let failures = verification.compare_all(partitions, &mut outcomes).await;
         (outcomes, failures)
@@ -117,7 +139,7 @@ impl Verification<'_> {
         let mut results = futures::stream::iter(comparisons).buffer_unordered(AT_A_TIME);
         let mut failures = Vec::new();
         while let Some((partition, result)) = results.next().await {
-            *self.finished.lock() += 1;
+            self.so_far.lock().finished += 1;
             let outcome = outcomes.entry(partition.topic.clone()).or_default();
             match result {
                 Ok((tally, difference)) => {
@@ -194,8 +216,9 @@ impl Verification<'_> {
                     request.from_offset
                 ));
             }
-            if is_at_end && stalls >= *self.max_waits.lock() {
-                *self.max_waits.lock() = 1;
+            let max_waits = if self.so_far.lock().has_stood_still { 1 } else { MAX_WAITS };
+            if is_at_end && stalls >= max_waits {
+                self.so_far.lock().has_stood_still = true;
                 let sentence = format!(
                     "the source has the offsets {} to {}, which have not come here; see 'ottla mirror status'",
                     response.end_offset,
@@ -230,9 +253,9 @@ impl Verification<'_> {
     }
 
     fn show(&self, stretch: &VerifyMirrorResponse) {
-        let total = self.total.lock().plus(Tally::of(stretch));
-        *self.total.lock() = total;
-        let finished = *self.finished.lock();
+        let SoFar { total, finished, .. } = *self.so_far.lock();
+        let total = total.plus(Tally::of(stretch));
+        self.so_far.lock().total = total;
         (self.show_progress)(&format!(
             "Compared {finished} of {}, {} records, {}",
             count(self.partitions, "partition"),

@@ -103,19 +103,14 @@ pub(super) async fn show(
         return Json(Timeline { events: Vec::new(), more: false, leaders_now: Vec::new() });
     }
     // The limit counts what is shown: a client could not go on from an empty page.
-    let mut query =
-        TimelineQuery { before: params.before, after: None, topic, in_bursts, limit: limit + 1 };
-    loop {
-        let page = image.events(&query);
-        let mut shown = page.events.iter().filter_map(|it| EventView::of(it, in_bursts, &visible));
-        let events: Vec<EventView> = shown.by_ref().take(limit).collect();
-        let more = shown.next().is_some();
-        if more || !page.has_more {
-            let leaders_now = topic.map(|topic| image.leaders_now(topic)).unwrap_or_default();
-            return Json(Timeline { events, more, leaders_now });
-        }
-        query.limit *= 4;
-    }
+    let query =
+        TimelineQuery { before: params.before, after: None, topic, in_bursts, limit: usize::MAX };
+    let all = image.events(&query).events;
+    let mut shown = all.iter().filter_map(|it| EventView::of(it, in_bursts, &visible));
+    let events: Vec<EventView> = shown.by_ref().take(limit).collect();
+    let more = shown.next().is_some();
+    let leaders_now = topic.map(|topic| image.leaders_now(topic)).unwrap_or_default();
+    Json(Timeline { events, more, leaders_now })
 }
 
 /// Streams each new event.

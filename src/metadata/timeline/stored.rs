@@ -3,13 +3,13 @@
 use crate::timeline::{BrokerChange, Burst, Event, Fact, InBurst, MIRROR_NOTICE, Touched, Whose};
 use crate::{Cause, ConfigResource};
 use ottla_protocol::Str;
-use ottla_protocol::own::describe_timeline::{TimelineEvent, ToldBurst, TouchedPartition};
+use ottla_protocol::own::describe_timeline::{
+    TOPIC_CREATED, TOPIC_DELETED, TimelineEvent, ToldBurst, TouchedPartition,
+};
 use ottla_types::{LeaderEpoch, NodeId, PartitionId, TimestampMs, TopicName, TopicPartition};
 
 const CONTROLLER: i8 = 1;
-const TOPIC_CREATED: i8 = 8;
 const TOPIC_GROWN: i8 = 9;
-const TOPIC_DELETED: i8 = 10;
 const LEADERS: i8 = 11;
 const ISR: i8 = 12;
 const CONFIG: i8 = 13;

@@ -6,6 +6,11 @@ use crate::ApiKey;
 use crate::codec::Str;
 use crate::message;
 
+/// The [`TimelineEvent::kind`] for a created topic.
+pub const TOPIC_CREATED: i8 = 8;
+/// The [`TimelineEvent::kind`] for a deleted topic.
+pub const TOPIC_DELETED: i8 = 10;
+
 message! {
     /// Asks for a part of the timeline.
     pub request DescribeTimelineRequest: ApiKey::DescribeTimeline, (0..=0, flexible 0) => DescribeTimelineResponse {
