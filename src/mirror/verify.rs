@@ -1,4 +1,5 @@
-//! Compares a mirrored partition with its source on its leader, one stretch at a time.
+//! Compares a mirrored partition with its source on its leader, one stretch at a time. Also tells whether it
+//! can have missed a tombstone at all.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -111,6 +112,33 @@ pub async fn verify(
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+/// Looks for a gap in the offsets of the next stretch from `from` on, without the source. A tombstone that
+/// never came leaves one, whatever the topic's settings have become. Returns what is left to look at, or
+/// none if there may be a gap.
+pub async fn seek_gap(
+    fetcher: &MirrorFetcher,
+    name: &TopicPartition,
+    from: Offset,
+) -> Result<Option<Range<Offset>>, VerifyError> {
+    let partition = fetcher.replicas.partition(name).map_err(VerifyError::Here)?;
+    let end = partition.gapless_from(partition.leading_epoch().map_err(VerifyError::Here)?);
+    let log = partition.log();
+    // Markers that stand in for compacted ones may fill a small gap (`fetcher::lost_markers`).
+    if log.config().cleanup_compact {
+        return Ok(None);
+    }
+    let stretch = Stretch { fetcher, partition, log, aborts_from: end, found: Verified::default() };
+    let clock = &fetcher.seams().clock;
+    let (began, mut next) = (clock.monotonic(), from);
+    while next < end && clock.monotonic().since(began) < STRETCH_TIME {
+        match stretch.read_here(move |log| after_gapless(log, next..end)).await? {
+            Some(after) => next = after,
+            None => return Ok(None),
+        }
+    }
+    Ok(Some(next..end))
 }
 
 /// One attempt.
@@ -326,6 +354,24 @@ fn batches_here(
     Ok((batches.map_err(|error| VerifyError::Unreadable(error.to_string()))?, slice.next_offset))
 }
 
+/// Returns the offset after the first piece of `offsets`, if the log has a record for each offset in it. Blocks.
+fn after_gapless(log: &Log, offsets: Range<Offset>) -> Result<Option<Offset>, VerifyError> {
+    let mut next = offsets.start.max(log.log_start_offset());
+    if next >= offsets.end {
+        return Ok(Some(next));
+    }
+    let headers =
+        log.batch_headers(ReadMode::Blocking, next..offsets.end, i64::MAX, MAX_PIECE_BYTES)?;
+    for header in &headers {
+        let span = header.next_offset().since(header.base_offset);
+        if header.base_offset > next || i64::from(header.record_count) != span {
+            return Ok(None);
+        }
+        next = header.next_offset();
+    }
+    Ok((!headers.is_empty()).then_some(next))
+}
+
 /// Compares the log with `theirs`, which are all of the source's batches for `offsets`. Blocks.
 fn compare_with_log(
     log: &Log,
@@ -336,10 +382,7 @@ fn compare_with_log(
     let max_bytes = theirs.iter().map(|it| it.bytes.len()).sum::<usize>().max(MIN_PIECE_BYTES);
     // Before the records, and in this order: transactions end meanwhile, and compaction forgets them.
     let last_stable = log.last_stable_offset();
-    let aborted = match is_compacted_here {
-        true => log.aborted_transactions(ReadMode::Blocking, offsets.start, offsets.end)?,
-        false => Vec::new(),
-    };
+    let aborted = log.aborted_transactions(ReadMode::Blocking, offsets.start, offsets.end)?;
     let transactions = Transactions::new(&aborted, last_stable);
     let (mut from, mut tally, mut keys) = (offsets.start, Tally::default(), KeyStates::new());
     while from < offsets.end {

@@ -8,7 +8,7 @@ use ottla_client::admin::NewTopic;
 use ottla_client::configs::{Resource, ResourceType};
 use ottla_client::groups::offsets::Committed;
 use ottla_client::mirrors::{
-    CompactedEnds, GroupState, MirrorStart, Missing, Promotion, PromotionProgress, PromotionReport,
+    CompactedEnds, GroupState, MirrorStart, Promotion, PromotionProgress, PromotionReport,
 };
 use ottla_client::{ClientFailure, Cluster, ClusterOptions};
 use ottla_controller::Submitter;
@@ -299,26 +299,23 @@ async fn forced_promotion_of_an_output_ends_the_copying_of_offsets_until_it_is_s
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn topic_that_becomes_compacted_while_a_promotion_waits_is_compared_too() {
+async fn promotion_checks_a_plain_topic_without_the_source_and_again_if_records_come_meanwhile() {
     let (here, source) = pair().await;
-    for name in ["a", "b", "plain"] {
-        source.create(name).await;
-    }
+    source.create("plain").await;
+    source.produce("plain").await.unwrap();
     here.client.start_mirror(&mirror("2:9092", &["*"])).await.unwrap();
-    let compact = async |name: &str| {
-        let resource = Resource { resource_type: ResourceType::Topic, name: name.to_owned() };
-        let policy = [("cleanup.policy".to_owned(), "compact".to_owned())].into();
-        source.client.alter_config(&resource, &policy, &[]).await.unwrap();
-        until("the setting", async || {
-            here.setting(name, "cleanup.policy").await.filter(|it| it == "compact")
-        })
-        .await;
-    };
-    compact("a").await;
+    here.caught_up("plain", 1).await;
     let all = Promotion::default();
+    let trial = Promotion { is_dry_run: true, ..Promotion::default() };
     until("the change to be noticed", async || {
         let equal = async {
-            compact("b").await;
+            let offset = source.produce("plain").await.unwrap();
+            here.caught_up("plain", offset + 1).await;
+            until("nothing to be missing", async || {
+                let report = here.client.promote_mirrored(&trial).await.unwrap();
+                (report.progress == PromotionProgress::Ready).then_some(())
+            })
+            .await;
             Vec::new()
         };
         let report = here.client.promote_compared(&all, |_| equal).await.unwrap();
@@ -326,14 +323,11 @@ async fn topic_that_becomes_compacted_while_a_promotion_waits_is_compared_too() 
         report.missing.into_iter().find(|it| it.sentence.contains("during their comparison"))
     })
     .await;
-    let differing = |ends: CompactedEnds| {
-        let named =
-            ends.into_keys().map(|it| Missing { sentence: it.to_string(), is_lasting: true });
-        std::future::ready(Vec::from_iter(named))
-    };
-    let report = here.client.promote_compared(&all, differing).await.unwrap();
-    assert_eq!(Vec::from_iter(report.missing.into_iter().map(|it| it.sentence)), ["a-0", "b-0"]);
-    tokio::join!(biased; here.node.stop(), source.node.stop());
+    source.node.stop().await;
+    let ends = CompactedEnds::from([(TopicPartition::new("plain", 0), None)]);
+    let missing = here.client.compare_compacted(&ends, usize::MAX, &|_: &str| {}).await;
+    assert!(missing.is_empty(), "{missing:?}");
+    here.node.stop().await;
 }
 
 /// Mirrors a job that stood at offset 1 of `in`, and has since written a result to `out`, which cannot come.

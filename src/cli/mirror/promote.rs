@@ -111,7 +111,7 @@ async fn request_until_settled(
     }
 }
 
-/// Compares compacted topics, and adds the time that this takes to `time`.
+/// Looks for missed tombstones, and adds the time that this takes to `time`.
 async fn compare(
     cluster: &Cluster,
     ends: CompactedEnds,

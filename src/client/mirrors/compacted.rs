@@ -1,31 +1,22 @@
-//! Equal ends do not show that the source has compacted tombstones before they were mirrored. So compacted
-//! topics are compared before their promotion, once nothing else is missing.
+//! Equal ends do not show that the source has compacted tombstones before they were mirrored. Nor do a
+//! topic's settings, which may have been others then. But each such tombstone leaves a gap in the offsets here.
+//! So partitions that may have a gap are compared before their promotion, once nothing else is missing.
 
 use std::collections::BTreeMap;
 
-use futures::StreamExt;
-
 use crate::cluster::Cluster;
-use crate::configs::{Resource, ResourceType};
 use crate::error::ClientFailure;
 use crate::mirrors::changes::{Missing, Promotion, PromotionProgress, PromotionReport};
 use crate::mirrors::status::Phase;
-use crate::timeline::TimelinePart;
-use ottla_types::{Offset, TopicName, TopicPartition};
+use ottla_types::{Offset, TopicPartition};
 
-/// The number of topics whose settings are asked for at a time.
-const AT_A_TIME: usize = 32;
-/// The most events of a topic that are read. One with more is compared.
-const EVENTS: i32 = 1_000;
-const CLEANUP_POLICY: &str = "cleanup.policy";
-
-/// The partitions to compare, with their high watermarks here if their leaders tell them. No tombstone is
-/// missed while these stay the same.
+/// The partitions of a promotion, any of which the source may have compacted, with their high watermarks here
+/// if their leaders tell them. No tombstone is missed while these stay the same.
 pub type CompactedEnds = BTreeMap<TopicPartition, Option<Offset>>;
 
 impl Cluster {
     /// Like [`Cluster::promote_mirrored`], but a promotion that is not forced begins only if `compare` finds
-    /// nothing missing in its compacted topics.
+    /// nothing missing in its partitions.
     ///
     /// # Errors
     /// There is no such source or topic.
@@ -38,17 +29,16 @@ impl Cluster {
             return self.request_promotion(promotion).await;
         }
         let trial = Promotion { is_dry_run: true, ..promotion.clone() };
-        let (mut report, ends) = self.compacted_if_ready(&trial).await?;
+        let (mut report, ends) = self.ends_if_ready(&trial).await?;
         if !ends.is_empty() {
             report.missing = compare(ends.clone()).await;
             if report.missing.is_empty() {
                 // That may have taken hours.
-                let (later, later_ends) = self.compacted_if_ready(&trial).await?;
+                let (later, later_ends) = self.ends_if_ready(&trial).await?;
                 report = later;
                 let is_same = later_ends == ends && ends.values().all(Option::is_some);
                 if report.progress == PromotionProgress::Ready && !is_same {
-                    let sentence =
-                        "the compacted topics have changed during their comparison".to_owned();
+                    let sentence = "the topics have changed during their comparison".to_owned();
                     report.missing.push(Missing { sentence, is_lasting: false });
                 }
             }
@@ -64,8 +54,8 @@ impl Cluster {
         }
     }
 
-    /// Says what keeps these partitions from being known as equal: a difference is lasting, a failure is not.
-    /// The other arguments are those of [`Cluster::compare_mirrored`].
+    /// Compares those of the partitions that may have a gap, and says what keeps them from being known as equal:
+    /// a difference is lasting, a failure is not. The other arguments are those of [`Cluster::compare_mirrored`].
     pub async fn compare_compacted(
         &self,
         ends: &CompactedEnds,
@@ -74,14 +64,14 @@ impl Cluster {
     ) -> Vec<Missing> {
         let partitions: Vec<_> = ends.keys().map(|it| (it.clone(), false)).collect();
         let (outcomes, failures) =
-            self.compare_mirrored(&partitions, max_keys, show_progress).await;
+            self.compare_partitions(&partitions, true, max_keys, show_progress).await;
         let differences = outcomes.into_values().flat_map(|outcome| outcome.differences);
         let differences = differences.map(|it| Missing {
             sentence: format!("{it}; to mirror the topic anew, delete it here"),
             is_lasting: true,
         });
         let failures = failures.into_iter().map(|it| Missing {
-            sentence: format!("a compacted partition could not be compared: {it}"),
+            sentence: format!("a partition could not be compared: {it}"),
             is_lasting: false,
         });
         differences.chain(failures).collect()
@@ -95,7 +85,7 @@ impl Cluster {
     }
 
     /// Makes a dry run. The ends are empty unless it is ready.
-    async fn compacted_if_ready(
+    async fn ends_if_ready(
         &self,
         trial: &Promotion,
     ) -> Result<(PromotionReport, CompactedEnds), ClientFailure> {
@@ -104,14 +94,10 @@ impl Cluster {
             return Ok((report, ends));
         }
         let status = self.retry("the mirrors", || self.mirror_status()).await?;
-        let mut looks = Vec::new();
         for (name, topic) in &status.topics {
-            if topic.phase != Phase::Promoted && report.topics.contains(name) {
-                looks.push(async move { (name, topic, self.may_be_compacted(name).await) });
+            if topic.phase == Phase::Promoted || !report.topics.contains(name) {
+                continue;
             }
-        }
-        let found: Vec<_> = futures::stream::iter(looks).buffered(AT_A_TIME).collect().await;
-        for (name, topic, _) in found.into_iter().filter(|(_, _, is_compacted)| *is_compacted) {
             for index in 0..topic.partition_count {
                 let partition = TopicPartition::new(name.clone(), index);
                 let end = topic.partitions.get(&partition.partition).map(|it| it.high_watermark);
@@ -119,20 +105,5 @@ impl Cluster {
             }
         }
         Ok((report, ends))
-    }
-
-    /// True if the topic is compacted or may have been, and if this user may not see that.
-    async fn may_be_compacted(&self, topic: &TopicName) -> bool {
-        let resource = Resource { resource_type: ResourceType::Topic, name: topic.to_string() };
-        let configs = self.describe_config(&resource).await.unwrap_or_default();
-        let policy = configs.into_iter().find(|it| it.name == CLEANUP_POLICY);
-        if policy.and_then(|it| it.value).is_none_or(|it| it.contains("compact")) {
-            return true;
-        }
-        let history = self.timeline(TimelinePart::Newest, EVENTS, Some(topic.as_str())).await;
-        history.ok().is_none_or(|page| {
-            let mut keys = page.events.iter().map(|event| event.facts.key.as_deref());
-            page.has_more || keys.any(|key| key == Some(CLEANUP_POLICY))
-        })
     }
 }

@@ -65,6 +65,7 @@ pub struct Outcome {
 struct Verification<'a> {
     cluster: &'a Cluster,
     max_keys: usize,
+    skips_gapless: bool,
     show_progress: &'a (dyn Fn(&str) + Sync),
     partitions: usize,
     so_far: Mutex<SoFar>,
@@ -107,6 +108,17 @@ impl Cluster {
         max_keys: usize,
         show_progress: &(dyn Fn(&str) + Sync),
     ) -> (BTreeMap<TopicName, Outcome>, Vec<String>) {
+        self.compare_partitions(partitions, false, max_keys, show_progress).await
+    }
+
+    /// With `skips_gapless`, a partition passes uncompared if its leader has a record for every offset.
+    pub(super) async fn compare_partitions(
+        &self,
+        partitions: &[(TopicPartition, bool)],
+        skips_gapless: bool,
+        max_keys: usize,
+        show_progress: &(dyn Fn(&str) + Sync),
+    ) -> (BTreeMap<TopicName, Outcome>, Vec<String>) {
         let mut outcomes: BTreeMap<TopicName, Outcome> = BTreeMap::new();
         for (partition, _) in partitions {
             outcomes.entry(partition.topic.clone()).or_default().unfinished += 1;
@@ -115,6 +127,7 @@ impl Cluster {
         let verification = Verification {
             cluster: &patient,
             max_keys,
+            skips_gapless,
             show_progress,
             partitions: partitions.len(),
             so_far: Mutex::default(),
@@ -162,6 +175,9 @@ impl Verification<'_> {
         partition: &TopicPartition,
         is_promoted: bool,
     ) -> Result<(Tally, Option<String>), String> {
+        if self.skips_gapless && self.is_gapless(partition).await? {
+            return Ok((Tally::default(), None));
+        }
         let mut scan = Scan::default();
         let mut last = self.scan_to_end(partition, is_promoted, &mut scan).await?;
         if !is_promoted && last.difference.is_none() && !scan.stale_keys.is_empty() {
@@ -173,6 +189,19 @@ impl Verification<'_> {
         Ok((tally, difference.or_else(|| scan.difference(is_promoted))))
     }
 
+    /// False also if the leader is of 0.3.0, which cannot tell.
+    async fn is_gapless(&self, partition: &TopicPartition) -> Result<bool, String> {
+        let mut request = VerifyMirrorRequest { seeks_gap: true, ..request_for(partition, 0) };
+        loop {
+            let response = self.ask(partition, &request).await?;
+            if !response.is_gapless || response.next_offset >= response.end_offset {
+                return Ok(response.is_gapless);
+            }
+            self.show(&response);
+            request.from_offset = response.next_offset;
+        }
+    }
+
     /// Compares up to where the source ends at the first request, and waits for the mirror to get there.
     /// After a promotion, up to the end of the mirrored records. Returns the last response.
     async fn scan_to_end(
@@ -181,17 +210,10 @@ impl Verification<'_> {
         is_promoted: bool,
         scan: &mut Scan,
     ) -> Result<VerifyMirrorResponse, String> {
-        let mut request = VerifyMirrorRequest {
-            topic: partition.topic.as_str().into(),
-            partition: partition.partition.0,
-            from_offset: scan.next_offset,
-            to_offset: -1,
-        };
+        let mut request = request_for(partition, scan.next_offset);
         let mut stalls = 0;
         loop {
-            let what = format!("the leader of {partition}");
-            let response = self.cluster.retry(&what, || self.call(partition, &request)).await;
-            let mut response = response.map_err(|failure| failure.to_string())?;
+            let mut response = self.ask(partition, &request).await?;
             scan.take(&response)?;
             if scan.stale_keys.len() > self.max_keys {
                 return Err(format!(
@@ -231,6 +253,16 @@ impl Verification<'_> {
                 tokio::time::sleep(PAUSE).await;
             }
         }
+    }
+
+    async fn ask(
+        &self,
+        partition: &TopicPartition,
+        request: &VerifyMirrorRequest,
+    ) -> Result<VerifyMirrorResponse, String> {
+        let what = format!("the leader of {partition}");
+        let response = self.cluster.retry(&what, || self.call(partition, request)).await;
+        response.map_err(|failure| failure.to_string())
     }
 
     async fn call(
@@ -305,6 +337,11 @@ impl Scan {
             None
         }
     }
+}
+
+fn request_for(partition: &TopicPartition, from_offset: i64) -> VerifyMirrorRequest {
+    let (topic, partition) = (partition.topic.as_str().into(), partition.partition.0);
+    VerifyMirrorRequest { topic, partition, from_offset, ..Default::default() }
 }
 
 /// Records that the source has got during the comparison are lag, unless the mirror has ended.

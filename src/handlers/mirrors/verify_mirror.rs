@@ -1,13 +1,14 @@
 //! VerifyMirror (key 10008), version 0, Ottla's own and not advertised: the leader of a mirrored partition
-//! compares a stretch of it with the source.
+//! compares a stretch of it with the source, or looks for a gap in its offsets.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
 use crate::dispatch::{Call, Handler, Outcome};
 use ottla_mirror::MirrorFetcher;
-use ottla_mirror::verify::{Verified, verify};
+use ottla_mirror::verify::{Verified, seek_gap, verify};
 use ottla_protocol::own::verify_mirror::{VerifyMirrorRequest, VerifyMirrorResponse};
 use ottla_types::{Offset, TopicPartition};
 
@@ -37,15 +38,27 @@ impl Handler for VerifyMirror {
             let _turn = self.turns.acquire().await;
             let name = TopicPartition::new(&*request.topic, request.partition);
             let to = (request.to_offset >= 0).then_some(Offset(request.to_offset));
-            match verify(&self.fetcher, &name, Offset(request.from_offset), to).await {
-                Ok(verified) => response(verified),
-                Err(error) => VerifyMirrorResponse {
-                    error_code: error.error_code().code(),
-                    error_message: Some(error.to_string().into()),
-                    ..Default::default()
-                },
-            }
+            let from = Offset(request.from_offset);
+            let result = match request.seeks_gap {
+                true => seek_gap(&self.fetcher, &name, from).await.map(gap_response),
+                false => verify(&self.fetcher, &name, from, to).await.map(response),
+            };
+            result.unwrap_or_else(|error| VerifyMirrorResponse {
+                error_code: error.error_code().code(),
+                error_message: Some(error.to_string().into()),
+                ..Default::default()
+            })
         })
+    }
+}
+
+fn gap_response(rest: Option<Range<Offset>>) -> VerifyMirrorResponse {
+    let Some(rest) = rest else { return VerifyMirrorResponse::default() };
+    VerifyMirrorResponse {
+        next_offset: rest.start.0,
+        end_offset: rest.end.0,
+        is_gapless: true,
+        ..Default::default()
     }
 }
 

@@ -14,6 +14,9 @@ message! {
         from_offset: i64 [0..];
         /// Where the comparison ends, unless the mirrored records end before; -1: where these end.
         to_offset: i64 [0..] = -1;
+        /// True to compare nothing, and only to look for a gap in the offsets here, up to the log's end.
+        /// 0.3.0 compares all the same.
+        seeks_gap: bool [0.., tag 0];
     }
 
     /// What was found in one stretch.
@@ -47,5 +50,8 @@ message! {
         stale_keys: Vec<i64> [0.., tag 1];
         /// Those of the stretch's other keys, if the topic is compacted. They replace earlier stale ones.
         other_keys: Vec<i64> [0.., tag 2];
+        /// True if a gap was sought, and the stretch has none. Nothing else is set but `next_offset` and
+        /// `end_offset`, from which on the leader knows of itself that there is none.
+        is_gapless: bool [0.., tag 3];
     }
 }

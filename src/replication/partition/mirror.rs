@@ -2,6 +2,7 @@
 //! promoted (rules `mirrors` and `promotion`).
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::{Partition, Phase, Standing};
@@ -97,9 +98,27 @@ pub(super) struct Intake {
     source_start: Offset,
     /// The appends that may not be committed yet: the log's end after each, and its size.
     appends: VecDeque<(Offset, usize)>,
+    /// The offsets that were appended last without a gap, and in which leader epoch.
+    gapless: Option<(LeaderEpoch, Range<Offset>)>,
 }
 
 impl Intake {
+    fn note_offsets(&mut self, epoch: LeaderEpoch, offsets: Range<Offset>, records: u64) {
+        let start = match u64::try_from(offsets.end.since(offsets.start)) == Ok(records) {
+            true => self.gapless_from(epoch, offsets.start),
+            false => offsets.end,
+        };
+        self.gapless = Some((epoch, start..offsets.end));
+    }
+
+    /// Another leader may have replaced the records, and an append that failed may have written some.
+    fn gapless_from(&self, epoch: LeaderEpoch, log_end: Offset) -> Offset {
+        match &self.gapless {
+            Some((known, offsets)) if *known == epoch && offsets.end == log_end => offsets.start,
+            _ => log_end,
+        }
+    }
+
     fn uncommitted_bytes(&mut self, high_watermark: Offset, log_end: Offset) -> usize {
         // Those beyond the end were cut off while another broker led.
         self.appends.retain(|(end, _)| high_watermark < *end && *end <= log_end);
@@ -172,9 +191,12 @@ impl Partition {
         }
         let taken = self.write_as_leader(|standing, log| {
             self.check_takes_from_source(standing, leader_epoch)?;
+            let before = log.log_end_offset();
             let taken = log.append_mirrored(fetched, leader_epoch)?;
+            let (end, mut intake) = (log.log_end_offset(), self.intake.lock());
+            intake.note_offsets(leader_epoch, before..end, taken.records);
             if taken.size_bytes > 0 {
-                self.intake.lock().appends.push_back((log.log_end_offset(), taken.size_bytes));
+                intake.appends.push_back((end, taken.size_bytes));
             }
             Ok(taken)
         })?;
@@ -184,6 +206,12 @@ impl Partition {
         }
         self.follow_source_start().await?;
         self.mirror_position()
+    }
+
+    /// The offset from which on the leader of `leader_epoch` has appended a record for every offset.
+    pub fn gapless_from(&self, leader_epoch: LeaderEpoch) -> Offset {
+        let log_end = self.log().log_end_offset();
+        self.intake.lock().gapless_from(leader_epoch, log_end)
     }
 
     /// Does the leader's part of a sealing, and tells how far it is. May be called any number of times.

@@ -94,6 +94,19 @@ fn produce(cluster: &Cluster, node: i32, sequence: i32) -> (i64, bool) {
 }
 
 #[tokio::test]
+async fn leader_knows_since_when_it_has_appended_without_a_gap_only_in_its_epoch() {
+    let cluster = mirroring(2).await;
+    let leader = cluster.orders_on(1);
+    let epoch = leader.current_leader().leader_epoch;
+    for (offset, from) in [(0, 0), (1, 0), (3, 4), (4, 4)] {
+        let fetched = SourceRecords { fetch_offset: Offset::ZERO, ..answer(0, offset, batch(1)) };
+        mirror(&cluster, 1, &fetched).await.unwrap();
+        assert_eq!(leader.gapless_from(epoch), Offset(from), "after {offset}");
+    }
+    assert_eq!(leader.gapless_from(LeaderEpoch(epoch.0 + 1)), Offset(5));
+}
+
+#[tokio::test]
 async fn rule_mirrors_only_the_source_writes_and_only_through_the_leader() {
     let cluster = mirroring(2).await;
     let (leader, fetched) = (cluster.orders_on(1), answer(0, 0, transactional(7)));

@@ -186,7 +186,7 @@ impl Operator {
     async fn verify(&mut self, (topic, index): PartitionName) -> turmoil::Result {
         let partition = i32::try_from(index)?;
         let mut request =
-            VerifyMirrorRequest { topic: topic.into(), partition, from_offset: 0, to_offset: -1 };
+            VerifyMirrorRequest { topic: topic.into(), partition, ..Default::default() };
         loop {
             let response = match self.client.leader(topic, partition).await {
                 Some((_, leader)) => self.client.ask_at(&leader, 0, &request).await.ok(),

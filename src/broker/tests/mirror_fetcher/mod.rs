@@ -349,6 +349,48 @@ async fn verify_counts_equal_records_and_finds_a_difference_before_the_last_batc
 }
 
 #[tokio::test]
+async fn record_that_never_came_is_found_as_a_gap_in_a_topic_that_is_not_compacted() {
+    let untouched: fn(&mut SourceLog) = |_| {};
+    let without_batch: fn(&mut SourceLog) = |log| log.batches.retain(|(next, _)| *next != 10);
+    let without_record: fn(&mut SourceLog) = |log| {
+        let mut builder = BatchBuilder::new(Offset(7));
+        builder.push(TimestampMs(1_000), Some(b"key"), Some(b"a"), &[]).unwrap();
+        builder.reach_to(Offset(8)).unwrap();
+        log.batches[0].1 = builder.build().unwrap();
+    };
+    for (compact, is_gapless) in
+        [(untouched, true), (without_batch, false), (without_record, false)]
+    {
+        // The leap to the source's start has the leader read its log.
+        let mut log = SourceLog { start: 7, end: 7, ..SourceLog::default() };
+        [&["a", "b"][..], &["c"], &["d", "e"]].into_iter().for_each(|values| log.push(values));
+        compact(&mut log);
+        let world = World::new(NEWEST, vec![log]).await;
+        world.status("the records", |it| (it.log_start.0, it.high_watermark.0) == (7, 12)).await;
+        let request =
+            VerifyMirrorRequest { topic: TOPIC.into(), seeks_gap: true, ..Default::default() };
+        let found: VerifyMirrorResponse =
+            world.node.connect().await.call_at(0, &request).await.unwrap();
+        assert_eq!((found.error_code, found.is_gapless, found.bytes), (0, is_gapless, 0));
+        assert_eq!(found.next_offset, found.end_offset);
+        world.node.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn aborted_record_does_not_clear_a_stale_key_in_a_topic_that_is_no_longer_compacted() {
+    let mut log = SourceLog::default();
+    log.push(&["stale"]);
+    log.push_in_transaction(3, 0);
+    log.push_marker(3, false);
+    let world = World::new(NEWEST, vec![log]).await;
+    world.caught_up(3).await;
+    world.change(|log| log.batches.retain(|(next, _)| *next > 1));
+    assert_eq!(world.verify().await.stale_keys.len(), 1);
+    world.node.stop().await;
+}
+
+#[tokio::test]
 async fn forced_promotion_aborts_and_verify_leaves_its_markers_out() {
     let mut log = five_records();
     let open = BatchBuilder::new(Offset(5)).producer(ProducerId(3), ProducerEpoch(0), 0);
@@ -389,8 +431,12 @@ impl SourceLog {
     }
 
     fn push_commit(&mut self, producer_id: i64) {
-        let commit = EndTransactionMarker { committed: true, coordinator_epoch: LeaderEpoch(0) };
-        let batch = commit.batch(TimestampMs(1_000), ProducerId(producer_id), ProducerEpoch(0));
+        self.push_marker(producer_id, true);
+    }
+
+    fn push_marker(&mut self, producer_id: i64, committed: bool) {
+        let marker = EndTransactionMarker { committed, coordinator_epoch: LeaderEpoch(0) };
+        let batch = marker.batch(TimestampMs(1_000), ProducerId(producer_id), ProducerEpoch(0));
         let mut bytes = batch.unwrap().to_vec();
         assign(&mut bytes, Offset(self.end), LeaderEpoch(self.epoch), None).unwrap();
         self.push_raw(1, bytes.into());

@@ -1,4 +1,4 @@
-//! Compares compacted topics before a promotion. That may take far longer than a request, so it goes on
+//! Compares topics before a promotion. That may take far longer than a request, so it goes on
 //! between the requests, and the next one takes the result. Only a request begins the promotion.
 
 use std::sync::Arc;
@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// The most keys of a partition that the node remembers: about 20 MB, for each of the few compared at a time.
 const MAX_KEYS: usize = 1_000_000;
 
-pub(super) const UNDER_WAY: &str = "compacted topics are being compared with the source";
+pub(super) const UNDER_WAY: &str = "topics are being compared with the source";
 
 /// What a result holds for. The ids of the mirrored topics tell one that was mirrored anew.
 type Subject = (Vec<TopicId>, CompactedEnds);
@@ -58,7 +58,7 @@ impl Comparisons {
         };
         match tokio::time::timeout(PATIENCE, result).await {
             Ok(Some(Ok(missing))) => missing,
-            Ok(_) => vec![failure("the comparison of compacted topics has failed")],
+            Ok(_) => vec![failure("the comparison with the source has failed")],
             Err(_) => vec![Missing { sentence: UNDER_WAY.to_owned(), is_lasting: false }],
         }
     }

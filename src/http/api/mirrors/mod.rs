@@ -1,7 +1,7 @@
 //! Mirrors of other clusters.
 //!
 //! - `routes`: shows them, promotes their topics, stops them
-//! - `comparisons`: compares compacted topics with the source before a promotion
+//! - `comparisons`: compares topics with the source before a promotion
 //! - `view`: how far they are and what is wrong, for the command line too
 
 pub(crate) mod comparisons;

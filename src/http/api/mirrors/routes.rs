@@ -77,7 +77,7 @@ pub(in crate::api) struct PromotionBody {
     /// True to go ahead without what is missing.
     #[serde(default)]
     now: bool,
-    /// True to change nothing, and to compare no compacted topics.
+    /// True to change nothing, and to compare nothing.
     #[serde(default)]
     dry_run: bool,
 }
@@ -90,7 +90,7 @@ pub(in crate::api) struct PromotionView {
     /// What it waits for. With `now`: what it leaves behind or aborts.
     missing: Vec<MissingView>,
     warnings: Vec<String>,
-    /// True while it waits for the comparison of compacted topics, which reads them on both sides.
+    /// True while it waits for the search for missed tombstones, which reads compacted topics on both sides.
     comparing: bool,
 }
 
