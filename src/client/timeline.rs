@@ -122,6 +122,16 @@ impl Cluster {
         }
     }
 
+    /// Fetches the last `limit` events before the one with this id, newest first, also those in bursts.
+    pub(crate) async fn events_before(
+        &self,
+        id: i64,
+        limit: i32,
+    ) -> Result<Vec<DescribedEvent>, ClientFailure> {
+        let request = DescribeTimelineRequest { before_id: id, limit, ..Default::default() };
+        Ok(self.retry("the timeline", || self.describe_timeline(&request)).await?.events)
+    }
+
     async fn describe_timeline(
         &self,
         request: &DescribeTimelineRequest,

@@ -140,7 +140,7 @@ impl Run<'_> {
         let content = checked.and_then(|_| letter.outgoing(edit, max_redrives.get()));
         if content.is_ok()
             && letter.takes_from_source(edit)
-            && let Some(doubt) = self.scan.sources.doubt(origin).await?
+            && let Some(doubt) = self.scan.sources.doubt(origin, letter.written_at).await?
         {
             return Ok(Err(doubt));
         }

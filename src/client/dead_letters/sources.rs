@@ -17,7 +17,7 @@ use crate::timeline::TimelinePart;
 use ottla_protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponseTopic,
 };
-use ottla_protocol::own::describe_timeline::TOPIC_DELETED;
+use ottla_protocol::own::describe_timeline::{DescribedEvent, TOPIC_CREATED, TOPIC_DELETED};
 use ottla_protocol::own::{GROUP_HISTORY, SCHEMAS};
 use ottla_security::acl::Operation;
 use ottla_types::{ErrorCode, Offset, TimestampMs, TopicId, TopicName, TopicPartition};
@@ -33,6 +33,8 @@ const AHEAD_BYTES: usize = 1 << 20;
 const MAX_AHEAD_MS: i64 = 3_600_000;
 /// The most by which a producer's clock is taken to be ahead, where timestamps are the only evidence.
 const CLOCK_SKEW_MS: i64 = 1_000;
+/// The most by which two nodes' clocks are taken to differ. Nodes report a difference of 5 s.
+const NODE_SKEW_MS: i64 = 3_600_000;
 const EVENTS_PER_PAGE: i32 = 1_000;
 
 /// Tells whether the user may read or write a topic. It is for a client that has more rights than its
@@ -51,8 +53,9 @@ pub(super) struct Sources {
     pub are_trusted: bool,
     /// For each source that can be used, an offset before which everything is deleted.
     known: BTreeMap<TopicPartition, Result<Offset, Obstacle>>,
-    /// For each source that was asked about, why it may be another than that of its letters.
-    doubts: BTreeMap<TopicId, Option<&'static str>>,
+    /// For each source that was asked about, why it may be another than that of its letters: of the early
+    /// ones (true), or of the others.
+    doubts: BTreeMap<(TopicId, bool), Option<&'static str>>,
     ahead: BTreeMap<(TopicPartition, Offset), (TimestampMs, Content)>,
     ahead_bytes: usize,
 }
@@ -151,18 +154,23 @@ impl Sources {
 
     /// Says why the original that was just read must not be sent back unasked. Timestamps can show that a
     /// record is another, but never that it is the same: a new topic may be filled with old records.
-    pub async fn doubt(&mut self, origin: &Origin) -> Result<Option<Obstacle>, ClientFailure> {
+    pub async fn doubt(
+        &mut self,
+        origin: &Origin,
+        written_at: TimestampMs,
+    ) -> Result<Option<Obstacle>, ClientFailure> {
         let Origin { source, offset, .. } = origin;
         let id = self.topic_id(source);
-        let doubt = match self.doubts.get(&id).copied() {
+        let early = id.creation_time().filter(|created_at| is_early(written_at, *created_at));
+        let doubt = match self.doubts.get(&(id, early.is_some())).copied() {
             _ if self.are_trusted => None,
             _ if id.creation_time().is_none() => {
                 Some("its source does not tell when it was created")
             }
             Some(known) => known,
             None => {
-                let found = doubt_from_timeline(&self.cluster, &source.topic).await?;
-                self.doubts.insert(id, found);
+                let found = doubt_from_timeline(&self.cluster, &source.topic, early).await?;
+                self.doubts.insert((id, early.is_some()), found);
                 found
             }
         };
@@ -220,13 +228,20 @@ fn is_replaced(written_at: TimestampMs, (topic_id, timestamp): (TopicId, Timesta
     }
 }
 
-/// Says why a topic may not be the first of its name. A letter that seems newer than its source proves
-/// nothing then: a broker's clock dates the one, and a controller's the other.
+/// True if a letter may be older than a topic, even if it seems newer: a broker's clock dates the one, and
+/// a controller's the other.
+fn is_early(written_at: TimestampMs, created_at: TimestampMs) -> bool {
+    written_at.0.saturating_sub(created_at.0) <= NODE_SKEW_MS
+}
+
+/// Says why a topic may not be the first of its name. `early` is the time of its creation, if the letter
+/// is early. Then it is not enough that the timeline has no deletion: it must not have dropped one.
 async fn doubt_from_timeline(
     cluster: &Cluster,
     topic: &TopicName,
+    early: Option<TimestampMs>,
 ) -> Result<Option<&'static str>, ClientFailure> {
-    let mut part = TimelinePart::Newest;
+    let (mut part, mut creation) = (TimelinePart::Newest, None);
     loop {
         let page = match cluster.timeline(part, EVENTS_PER_PAGE, Some(topic.as_str())).await {
             Err(failure) if failure.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
@@ -237,11 +252,34 @@ async fn doubt_from_timeline(
         if page.events.iter().any(|event| event.facts.kind == TOPIC_DELETED) {
             return Ok(Some("an earlier topic had the name of its source"));
         }
+        let mut events = page.events.iter().map(|event| &event.facts);
+        creation =
+            creation.or(events.find(|it| it.kind == TOPIC_CREATED).map(|it| (it.id, it.at_ms)));
         match page.events.last() {
             Some(oldest) if page.has_more => part = TimelinePart::Before(oldest.facts.id),
-            _ => return Ok(None),
+            _ => break,
         }
     }
+    let Some(created_at) = early else { return Ok(None) };
+    // An event that is older than the topic's id is that of an earlier topic.
+    let is_known = match creation.filter(|(_, at_ms)| *at_ms >= created_at.0) {
+        Some((id, _)) => {
+            let events = cluster.events_before(id, EVENTS_PER_PAGE).await?;
+            is_complete(&events, id, TimestampMs(created_at.0 - NODE_SKEW_MS))
+        }
+        None => false,
+    };
+    let why = "it was written in the first hour of its source, for which the timeline cannot rule out an \
+               earlier topic of that name";
+    Ok((!is_known).then_some(why))
+}
+
+/// True if `events`, newest first, are all that happened between `since` and the event `id`. The timeline
+/// numbers its events from 1 on, so each that it has dropped leaves a gap.
+fn is_complete(events: &[DescribedEvent], id: i64, since: TimestampMs) -> bool {
+    let numbered = events.iter().map(|event| &event.facts).zip((1..id).rev());
+    let mut unbroken = numbered.take_while(|(event, expected)| event.id == *expected);
+    unbroken.any(|(event, _)| event.id == 1 || event.at_ms <= since.0)
 }
 
 /// The offset of `origin`, and those of the originals that `next` needs shortly behind it.
@@ -305,6 +343,7 @@ pub(super) async fn describe(
 mod tests {
     use super::*;
     use ottla_protocol::messages::metadata::MetadataResponsePartition;
+    use ottla_protocol::own::describe_timeline::TimelineEvent;
 
     #[test]
     fn record_is_no_original_if_it_or_its_topic_is_newer_than_the_letter() {
@@ -329,6 +368,27 @@ mod tests {
                 expected,
                 "{created_ms:?} {record_ms}"
             );
+        }
+    }
+
+    #[test]
+    fn letter_is_early_for_an_hour_and_then_takes_a_timeline_without_gaps() {
+        let is_early_after = |ms: i64| is_early(TimestampMs(5 + ms), TimestampMs(5));
+        assert_eq!([0, 3_600_000, 3_600_001].map(is_early_after), [true, true, false]);
+        let event = |&(id, at_ms): &(i64, i64)| DescribedEvent {
+            facts: TimelineEvent { id, at_ms, ..Default::default() },
+            ..Default::default()
+        };
+        for (case, events, expected) in [
+            ("from the first event", vec![(4, 90), (3, 80), (2, 70), (1, 60)], true),
+            ("dropped long before", vec![(4, 90), (3, 50), (1, 10)], true),
+            ("dropped in between", vec![(4, 90), (2, 20), (1, 10)], false),
+            ("dropped just before", vec![(3, 30), (2, 20), (1, 10)], false),
+            ("does not reach back", vec![(4, 90), (3, 80)], false),
+            ("empty", vec![], false),
+        ] {
+            let events: Vec<DescribedEvent> = events.iter().map(event).collect();
+            assert_eq!(is_complete(&events, 5, TimestampMs(50)), expected, "{case}");
         }
     }
 

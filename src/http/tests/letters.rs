@@ -20,22 +20,27 @@ impl Served {
         self.send(request, &headers, &body).await
     }
 
-    /// Gives the group `g` the topic `dlq.t`, with a letter for the first record of each source.
-    pub(super) async fn with_letters(&self, sources: &[&str]) {
+    /// Gives each of the groups the dead-letter topic `dlq.t`.
+    async fn with_groups(&self, groups: &[String]) {
         let config = AlterableConfig {
             name: "errors.deadletterqueue.topic.name".into(),
             value: Some("dlq.t".into()),
             ..Default::default()
         };
-        let group = AlterConfigsResource {
+        let resources = groups.iter().map(|group| AlterConfigsResource {
             resource_type: 32,
-            resource_name: "g".into(),
-            configs: vec![config],
-        };
+            resource_name: group.as_str().into(),
+            configs: vec![config.clone()],
+        });
         let request =
-            IncrementalAlterConfigsRequest { resources: vec![group], ..Default::default() };
+            IncrementalAlterConfigsRequest { resources: resources.collect(), ..Default::default() };
         let response = self.broker.connect().await.call(&request).await.unwrap();
-        assert_eq!(response.responses[0].error_code, 0, "{response:?}");
+        assert!(response.responses.iter().all(|it| it.error_code == 0), "{response:?}");
+    }
+
+    /// Gives the group `g` the topic `dlq.t`, with a letter for the first record of each source.
+    pub(super) async fn with_letters(&self, sources: &[&str]) {
+        self.with_groups(&["g".to_owned()]).await;
         let letter = |source: &&str| {
             let facts = [("topic", *source), ("partition", "0"), ("offset", "0"), ("group", "g")];
             let headers =
@@ -101,6 +106,23 @@ async fn letter_that_seems_newer_than_a_source_with_a_predecessor_needs_the_user
     // A broker whose clock is ahead would have dated a letter of the first topic so.
     served.with_letters(&["t"]).await;
     for (is_trusted, says) in [(false, "an earlier topic"), (true, r#""sent":1"#)] {
+        let all = json!({"all": true, "trust_source": is_trusted});
+        let (_, response) = served.send_as("root", REDRIVE, &all).await;
+        assert!(response.contains(says), "{response}");
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn early_letter_needs_the_users_word_if_the_timeline_has_dropped_events_before_its_source() {
+    let served = with_root().await;
+    let cluster = (Operation::All, ResourceType::Cluster, Acl::CLUSTER);
+    served.with_user("admin", &[cluster, (Operation::All, ResourceType::Topic, Acl::ANY)]).await;
+    // More changes of configurations than the timeline keeps.
+    let groups: Vec<String> = (0..1_300).map(|number| format!("g{number}")).collect();
+    served.with_groups(&groups).await;
+    served.with_letters(&["t"]).await;
+    for (is_trusted, says) in [(false, "cannot rule out"), (true, r#""sent":1"#)] {
         let all = json!({"all": true, "trust_source": is_trusted});
         let (_, response) = served.send_as("root", REDRIVE, &all).await;
         assert!(response.contains(says), "{response}");
