@@ -4,7 +4,7 @@
 //! Lock order: `trimming`, `writer`, then the catalog's gate, then the leaves `epochs`, `transactions` and `attached`.
 //! Readers take only the leaves: they see the segment list and the published sizes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -35,7 +35,7 @@ use ottla_storage::{Disk, Offload};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{
     Clock, DirectoryId, LeaderEpoch, Monotonic, Offset, ProducerEpoch, ProducerId, TimestampMs,
-    TopicId, TopicIdPartition, TopicPartition, watch,
+    TopicId, TopicPartition, watch,
 };
 
 /// The state behind the writer's lock, which appending and truncating take.
@@ -93,8 +93,8 @@ pub struct DirectoryShared {
     pub(crate) flush_timers: FlushTimers<Log>,
     /// The logs at which the next checkpoint has to look, each once.
     pub(crate) changed: Mutex<Vec<Weak<Log>>>,
-    /// The logs that the catalog had at the start, and whose folders were missing.
-    pub(crate) gone: Mutex<BTreeSet<TopicIdPartition>>,
+    /// The logs that the catalog has, and whose folders were missing at the start.
+    pub(crate) gone: Mutex<BTreeMap<TopicPartition, MissingLog>>,
     /// The turns to read a piece of a response on an async worker.
     pub(crate) streaming: Semaphore,
     /// The size of all such pieces so far.
@@ -116,6 +116,15 @@ pub struct DirectoryShared {
     pub(super) damage: watch::Sender<u64>,
     /// Renamed files and directories, each with the time from which it may be removed.
     pub(super) trash: Mutex<Vec<(Monotonic, PathBuf)>>,
+}
+
+/// A log that only the catalog has, as of its last checkpoint.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct MissingLog {
+    pub(crate) topic_id: TopicId,
+    /// The epoch of its last record.
+    pub(crate) last_epoch: Option<LeaderEpoch>,
+    pub(crate) end: Offset,
 }
 
 /// One partition's log in one data directory.
@@ -156,6 +165,8 @@ pub struct Log {
     /// True while a future log is being filled from this one: the cleaner waits until the future
     /// log has taken its place.
     pub(crate) is_copied: AtomicBool,
+    /// See [`Log::is_stand_in`].
+    pub(crate) is_stand_in: AtomicBool,
     pub(crate) recovery: RecoverySummary,
     pub(crate) incidents: Mutex<Incidents>,
     pub(crate) rot: Rot,
@@ -192,6 +203,7 @@ pub(crate) struct LogParts {
     pub(crate) owner: Option<LogOwner>,
     pub(crate) summary: RecoverySummary,
     pub(crate) incidents: Incidents,
+    pub(crate) is_stand_in: bool,
 }
 
 impl LogParts {
@@ -220,6 +232,7 @@ impl LogParts {
             owner: None,
             summary: RecoverySummary::default(),
             incidents: Incidents::default(),
+            is_stand_in: false,
         }
     }
 }
@@ -309,6 +322,7 @@ impl Log {
             names: NameSyncs::default(),
             is_replacing: AtomicBool::new(false),
             is_copied: AtomicBool::new(false),
+            is_stand_in: AtomicBool::new(parts.is_stand_in),
             recovery: parts.summary,
             incidents: Mutex::new(parts.incidents),
             rot: Rot::default(),

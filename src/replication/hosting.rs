@@ -15,7 +15,7 @@ use ottla_log::METADATA_TOPIC_ID;
 use ottla_log::{CreateError, Log, LogDirectory, LogOwner, NewLog, StorageError};
 use ottla_metadata::{Image, LeaderRecoveryState, LocalReplica, RemovedReplica, Topic};
 use ottla_topic_config::{TopicConfig, is_tiered};
-use ottla_types::{DirectoryId, PartitionEpoch, ProducerId, TopicPartition};
+use ottla_types::{DirectoryId, PartitionEpoch, ProducerId, TopicId, TopicPartition};
 
 /// The number of logs that are deleted with the same syncs, while a checkpoint waits.
 const DELETIONS_AT_A_TIME: usize = 256;
@@ -128,6 +128,9 @@ impl Replicas {
             }
             None => self.create(image, replica, config.clone()).await?,
         };
+        for any in self.online_directories() {
+            any.forget_missing(&replica.topic_partition).await?;
+        }
         let (context, proposals) = (Arc::clone(&self.context), self.proposals.clone());
         let partition = Partition::new(log, context, proposals, &config, &throttled);
         partition.follow_mirror(&image.mirrors).await;
@@ -153,6 +156,17 @@ impl Replicas {
             self.online_directories().find(|it| it.directory_id() == log.directory_id());
         if let Some(directory) = directory {
             partition.salvage(directory, is_tiered(&topic.configs)).await;
+        }
+    }
+
+    /// A stand-in that is in sync is as good as the log that was missing.
+    pub(super) async fn trust_if_in_sync(&self, replica: &LocalReplica, partition: &Partition) {
+        let log = partition.log();
+        if log.is_stand_in()
+            && replica.partition.in_isr(self.context.node)
+            && let Err(error) = log.set_stand_in(false).await
+        {
+            tracing::warn!(partition = %replica.topic_partition, %error, "the log is in sync, but still counts as a stand-in");
         }
     }
 
@@ -192,6 +206,17 @@ impl Replicas {
             .or_else(|| found.iter().enumerate().max_by_key(has_most).map(|(index, _)| index));
         let Some(chosen) = chosen else { return Ok(None) };
         let chosen = found.swap_remove(chosen);
+        // A log in another directory was moved there, or is an old copy. Only the catalog that misses it can tell,
+        // and that has forgotten it once there is a stand-in.
+        let had_more = |directory: &Arc<LogDirectory>| {
+            Some(directory.directory_id()) == wanted && directory.misses_more_than(&chosen.1)
+        };
+        if !is_wanted(&chosen)
+            && (found.iter().any(|(_, other)| other.is_stand_in())
+                || self.online_directories().any(had_more))
+        {
+            chosen.1.set_stand_in(true).await?;
+        }
         for (directory, _) in found {
             tracing::warn!(
                 partition = %name, directory = %directory.path().display(), serves = %chosen.1.path().display(),
@@ -211,8 +236,12 @@ impl Replicas {
     fn is_offline_here(&self, directory: DirectoryId) -> bool {
         let is_any_offline = !self.unopened.is_empty()
             || self.directories.iter().any(|directory| directory.is_offline());
-        is_any_offline
-            && directory != DirectoryId::ZERO
+        is_any_offline && self.lacks(directory)
+    }
+
+    /// True if `directory` names one, and that is not online here.
+    fn lacks(&self, directory: DirectoryId) -> bool {
+        directory != DirectoryId::ZERO
             && !self.online_directories().any(|online| online.directory_id() == directory)
     }
 
@@ -238,9 +267,11 @@ impl Replicas {
         let newest_producer = ProducerId(image.next_producer_id.0 - 1);
         let older_producers = (may_know_older && newest_producer.0 >= 0).then_some(newest_producer);
         let (topic_id, owner) = (replica.topic_id, owner(image));
-        let new = NewLog { topic_partition, topic_id, config, older_producers, owner };
+        let wanted = replica.partition.directory_of(self.context.node);
+        let is_stand_in = wanted.is_some_and(|wanted| self.lacks(wanted))
+            || self.online_directories().any(|any| any.misses(&topic_partition, topic_id));
+        let new = NewLog { topic_partition, topic_id, config, older_producers, owner, is_stand_in };
         let log = directory.create_together(new).await?;
-        self.online_directories().for_each(|any| any.mark_if_gone(&log));
         self.chosen.forget(&replica.topic_partition);
         Ok((directory, log))
     }
@@ -307,15 +338,20 @@ impl Replicas {
     /// the applied metadata is newer than this node's registration.
     pub async fn set_strays_aside(&self) -> Result<(), StorageError> {
         let image = self.metadata.image();
-        let is_known = |log: &Log| {
-            let name = log.topic_partition();
-            image.topic_by_id(log.topic_id()).is_some_and(|topic| {
+        let is_assigned = |name: &TopicPartition, topic_id: TopicId| {
+            image.topic_by_id(topic_id).is_some_and(|topic| {
                 let partition = topic.partition(name.partition);
                 topic.name == name.topic
                     && partition.is_some_and(|it| it.is_replica(self.context.node))
             })
         };
+        let is_known = |log: &Log| is_assigned(log.topic_partition(), log.topic_id());
         for directory in self.online_directories() {
+            for (name, topic_id) in directory.missing_logs() {
+                if !is_assigned(&name, topic_id) {
+                    directory.forget_missing(&name).await?;
+                }
+            }
             for future in directory.futures().iter().filter(|future| !is_known(future)) {
                 let name = future.topic_partition();
                 if given_up_by(&image, future).is_some() {

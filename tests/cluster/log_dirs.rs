@@ -100,7 +100,7 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
     cluster.await_in_sync(TOPIC, 1);
     history.check(&cluster, TOPIC, PARTITIONS);
 
-    // One folder is moved away by hand, and later into the other directory.
+    // One folder is moved away by hand, and later into the other directory. By then it could be an old copy.
     cluster.terminate(1);
     let (name, before) = (format!("{TOPIC}-{}", lost[0]), warnings(&cluster));
     fs::rename(second.join(&name), &disk).unwrap();
@@ -108,7 +108,10 @@ fn lone_replicas_of_an_unmounted_disk_wait_for_it_or_for_an_unclean_election() {
     eventually("the broker's warning", || (warnings(&cluster) > before).then_some(()));
     cluster.terminate(1);
     fs::rename(&disk, cluster.node(1).directories[0].join(&name)).unwrap();
+    let before = warnings(&cluster);
     cluster.spawn(1);
+    eventually("the broker's warning", || (warnings(&cluster) > before).then_some(()));
+    cluster.ottla(&["leader-election", "--election-type", "unclean", "--all-topic-partitions"]);
     cluster.await_in_sync(TOPIC, 1);
     history.check(&cluster, TOPIC, PARTITIONS);
 

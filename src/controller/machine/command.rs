@@ -440,6 +440,14 @@ pub struct LogEnd {
     pub directory: DirectoryId,
     /// The epoch of the last batch; [`LeaderEpoch::NONE`] if the log is empty.
     pub last_epoch: LeaderEpoch,
-    /// One past the last record; [`Offset::UNKNOWN`] if the log's folder is gone.
+    /// One past the last record. A stand-in for a missing log reports [`LogEnd::of_stand_in`] of that.
     pub log_end: Offset,
+}
+
+impl LogEnd {
+    /// Turns a stand-in's end into the negative number that reports it, and back. The released message has no
+    /// field for this. To a controller of 0.3.0 such a log is the shortest of its epoch.
+    pub fn of_stand_in(end: Offset) -> Offset {
+        Offset(!end.0)
+    }
 }

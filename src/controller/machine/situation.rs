@@ -89,11 +89,15 @@ pub struct ReportedLogEnd {
     pub log_end: Offset,
     /// The registration that reported it; reports of earlier registrations do not count.
     pub broker_epoch: BrokerEpoch,
+    /// True if the log has taken the place of a missing one, and has not been in sync since.
+    pub is_stand_in: bool,
 }
 
 impl ReportedLogEnd {
     pub(super) fn new(log: &LogEnd, broker_epoch: BrokerEpoch) -> Self {
-        Self { last_epoch: log.last_epoch, log_end: log.log_end, broker_epoch }
+        let is_stand_in = log.log_end < Offset::ZERO;
+        let log_end = if is_stand_in { LogEnd::of_stand_in(log.log_end) } else { log.log_end };
+        Self { last_epoch: log.last_epoch, log_end, broker_epoch, is_stand_in }
     }
 }
 

@@ -9,12 +9,13 @@ use crate::directory::LogDirectory;
 use crate::directory::meta_properties::write_partition_metadata;
 use crate::directory::new_log::{Made, NewLog};
 use crate::error::{CreateError, StorageError};
+use crate::known::incidents::{FOLDER_WAS_GONE, IncidentKind};
 use crate::known::names::log_name;
 use crate::known::producers::{Forgotten, Producers};
 use crate::partition_log::{Log, LogParts};
 use crate::segment::Segment;
 use crate::stored;
-use ottla_storage::OffloadError;
+use ottla_storage::{CatalogError, OffloadError};
 use ottla_topic_config::TopicConfig;
 use ottla_types::{Offset, TopicId, TopicPartition};
 
@@ -44,6 +45,7 @@ impl LogDirectory {
             config,
             older_producers: None,
             owner: None,
+            is_stand_in: false,
         }]);
         // One log was requested.
         made.into_iter().next().unwrap_or(Err(StorageError::from(OffloadError::Stopped).into()))
@@ -91,7 +93,7 @@ impl LogDirectory {
 
     /// Returns the existing log, or a new one whose files exist and that nobody may use yet.
     fn begin_log(&self, new: NewLog, fresh: &mut BTreeMap<TopicPartition, Arc<Log>>) -> Made {
-        let NewLog { topic_partition, topic_id, config, older_producers, owner } = new;
+        let NewLog { topic_partition, topic_id, config, older_producers, owner, is_stand_in } = new;
         // A future log that was on its way here has lost its source.
         if self.future(&topic_partition).is_some() {
             self.keep_future_aside_blocking(&topic_partition)?;
@@ -114,7 +116,11 @@ impl LogDirectory {
             // as the new one.
             self.keep_aside(&topic_partition, &path)?;
         }
-        disk.create_dir(&path).map_err(StorageError::io("make", &path))?;
+        if is_stand_in {
+            self.make_stand_in_folder(&topic_partition, &path)?;
+        } else {
+            disk.create_dir(&path).map_err(StorageError::io("make", &path))?;
+        }
         write_partition_metadata(disk, &path, topic_id)?;
         let segment = Arc::new(Segment::open(&self.shared.disk, &path, Offset::ZERO)?);
         if self.shared.preallocates(&config) {
@@ -124,7 +130,11 @@ impl LogDirectory {
         let forgotten = Forgotten { highest: older_producers, incomplete: false };
         parts.producers = Producers::from_parts(BTreeMap::new(), forgotten);
         parts.owner = owner;
+        parts.is_stand_in = is_stand_in;
         let log = Log::from_parts(Arc::clone(&self.shared), parts);
+        if is_stand_in {
+            log.note_incident(IncidentKind::Lost, Offset::ZERO, Offset::ZERO, 0, FOLDER_WAS_GONE);
+        }
         fresh.insert(topic_partition, Arc::clone(&log));
         Ok(log)
     }
@@ -147,18 +157,26 @@ impl LogDirectory {
     }
 
     /// Makes new logs durable, their directories before the catalog names them: a log that the
-    /// catalog names and that is not there counts as lost.
+    /// catalog names and that is not there counts as lost. A missing log of the same name goes in the same batch.
     fn make_durable(&self, fresh: &BTreeMap<TopicPartition, Arc<Log>>) -> Result<(), StorageError> {
         let path = &self.shared.path;
         self.shared.disk.sync_dir(path).map_err(StorageError::io("sync", path))?;
-        self.shared.gate.durably(|batch| {
+        self.shared.gate.durably(|batch| -> Result<(), CatalogError> {
+            for name in fresh.keys() {
+                self.delete_missing(batch, name)?;
+            }
             for log in fresh.values() {
                 stored::put_identity(batch, log);
                 let forgotten = log.writer.lock().producers.forgotten();
                 stored::put_progress(batch, log, forgotten, Offset::ZERO);
+                if log.is_stand_in() {
+                    stored::put_incidents(batch, log);
+                }
             }
-        })?;
-        for log in fresh.values() {
+            Ok(())
+        })??;
+        for (name, log) in fresh {
+            self.shared.gone.lock().remove(name);
             log.ends.stored_high_watermark.store(0, Ordering::Release);
         }
         Ok(())

@@ -5,7 +5,7 @@
 //!   reserve
 //! - `kafkas`: recognises what Kafka wrote
 //! - `marker`: tells how the last run ended; `damage`: notes what opening finds before it is mended
-//! - `salvage`: keeps the rest of a log whose first segments are gone; `gone`: remembers a missing folder
+//! - `salvage`: keeps the rest of a log whose first segments are gone; `gone`: missing folders, and their stand-ins
 //! - `strays`: logs whose topics the metadata does not know
 //! - `meta_properties`: names the directory's owner; `new_cluster`: makes a copy a cluster of its
 //!   own

@@ -19,6 +19,8 @@ pub struct NewLog {
     pub older_producers: Option<ProducerId>,
     /// The cluster that wants it.
     pub owner: Option<LogOwner>,
+    /// True if the replica had a log that is missing: see [`Log::is_stand_in`].
+    pub is_stand_in: bool,
 }
 
 /// The result for one log to create.

@@ -1,7 +1,7 @@
 //! Opens a data directory, in an order that is safe against a crash at any point: lock, identity,
 //! markers, catalog, logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,11 +21,14 @@ use crate::directory::{LogDirectory, LogDirectoryOptions, LogEnvironment};
 use crate::error::{OpenError, StorageError};
 use crate::known::names::{DirectoryName, METADATA_TOPIC, METADATA_TOPIC_ID, discarded_name};
 use crate::moving::future::futures_found;
+use crate::partition_log::MissingLog;
 use crate::shared::DirectoryShared;
 use crate::stored::{self, StoredLog};
 use ottla_storage::{Catalog, CatalogBatch, CatalogError, DirEntry, Disk, share_out};
 use ottla_topic_config::TopicConfig;
-use ottla_types::{BrokerEpoch, DirectoryId, Random, TopicId, TopicIdPartition, TopicPartition};
+use ottla_types::{
+    BrokerEpoch, DirectoryId, Offset, Random, TopicId, TopicIdPartition, TopicPartition,
+};
 
 /// The file in a data directory that a running broker locks.
 pub const LOCK: &str = ".lock";
@@ -359,7 +362,7 @@ fn logs_found(
         });
     }
     let futures = futures_found(shared, &mut stored, found_futures, &found);
-    forget_lost(shared, &stored, damage)?;
+    note_missing(shared, &stored, [&found[..], &futures[..]], damage)?;
     for (from, name, original) in misnamed {
         let to = path.join(discarded_name(
             &name,
@@ -377,12 +380,16 @@ fn logs_found(
     Ok((found, futures))
 }
 
-/// Deletes the logs whose directories are gone from the catalog.
-fn forget_lost(
+/// Notes the logs whose directories are gone. The catalog keeps them until others take their places, but only
+/// one log of each name.
+fn note_missing(
     shared: &DirectoryShared,
     lost: &StoredLogs,
+    found: [&[LogToOpen]; 2],
     damage: &DamageNotes,
 ) -> Result<(), OpenError> {
+    let mut taken: BTreeSet<&TopicPartition> =
+        found.into_iter().flatten().map(|log| &log.topic_partition).collect();
     for (id, log) in lost {
         let name = log.topic_partition.as_ref().map(ToString::to_string).unwrap_or_default();
         if name == format!("{METADATA_TOPIC}-0") {
@@ -390,7 +397,15 @@ fn forget_lost(
         }
         tracing::error!(topic_id = %id.topic_id, name, "the directory of a log is gone");
         damage.lost()?;
-        shared.gone.lock().insert(*id);
+        if let Some(name) = &log.topic_partition
+            && taken.insert(name)
+        {
+            let end = Offset(log.progress.as_ref().map_or(0, |it| it.recovery_point));
+            let last_epoch = log.epochs.iter().rfind(|it| it.start_offset < end).map(|it| it.epoch);
+            let missing = MissingLog { topic_id: id.topic_id, last_epoch, end };
+            shared.gone.lock().insert(name.clone(), missing);
+            continue;
+        }
         let catalog = shared.gate.catalog();
         let deleted = shared.gate.durably(|batch| stored::delete_log(catalog, batch, *id));
         deleted.and_then(|deleted| deleted).map_err(StorageError::from)?;

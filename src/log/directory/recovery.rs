@@ -14,8 +14,9 @@ use crate::error::{ReadError, StorageError};
 use crate::known::applied::note_producer;
 use crate::known::applied::seen_at;
 use crate::known::epochs::{EpochHistory, EpochStart};
-use crate::known::incidents::{Incident, IncidentKind, Incidents};
+use crate::known::incidents::{FOLDER_WAS_GONE, Incident, IncidentKind, Incidents};
 use crate::known::index::SegmentIndex;
+use crate::known::names::STAND_IN;
 use crate::known::owner::LogOwner;
 use crate::known::producers::{Forgotten, Producers};
 use crate::known::recovery_summary::RecoverySummary;
@@ -38,11 +39,21 @@ pub(crate) fn recover(
     damage: &DamageNotes,
 ) -> Result<Arc<Log>, StorageError> {
     let brought = || StoredLog { owner: Some(LogOwner::nobody()), ..StoredLog::default() };
-    let stored = log.stored.take().unwrap_or_else(brought);
+    let mut stored = log.stored.take().unwrap_or_else(brought);
+    if is_of_empty_stand_in(&stored) && !shared.disk.exists(&log.path.join(STAND_IN)) {
+        // The missing folder was put back. Its first segment may begin anywhere.
+        stored.progress = None;
+    }
     finish_swaps(shared, &log, &stored, stored.progress.is_some())?;
     let mut recovery = Recovery::new(shared, &log, stored, damage);
     recovery.read_files()?;
     recovery.finish(log)
+}
+
+fn is_of_empty_stand_in(stored: &StoredLog) -> bool {
+    stored.epochs.is_empty()
+        && stored.progress.as_ref().is_some_and(|progress| progress.recovery_point == 0)
+        && stored.incidents.iter().any(|incident| incident.reason == FOLDER_WAS_GONE)
 }
 
 /// The state that is built up while the files are read.
@@ -55,6 +66,7 @@ struct Recovery<'a> {
     local_start: Offset,
     /// `None` if the folder has no such file, and `Some(None)` if it is damaged.
     start_file: Option<Option<StartFile>>,
+    is_stand_in: bool,
     recovery_point: Offset,
     segments: Vec<Arc<Segment>>,
     tail: Tail,
@@ -102,6 +114,7 @@ impl<'a> Recovery<'a> {
             log_start: progress.first_offset(),
             local_start: Offset(progress.log_start),
             start_file: None,
+            is_stand_in: false,
             recovery_point: Offset(progress.recovery_point),
             segments: Vec::new(),
             tail,
@@ -187,6 +200,8 @@ impl<'a> Recovery<'a> {
                 warn_of_damaged(&self.path.join(&entry.name));
             } else if entry.name == START_FILE {
                 self.start_file = Some(StartFile::read(&**disk, &self.path)?);
+            } else if entry.name == STAND_IN {
+                self.is_stand_in = true;
             } else if let Some(base) = base_offset_of(&entry.name) {
                 bases.push(base);
             }
@@ -447,6 +462,7 @@ impl<'a> Recovery<'a> {
                 owner: self.stored.owner,
                 summary: self.summary,
                 incidents: self.incidents,
+                is_stand_in: self.is_stand_in,
             },
         );
         opened.ends.stored_high_watermark.store(stored_high_watermark, Ordering::Release);

@@ -10,6 +10,8 @@ use ottla_types::{Offset, TimestampMs};
 pub const KEPT_INCIDENTS: usize = 8;
 /// Reasons are cut to this length, so that all of them fit into one value of the catalog.
 const MAX_REASON_BYTES: usize = 350;
+/// The reason of the incident with which an empty stand-in begins. Recovery looks for this text.
+pub(crate) const FOLDER_WAS_GONE: &str = "the folder of the log was gone";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum IncidentKind {

@@ -12,6 +12,8 @@ pub const METADATA_TOPIC_ID: TopicId = TopicId(uuid::Uuid::from_u128(1));
 pub const NEST: &str = "__cluster_metadata-1";
 /// Ottla's data directory within [`NEST`].
 pub const NESTED_ROOT: &str = "ottla";
+/// The file in the folder of a log that stands in for a missing one.
+pub(crate) const STAND_IN: &str = "stand.in";
 /// The longest name that file systems allow.
 const LONGEST_NAME: usize = 255;
 /// Number of digits that tell names of the same partition apart.

@@ -48,6 +48,8 @@ impl LogDirectory {
         config: TopicConfig,
         start: Offset,
     ) -> Result<Arc<Log>, CreateError> {
+        // The future log would take the catalog's knowledge of that one for its own.
+        self.forget_missing_blocking(topic_partition)?;
         let mut futures = self.futures.write();
         if let Some(log) = futures.get(topic_partition).filter(|log| log.topic_id == topic_id) {
             return Ok(Arc::clone(log));

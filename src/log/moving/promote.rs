@@ -18,7 +18,7 @@ use crate::directory::LogDirectory;
 use crate::directory::damage::DamageNotes;
 use crate::directory::recovery::recover;
 use crate::directory::to_open::LogToOpen;
-use crate::error::{CopyError, StorageError};
+use crate::error::{AppendError, CopyError, StorageError};
 use crate::known::names::log_name;
 use crate::partition_log::Log;
 use crate::stored;
@@ -126,6 +126,9 @@ impl LogDirectory {
 /// Step 2.
 fn complete(future: &Log, source: &Log) -> Result<(), CopyError> {
     while future.copy_from(source, LAST_COPY_BYTES)? > 0 {}
+    if future.is_stand_in() != source.is_stand_in() {
+        future.set_stand_in_blocking(source.is_stand_in()).map_err(AppendError::from)?;
+    }
     future.become_copy_of(source)
 }
 

@@ -38,6 +38,7 @@ fn only_stray_logs_of_this_cluster_are_removed() {
                 config: TopicConfig::default(),
                 older_producers: None,
                 owner: owner.clone(),
+                is_stand_in: false,
             };
             let directory = world.open();
             directory.create_all(vec![new]).remove(0).unwrap();

@@ -19,6 +19,7 @@ fn new_log(index: i32) -> NewLog {
         config: TopicConfig::default(),
         older_producers: None,
         owner: None,
+        is_stand_in: false,
     }
 }
 

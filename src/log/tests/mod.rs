@@ -21,6 +21,7 @@
 //! - `verifying`: each kind of damage at each place is found, and nothing else
 //! - `mending`: a copy with what is missing, while everything around fails
 //! - `restarting`: crashes, recovery, markers
+//! - `stand_ins`: logs whose folders are gone
 //! - `slow_disk`: appends and cached reads wait for no sync and no read of the disk
 //! - `aborted`: aborted transactions, in memory and in the catalog
 //! - `mirroring`: another cluster's batches, and its producers
@@ -52,6 +53,7 @@ mod reserving;
 mod restarting;
 mod rolling;
 mod slow_disk;
+mod stand_ins;
 mod tiering;
 mod together;
 mod truncating;

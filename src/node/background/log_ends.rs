@@ -76,6 +76,7 @@ impl LogEndReports {
             let topic = image.topic_by_id(log.topic_id)?;
             let partition = topic.partition(log.partition)?;
             let is_missing = log.last_epoch == LeaderEpoch::NONE
+                || log.log_end < Offset::ZERO
                 || partition.directory_of(self.node_id) != Some(log.directory);
             (is_missing && partition.last_known_elr.contains(&self.node_id))
                 .then(|| format!("{}-{}", topic.name, log.partition))
@@ -111,12 +112,15 @@ impl LogEndReports {
                 Some((directory.directory_id(), log))
             });
             let (directory, last_epoch, log_end) = match hosting {
-                Some((directory, log)) if log.is_stand_in() => (directory, None, Offset::UNKNOWN),
-                Some((directory, log)) => match log.salvageable_end() {
-                    // Without an epoch it loses to every whole log, whose older records it would delete.
-                    Some(end) => (directory, None, end),
-                    None => (directory, log.latest_epoch(), log.log_end_offset()),
-                },
+                Some((directory, log)) => {
+                    let (last_epoch, end) = match log.salvageable_end() {
+                        // Without an epoch it loses to every whole log, whose older records it would delete.
+                        Some(end) => (None, end),
+                        None => (log.latest_epoch(), log.log_end_offset()),
+                    };
+                    let end = if log.is_stand_in() { LogEnd::of_stand_in(end) } else { end };
+                    (directory, last_epoch, end)
+                }
                 None if partition.last_known_elr.contains(&self.node_id) => return None,
                 None => (partition.directory_of(self.node_id)?, None, Offset::ZERO),
             };

@@ -150,6 +150,54 @@ async fn copy_of_a_log_dir_move_stays_if_its_source_is_gone() {
     assert_eq!(strays.iter().map(|stray| stray.since_ms).collect::<Vec<_>>(), [None]);
 }
 
+/// Returns a node whose only replica of `orders` has 20 records in its first directory, and no leader.
+async fn lone_replica_without_a_leader() -> Cluster {
+    let mut cluster = Cluster::start(1, settings(1)).await;
+    cluster.create("orders", &[1]);
+    cluster.until_leading(1).await;
+    cluster.record_directories();
+    cluster.produce(1, 20, -1).await.unwrap();
+    cluster.node(1).directory.checkpoint().await.unwrap();
+    cluster.change(None, &[]);
+    cluster
+}
+
+#[tokio::test]
+async fn rule_eligible_log_of_a_missing_folder_is_a_stand_in_until_it_is_in_sync() {
+    let mut cluster = lone_replica_without_a_leader().await;
+    let folder = cluster.log_on(1).path().to_owned();
+    cluster.kill(1).await;
+    cluster.machine(1).disk.remove_dir_all(&folder).unwrap();
+    cluster.run(1).await;
+    until_in(&cluster, 1, DATA).await;
+    cluster.kill(1).await;
+    cluster.run(1).await;
+    until_in(&cluster, 1, DATA).await;
+    assert!(cluster.log_on(1).is_stand_in());
+    cluster.change(Some(1), &[1]);
+    cluster.publish();
+    cluster.until_leading(1).await;
+    assert!(!cluster.log_on(1).is_stand_in());
+}
+
+#[tokio::test]
+async fn rule_eligible_copy_in_another_log_dir_is_a_stand_in_unless_it_is_whole() {
+    for is_whole in [true, false] {
+        let mut cluster = lone_replica_without_a_leader().await;
+        let (second, log) = (cluster.node(1).second.clone().unwrap(), cluster.log_on(1));
+        let copy = second.create(&orders(), log.topic_id(), settings(1)).unwrap();
+        let (epoch, count) = (log.latest_epoch().unwrap(), if is_whole { 20 } else { 19 });
+        copy.append_as_leader(batch(count), epoch, ottla_log::AppendOrigin::Client).unwrap();
+        second.checkpoint().await.unwrap();
+        cluster.kill(1).await;
+        cluster.machine(1).disk.remove_dir_all(log.path()).unwrap();
+        cluster.run(1).await;
+        until_in(&cluster, 1, MORE).await;
+        assert_eq!(cluster.log_on(1).is_stand_in(), !is_whole);
+        assert!(cluster.node(1).directory.missing_logs().is_empty());
+    }
+}
+
 #[tokio::test]
 async fn one_log_dir_fails_and_the_other_keeps_serving() {
     let mut cluster = Cluster::with_orders(1).await;

@@ -257,6 +257,23 @@ fn rule_eligible_last_members_whose_folders_are_gone_elect_nobody() {
 }
 
 #[test]
+fn rule_eligible_partly_refilled_stand_in_elects_nobody_but_is_compared() {
+    for (end, leader) in [(Some(30), 1), (Some(10), 2), (None, 2)] {
+        let mut world = all_lost();
+        report(&mut world, 1, -1, LogEnd::of_stand_in(Offset::ZERO).0);
+        report(&mut world, 2, 0, LogEnd::of_stand_in(Offset(20)).0);
+        world.pass(Duration::from_secs(60));
+        assert_eq!(world.state(), (-1, vec![], vec![], vec![1, 2]));
+        match end {
+            Some(end) => report(&mut world, 1, 0, end),
+            None => world
+                .run(Command::ElectLeaders { election: ElectionType::Unclean, partitions: None }),
+        };
+        assert_eq!(world.state().0, leader, "{end:?}");
+    }
+}
+
+#[test]
 fn rule_eligible_wrong_disks_that_are_rolled_out_to_all_brokers_elect_nobody() {
     let mut world = World::of(3).with_topic();
     for node in [3, 2, 1] {
