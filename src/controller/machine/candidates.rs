@@ -33,9 +33,8 @@ pub(super) fn candidates(
         let broker_epoch = image.broker(node)?.broker_epoch;
         let end = ends.get(&node).filter(|end| end.broker_epoch == broker_epoch)?;
         // A log in another directory was moved there by hand, or is a new or an old one: the broker runs on the
-        // wrong disk. Only a lone replica's log may be tried, as nobody would truncate for it.
-        let is_moved = partition.replicas.len() == 1 && end.last_epoch != LeaderEpoch::NONE;
-        let is_same_log = (is_in_place || is_moved) && !end.is_stand_in;
+        // wrong disk. Even a lone replica would then assign acknowledged offsets again.
+        let is_same_log = is_in_place && !end.is_stand_in;
         let was_in_sync = partition.last_known_elr.contains(&node) && is_same_log;
         candidates.push(Candidate { node, end: (end.last_epoch, end.log_end), was_in_sync });
     }

@@ -235,11 +235,14 @@ fn a_disk_is_given_up_by_an_unclean_election_and_the_longest_log_leads() {
 }
 
 #[test]
-fn a_log_in_another_directory_may_be_an_old_one_and_leads_only_as_a_lone_replica() {
-    for (replicas, leader) in [(&[1][..], 1), (&[1, 2, 3], -1)] {
+fn rule_eligible_log_on_another_disk_may_be_an_old_one_and_waits_for_an_unclean_election() {
+    for replicas in [&[1][..], &[1, 2, 3]] {
         let mut world = last_leader_on_another_disk(replicas);
         report(&mut world, 1, 0, 500);
-        assert_eq!(world.state().0, leader);
+        world.pass(Duration::from_secs(60));
+        assert_eq!(world.state(), (-1, vec![], vec![], vec![1]));
+        world.run(Command::ElectLeaders { election: ElectionType::Unclean, partitions: None });
+        assert_eq!(world.state().0, 1);
     }
 }
 
