@@ -9,6 +9,7 @@ use ottla_controller::lifecycle::{BrokerLifecycle, BrokerState};
 use ottla_log::LogDirectory;
 use ottla_metadata::{Image, MetadataSource};
 use ottla_node::background::full_directories::Fullness;
+use ottla_node::background::log_ends::lacking_logs;
 use ottla_tiering::Tiering;
 use ottla_types::{NodeId, Offset, watch};
 
@@ -107,6 +108,18 @@ impl BrokerProbe {
         (!said.is_empty()).then(|| said.join("; "))
     }
 
+    /// Counts the partitions that wait for this broker's logs. Only its log names them.
+    fn missing_logs(&self, image: &Image, node: NodeId) -> Option<String> {
+        let count = lacking_logs(image, node, &self.directories).len();
+        (count > 0).then(|| {
+            format!(
+                "{count} partitions have no leader because this node lacks their logs: mount the disk or \
+                 correct log.dirs and restart it, or give their records up with `ottla leader-election \
+                 --election-type unclean --all-topic-partitions`"
+            )
+        })
+    }
+
     /// Anybody may ask for a node's health, so this names neither topics nor the store.
     fn tiering_trouble(&self) -> Option<String> {
         let count = self.tiering.as_ref()?.troubled_partitions();
@@ -141,7 +154,11 @@ impl HealthProbe {
         let clock = self.controller.clock_offset().filter(|offset| offset.is_large());
         // Nor is this: all brokers have the same store, and local records are served.
         let tiering = self.broker.as_ref().and_then(BrokerProbe::tiering_trouble);
-        let warnings = clock.map(|offset| offset.to_string()).into_iter().chain(tiering);
+        // Nor this: the other partitions are served.
+        let image = self.controller.metadata().image();
+        let missing = self.broker.as_ref().and_then(|it| it.missing_logs(&image, self.node_id));
+        let warnings =
+            clock.map(|offset| offset.to_string()).into_iter().chain(tiering).chain(missing);
         let reason = warnings
             .fold(reason, |reason, warning| format!("{}; {warning}", reason.trim_end_matches('.')));
         Health { node_id: self.node_id, roles, state, reason }

@@ -109,6 +109,7 @@ def missing_disk(here: Machines) -> None:
     here.await_health(3)
     offline = "ottla topics --describe --unavailable-partitions"
     here.run(offline, "Topic: lone")
+    here.run_until(f"ottla health --url {here.url(3)}", "because this node lacks their logs")
     here.run_until(PAGE.line("ottla leader-election --election-type unclean --all"), "lone-")
     here.run_until(offline, without="Topic: lone")
 

@@ -46,7 +46,7 @@ impl LogEndReports {
         let mut explain_at = None;
         loop {
             versions.borrow_and_update();
-            let logs = self.awaited(&self.metadata.image());
+            let logs = awaited(&self.metadata.image(), self.node_id, &self.directories);
             if logs.is_empty() {
                 explain_at = None;
                 if versions.changed().await.is_err() {
@@ -62,7 +62,7 @@ impl LogEndReports {
             let now = self.clock.monotonic();
             if now >= *explain_at.get_or_insert(now.plus(EXPLAIN_AFTER)) {
                 explain_at = Some(now.plus(EXPLAIN_EVERY));
-                self.explain(&logs);
+                self.explain();
             }
             // The controller keeps reports only in memory, so they are repeated while a partition
             // stays lost.
@@ -70,18 +70,9 @@ impl LogEndReports {
         }
     }
 
-    fn explain(&self, logs: &[LogEnd]) {
+    fn explain(&self) {
         let image = self.metadata.image();
-        let lacking = logs.iter().filter_map(|log| {
-            let topic = image.topic_by_id(log.topic_id)?;
-            let partition = topic.partition(log.partition)?;
-            let is_missing = log.last_epoch == LeaderEpoch::NONE
-                || log.log_end < Offset::ZERO
-                || partition.directory_of(self.node_id) != Some(log.directory);
-            (is_missing && partition.last_known_elr.contains(&self.node_id))
-                .then(|| format!("{}-{}", topic.name, log.partition))
-        });
-        let lacking: Vec<String> = lacking.collect();
+        let lacking = lacking_logs(&image, self.node_id, &self.directories);
         if !lacking.is_empty() {
             tracing::warn!(
                 "this broker was last in sync for {}, and the logs are not where they were, so there is no \
@@ -102,35 +93,6 @@ impl LogEndReports {
         }
     }
 
-    fn awaited(&self, image: &Image) -> Vec<LogEnd> {
-        let ends = awaits_log_end(image, self.node_id).filter_map(|(topic, index, partition)| {
-            let topic_partition = TopicPartition { topic: topic.name.clone(), partition: index };
-            let mut online = self.directories.iter().filter(|directory| !directory.is_offline());
-            let hosting = online.find_map(|directory| {
-                let log =
-                    directory.log(&topic_partition).filter(|log| log.topic_id() == topic.id)?;
-                Some((directory.directory_id(), log))
-            });
-            let (directory, last_epoch, log_end) = match hosting {
-                Some((directory, log)) => {
-                    let (last_epoch, end) = match log.salvageable_end() {
-                        // Without an epoch it loses to every whole log, whose older records it would delete.
-                        Some(end) => (None, end),
-                        None => (log.latest_epoch(), log.log_end_offset()),
-                    };
-                    let end = if log.is_stand_in() { LogEnd::of_stand_in(end) } else { end };
-                    (directory, last_epoch, end)
-                }
-                None if partition.last_known_elr.contains(&self.node_id) => return None,
-                None => (partition.directory_of(self.node_id)?, None, Offset::ZERO),
-            };
-            let last_epoch = last_epoch.unwrap_or(LeaderEpoch::NONE);
-            let (topic_id, partition) = (topic.id, index);
-            Some(LogEnd { topic_id, partition, directory, last_epoch, log_end })
-        });
-        ends.collect()
-    }
-
     async fn report(&self, broker_epoch: BrokerEpoch, logs: Vec<LogEnd>) {
         let command = Command::ReportLogEnds { node_id: self.node_id, broker_epoch, logs };
         let deadline = self.clock.monotonic().plus(PATIENCE);
@@ -141,4 +103,46 @@ impl LogEndReports {
             }
         }
     }
+}
+
+/// Names the partitions that have no leader because `node` was last in sync, and lacks the logs that it had.
+pub fn lacking_logs(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Vec<String> {
+    let lacking = awaited(image, node, directories).into_iter().filter_map(|log| {
+        let topic = image.topic_by_id(log.topic_id)?;
+        let partition = topic.partition(log.partition)?;
+        let is_missing = log.last_epoch == LeaderEpoch::NONE
+            || log.log_end < Offset::ZERO
+            || partition.directory_of(node) != Some(log.directory);
+        (is_missing && partition.last_known_elr.contains(&node))
+            .then(|| format!("{}-{}", topic.name, log.partition))
+    });
+    lacking.collect()
+}
+
+fn awaited(image: &Image, node: NodeId, directories: &[Arc<LogDirectory>]) -> Vec<LogEnd> {
+    let ends = awaits_log_end(image, node).filter_map(|(topic, index, partition)| {
+        let topic_partition = TopicPartition { topic: topic.name.clone(), partition: index };
+        let mut online = directories.iter().filter(|directory| !directory.is_offline());
+        let hosting = online.find_map(|directory| {
+            let log = directory.log(&topic_partition).filter(|log| log.topic_id() == topic.id)?;
+            Some((directory.directory_id(), log))
+        });
+        let (directory, last_epoch, log_end) = match hosting {
+            Some((directory, log)) => {
+                let (last_epoch, end) = match log.salvageable_end() {
+                    // Without an epoch it loses to every whole log, whose older records it would delete.
+                    Some(end) => (None, end),
+                    None => (log.latest_epoch(), log.log_end_offset()),
+                };
+                let end = if log.is_stand_in() { LogEnd::of_stand_in(end) } else { end };
+                (directory, last_epoch, end)
+            }
+            None if partition.last_known_elr.contains(&node) => return None,
+            None => (partition.directory_of(node)?, None, Offset::ZERO),
+        };
+        let last_epoch = last_epoch.unwrap_or(LeaderEpoch::NONE);
+        let (topic_id, partition) = (topic.id, index);
+        Some(LogEnd { topic_id, partition, directory, last_epoch, log_end })
+    });
+    ends.collect()
 }
